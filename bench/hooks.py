@@ -59,7 +59,9 @@ def _status_line_figure(folder: Path) -> Figure:
     Path(usage_data_folder(environ)).mkdir(parents=True)
     fields = {"session_id": session, "context_window": {"used_percentage": 42}}
     given = json.dumps(fields).ljust(_STATUS_LINE_BYTES).encode() + b"\n"
-    ours = partial(run_repeatedly, status_line.with_status_line({}, environ, session)[status_line.KEY]["command"])
+    ours = partial(
+        run_repeatedly, status_line.with_status_line_installed({}, environ, session)[status_line.KEY]["command"]
+    )
     bare = partial(run_repeatedly, ":")
     return Figure("status line, start to exit", ours, bare, _STATUS_LINE_RUNS, "", peer="sh -c :")
 

@@ -111,7 +111,7 @@ def _idle_rows(folder: Path, stack: ExitStack) -> Box:
     for label in programs:
         box.make(label, "claude")
     box.until_ready()
-    while len(getattr(registry.read_registry(CommHome(str(folder / "comm"))), "agents", ())) < _AGENTS:
+    while len(getattr(registry.read_registry(CommHome(str(folder / "comm"))), "entries_by_handle", ())) < _AGENTS:
         time.sleep(0.1)
     box.leave()
     (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')

@@ -130,4 +130,4 @@ def _start_writer(fleet: Fleet) -> subprocess.Popen[bytes]:
 def _writes(fleet: Fleet) -> int:
     book = registry.read_registry(fleet.home)
     assert isinstance(book, registry.Registry)
-    return int(book.agents[max(book.agents)].get("writes", 0))
+    return int(book.entries_by_handle[max(book.entries_by_handle)].get("writes", 0))

@@ -182,7 +182,7 @@ class _Rowed:
         async with Engine(self._fleet.home, self._fleet.environ) as engine:
             while engine.rows is None:  # noqa: ASYNC110  (as tests wait for it)
                 await asyncio.sleep(0.05)
-            row = await engine.rows.create(NewTerminalSpec("the-row", str(root), command=self._command))
+            row = await engine.rows.create_terminal(NewTerminalSpec("the-row", str(root), command=self._command))
             assert isinstance(row, Row), row
             while engine.fleet.rows[row.id].phase != "ready":  # noqa: ASYNC110  (as above)
                 await asyncio.sleep(0.05)

@@ -39,14 +39,18 @@ def prepare(folder: Path) -> dict[str, str]:
         (folder / name).mkdir(parents=True)
     home = CommHome(str(folder / "comm"))
     ensure_comm_home(home)
-    mounts.record_lock_manager(home, named_hub=True)
+    mounts.write_lock_manager_file_if_hub(home, named_hub=True)
 
     def add_other(found: registry.Registry) -> bool:
-        found.agents["other"] = {"host": "box", "workspace_id": "", "last_seen": format_timestamp(home.clock.now())}
+        found.entries_by_handle["other"] = {
+            "host": "box",
+            "workspace_id": "",
+            "last_seen": format_timestamp(home.clock.now()),
+        }
         return True
 
     written = registry.update_registry(home, add_other, registry.RegistryLockTimeout.RULED)
-    assert isinstance(written, registry.RegistryWritten), written
+    assert isinstance(written, registry.RegistryWriteSucceeded), written
     return {"PATH": os.defpath, "HOME": str(folder / "home"), "SOT_COMM_HOME": home.path, "LANG": "C.UTF-8"}
 
 

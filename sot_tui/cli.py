@@ -133,7 +133,7 @@ def _run_command_and_report_errors(argv: list[str]) -> int:
     if os.name == "nt":
         print(_NO_WINDOWS, file=sys.stderr)
         return 1
-    _reserve_standard_descriptors()
+    _fill_closed_stdio_with_devnull()
     try:
         return _dispatch_command(_decode_args_as_utf8(argv))
     except KeyboardInterrupt:
@@ -224,13 +224,13 @@ def _upgrade_daemon() -> str | None:
 
     try:
         with open(paths.daemon_lock_path(os.environ), "rb") as lock:
-            is_current = lock.read(4096).split(b"\n")[3:4] == [about.version().encode()]
+            is_current = lock.read(4096).split(b"\n")[3:4] == [about.get_package_version().encode()]
         if is_current and not os.path.exists(paths.upgrade_marker_path(os.environ)):
             return None
         from sot_tui.comm.home import get_current_comm_home
         from sot_tui.wire import versions
 
-        if not versions.is_upgrade_due(home := get_current_comm_home(), os.environ):
+        if not versions.is_engine_outdated_or_upgrading(home := get_current_comm_home(), os.environ):
             return None
     except (OSError, SotError):
         return None  # no engine has run yet, or the verb reports what is wrong
@@ -299,7 +299,7 @@ def _report_exception(error: Exception) -> int:
     return 1
 
 
-def _reserve_standard_descriptors() -> None:
+def _fill_closed_stdio_with_devnull() -> None:
     """Open /dev/null on any closed standard descriptor, so that a file opened later cannot take its number.
 
     It is opened read-only, so writing to a closed stdout still fails and a closed stdin is empty.
@@ -334,7 +334,7 @@ def _suggest_similar_command(arg: str) -> str:
 
 
 def _format_version() -> str:
-    from sot_tui.base.about import version
+    from sot_tui.base.about import get_package_version
     from sot_tui.comm.home import PROTOCOL_VERSION
 
-    return f"sot-tui {version()}, sot-comm protocol v{PROTOCOL_VERSION}"
+    return f"sot-tui {get_package_version()}, sot-comm protocol v{PROTOCOL_VERSION}"

@@ -110,9 +110,9 @@ def main(argv: list[str] | None = None) -> int:
     returning, as `cli.main` does.
     """
     if argv is not None:
-        return _dispatch_and_report_errors(argv)
+        return _run_command_and_report_errors(argv)
     gc.disable()  # the daemon enables it again after its imports
-    code = _dispatch_and_report_errors(sys.argv[1:])
+    code = _run_command_and_report_errors(sys.argv[1:])
     if sys.argv[1:2] == ["run"]:
         return code
     for stream in (sys.stdout, sys.stderr):
@@ -121,9 +121,9 @@ def main(argv: list[str] | None = None) -> int:
     os._exit(code)
 
 
-def _dispatch_and_report_errors(args: list[str]) -> int:
+def _run_command_and_report_errors(args: list[str]) -> int:
     try:
-        return _parse_and_dispatch(args)
+        return _parse_args_and_run_command(args)
     except KeyboardInterrupt:
         return 130
     except SotError as error:
@@ -139,7 +139,7 @@ def _dispatch_and_report_errors(args: list[str]) -> int:
         return 1
 
 
-def _parse_and_dispatch(args: list[str]) -> int:
+def _parse_args_and_run_command(args: list[str]) -> int:
     parsed = options.ParsedArgs([], [], "")
     if args and args[0] in _USAGES:
         parsed = options.parse_args(args[1:], _USAGES[args[0]], 0 if args[0] == "comm" else None)
@@ -149,7 +149,7 @@ def _parse_and_dispatch(args: list[str]) -> int:
         if parsed.error:
             raise UsageError(parsed.error)
         args = [args[0], *parsed.positionals]
-    return _dispatch_command(args, parsed.values)
+    return _dispatch_command(args, parsed.values_by_option_name)
 
 
 def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
@@ -171,11 +171,11 @@ def _dispatch_command(args: list[str], values: dict[str, str]) -> int:
             )
             return 0
         case ["stop" | "restart" | "moved", *_]:
-            return _run_maintenance_command(args)
+            return _run_stop_restart_or_moved_command(args)
         case ["stdio-bridge", *rest]:
             return _run_stdio_bridge(rest, values)
         case ["topology", "plan", *rest]:
-            return _print_topology_plan(rest, values)
+            return _print_routes_for_machine(rest, values)
         case [] | ["-h" | "--help" | "help"]:
             write_stdout(USAGE)
             return 0 if args else 2
@@ -202,7 +202,7 @@ def _run_comm_subcommand(args: list[str]) -> int:
 
 
 def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
-    socket = user_input.parse_path(values.get("--socket", ""), os.environ)
+    socket = user_input.resolve_typed_path(values.get("--socket", ""), os.environ)
     if extra or (socket and not socket.startswith("/")):
         raise UsageError(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
     from sot_tui.base import lean_imports  # noqa: PLC0415  (only the daemon needs it)
@@ -215,7 +215,7 @@ def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
     )
 
 
-def _run_maintenance_command(args: list[str]) -> int:
+def _run_stop_restart_or_moved_command(args: list[str]) -> int:
     from sot_tui.engine.maintenance import moving, restart  # noqa: PLC0415  (slow to import)
 
     match args:
@@ -224,7 +224,7 @@ def _run_maintenance_command(args: list[str]) -> int:
         case ["restart"]:
             write_stdout(f"{restart.restart_daemon(get_current_comm_home(), os.environ)}\n")
         case ["moved", *folders] if len(folders) in {1, 2} and all(folder[:1] not in {"", "-"} for folder in folders):
-            write_stdout(f"{moving.apply_folder_move(get_current_comm_home(), os.environ, *folders)}\n")
+            write_stdout(f"{moving.rewrite_paths_after_folder_move(get_current_comm_home(), os.environ, *folders)}\n")
         case _:
             takes = "OLD [NEW], two folders" if args[0] == "moved" else "no arguments"
             raise UsageError(f"{args[0]} takes {takes}")
@@ -234,7 +234,7 @@ def _run_maintenance_command(args: list[str]) -> int:
 def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
     if extra or len(values) > 1:
         raise UsageError("stdio-bridge takes one of --endpoint and --host, or --start")
-    path = _bridge_socket_path(values)
+    path = _resolve_socket_path_for_bridge(values)
     if "--start" in values:
         from sot_tui.engine.maintenance import restart  # noqa: PLC0415  (slow to import)
 
@@ -247,7 +247,7 @@ def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
     return 1 if error else 0
 
 
-def _bridge_socket_path(values: dict[str, str]) -> str:
+def _resolve_socket_path_for_bridge(values: dict[str, str]) -> str:
     """Return the path of the local daemon socket that the stdio bridge connects to.
 
     Raises UsageError if the host or endpoint is invalid or not local.
@@ -275,18 +275,18 @@ def _find_hub_endpoint() -> str:
     """
     home = get_current_comm_home()
     route = endpoints.read_route_to_hub(home, os.environ, names.get_configured_host_name(os.environ, home.procs))
-    if isinstance(route, topology.NoRoute):
+    if isinstance(route, topology.NoRouteToMachine):
         raise SotError(route.reason)
     return route or f"unix:{endpoints.local_socket_path(home, os.environ)}"
 
 
-def _print_topology_plan(extra: list[str], values: dict[str, str]) -> int:
+def _print_routes_for_machine(extra: list[str], values: dict[str, str]) -> int:
     host = values.get("--self", "")
     if extra or not host:
         raise UsageError("topology plan needs --self MACHINE")
     home = get_current_comm_home()
     hosts = topology.read_topology(os.environ, home.disk)
-    if isinstance(hosts, topology.NoRoute):
+    if isinstance(hosts, topology.NoRouteToMachine):
         raise SotError(hosts.reason)
     if hosts is None:
         raise SotError("there is no hosts.toml, so no plan")
@@ -300,7 +300,7 @@ def _print_topology_plan(extra: list[str], values: dict[str, str]) -> int:
 
 
 def _format_version() -> str:
-    from sot_tui.base.about import version  # noqa: PLC0415  (only needed for --version)
+    from sot_tui.base.about import get_package_version  # noqa: PLC0415  (only needed for --version)
     from sot_tui.wire.client import PROTOCOL  # noqa: PLC0415  (as above)
 
-    return f"sotd {version()} (sot-tui), protocol {PROTOCOL}"
+    return f"sotd {get_package_version()} (sot-tui), protocol {PROTOCOL}"

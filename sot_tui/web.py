@@ -62,7 +62,7 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (the `web` extra is not installed, or the port cannot be opened), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    values, operands, usage_error = args.values, args.positionals, args.error
+    values, operands, usage_error = args.values_by_option_name, args.positionals, args.error
     port = values.get("--port", "0")
     if usage_error or operands or not port.isdecimal() or int(port) not in _PORTS:
         return report_usage_error(USAGE, f"sot-tui web: {usage_error or 'say --write, or --port and a number'}")

@@ -19,8 +19,8 @@ from typing import Any, Self
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
-from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWritten, update_registry
+from sot_tui.comm.mounts import is_message_folder_never_read_stale
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry
 from sot_tui.comm.registry_lock import HeldRegistryLock, acquire_registry_lock, clear_stale_lock, release_registry_lock
 
 DEADLINE_S = 60.0
@@ -95,7 +95,7 @@ def make_reclaimable_home(folder: Path) -> CommHome:
         home = CommHome(str(path / "comm"))
         if path.parent.exists():
             ensure_comm_home(home)
-            if comm_home_guarantees_fresh_reads(home):
+            if is_message_folder_never_read_stale(home):
                 return home
     import pytest  # imported late, because every actor process loads this module
 
@@ -117,7 +117,7 @@ def _hear() -> dict[str, Any]:
 
 def _adds(name: str) -> Any:
     def change(registry: Registry) -> bool:
-        registry.agents[name] = {"pid": os.getpid()}
+        registry.entries_by_handle[name] = {"pid": os.getpid()}
         return True
 
     return change
@@ -156,7 +156,7 @@ def _main() -> None:
                 _say(forgotten=True)
             case "write":
                 written = update_registry(home, _adds(said["name"]), RegistryLockTimeout[said["wait"]])
-                _say(written=isinstance(written, RegistryWritten), said=getattr(written, "message", ""))
+                _say(written=isinstance(written, RegistryWriteSucceeded), said=getattr(written, "message", ""))
             case "clear":
                 cleared = clear_stale_lock(home)
                 _say(cleared=type(cleared).__name__, said=cleared.message)

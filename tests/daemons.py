@@ -50,7 +50,7 @@ class FakeEngine:
         self.done.append(command)
         return self.outcome
 
-    def log_refusal(self, *_: object) -> None:
+    def log_refused_caller(self, *_: object) -> None:
         pass
 
     async def open_viewer(self, row: str) -> TerminalUnavailable:

@@ -55,7 +55,7 @@ class JoinedSession(Session):
 
     def share_locks(self) -> None:
         """Write the lock manager record that lets this machine take inbox locks."""
-        Path(self.home.lock_manager_file_path).write_text(f"{mounts.identify_lock_manager(self.home)}\nm1\n")
+        Path(self.home.lock_manager_file_path).write_text(f"{mounts.identify_file_locking_system(self.home)}\nm1\n")
 
     def mail(self, *senders: str, to: object = "h") -> None:
         """Replace the inbox with one message from each sender."""
@@ -73,30 +73,32 @@ class JoinedSession(Session):
         path = Path(self.home.state_folder, name)
         return path.read_text() if path.exists() else None
 
-    def end(self, *, home: CommHome | None = None, **more: Any) -> turn_end.TurnExtended | turn_end.TurnEndAllowed:
+    def end(
+        self, *, home: CommHome | None = None, **more: Any
+    ) -> turn_end.ContinueTurnDecision | turn_end.AllowTurnEndDecision:
         """Run the end-of-turn check, and record a hold as the hook command does."""
         turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(self.transcript), last_message="")
         outcome = self.check(turn._replace(**more), home)
-        if isinstance(outcome, turn_end.TurnExtended):
-            turn_end.commit_turn_extension(home or self.home, outcome)
+        if isinstance(outcome, turn_end.ContinueTurnDecision):
+            turn_end.record_that_turn_was_extended(home or self.home, outcome)
         return outcome
 
     def check(
         self, turn: turn_end.TurnEndEvent, home: CommHome | None = None
-    ) -> turn_end.TurnExtended | turn_end.TurnEndAllowed:
+    ) -> turn_end.ContinueTurnDecision | turn_end.AllowTurnEndDecision:
         """Run the end-of-turn check without recording its result."""
         return turn_end.decide_whether_turn_may_end(home or self.home, self.who_am_i(), turn)
 
     def held(self, **more: Any) -> str:
         """Assert that the check holds the turn open, and return the reason."""
         outcome = self.end(**more)
-        assert isinstance(outcome, turn_end.TurnExtended), outcome
+        assert isinstance(outcome, turn_end.ContinueTurnDecision), outcome
         return outcome.reason
 
     def ended(self, **more: Any) -> tuple[str, ...]:
         """Assert that the check lets the turn end, and return the lines for stderr."""
         outcome = self.end(**more)
-        assert isinstance(outcome, turn_end.TurnEndAllowed), outcome
+        assert isinstance(outcome, turn_end.AllowTurnEndDecision), outcome
         return outcome.notes
 
     def prompt(self, text: str, key: str = KEY) -> str:

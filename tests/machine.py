@@ -159,7 +159,7 @@ class AgentInRow(RunningAgent):
     def line(self):
         """Return the row's `list --json` entry. It is computed in this process, because it is polled."""
         home = get_current_comm_home()
-        fleet = scan.read_fleet(home, os.environ, config.load_config(os.environ, home.disk))
+        fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
         assert not isinstance(fleet, RegistryReadFailed), fleet
         listed = json.loads(json.dumps(as_json.serialize_fleet(fleet, home.clock.now())))
         return next((one for one in listed["agents"] if one["row"] == self.id), None)

@@ -41,6 +41,6 @@ def mail_home(
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     if procs is not NAMELESS:
         record = path / "inbox-lock-manager"
-        record.write_text(f"{mounts.identify_lock_manager(home)}\nm1\n")
+        record.write_text(f"{mounts.identify_file_locking_system(home)}\nm1\n")
         record.chmod(0o600)
     return home

@@ -30,7 +30,7 @@ class FakeRowSupervisor:
     typed: list[tuple[str, bytes, bool]] = field(default_factory=list)
     seen: list[str] = field(default_factory=list)
     """The rows that the user has viewed."""
-    has_started: bool = True
+    has_finished_startup_checks: bool = True
     hold: asyncio.Event | None = None
     """If present, `type` waits for this event between the text and Enter."""
     refuses: TerminalRequestRefused | None = None
@@ -46,17 +46,19 @@ class FakeRowSupervisor:
     def list_rows(self) -> tuple[Row, ...]:
         return tuple(sorted(self.rows.values(), key=lambda row: row.slug))
 
-    def find(self, key: str) -> Row | None:
+    def find_terminal(self, key: str) -> Row | None:
         return self.rows.get(key) or next((row for row in self.rows.values() if row.slug == key), None)
 
-    def row_handle(self, row: Row) -> str:
+    def get_mail_address(self, row: Row) -> str:
         return row.agent_handle or row.agent_name
 
     def find_row_id_by_handle(self, handle: str) -> str:
-        held = (row.id for row in self.list_rows() if row.phase not in FINAL_PHASES and self.row_handle(row) == handle)
+        held = (
+            row.id for row in self.list_rows() if row.phase not in FINAL_PHASES and self.get_mail_address(row) == handle
+        )
         return next(held, "")
 
-    async def create(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
+    async def create_terminal(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
         if self.refuses:
             return self.refuses
         if not os.path.isdir(wanted.root):
@@ -69,14 +71,14 @@ class FakeRowSupervisor:
         self.say("created", row)
         return row
 
-    async def destroy(self, key: str) -> object | TerminalRequestRefused:
+    async def stop_and_remove_terminal(self, key: str) -> object | TerminalRequestRefused:
         if self.refuses:
             return self.refuses
         row = self.rows.pop(key)
         self.say("destroyed", row)
         return row
 
-    async def declare_handle(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
+    async def assign_mail_address(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
         if self.refuses:
             return self.refuses
         if not names.is_file_safe_handle(handle):
@@ -90,18 +92,18 @@ class FakeRowSupervisor:
         self.say("agent_joined", self.rows[row_id])
         return None
 
-    async def mark_viewed(self, key: str) -> str:
+    async def mark_turn_seen(self, key: str) -> str:
         self.seen.append(key)
         return key
 
-    async def resume(self, key: str) -> Row | TerminalRequestRefused:
+    async def restart_agent(self, key: str) -> Row | TerminalRequestRefused:
         if self.refuses:
             return self.refuses
         self.rows[key] = replace(self.rows[key], phase=TerminalPhase.READY)
         return self.rows[key]
 
     async def type_input(self, key: str, data: bytes, *, enter: bool) -> Typed | TerminalRequestRefused:
-        row = self.find(key)
+        row = self.find_terminal(key)
         assert row is not None
         if row.phase is not TerminalPhase.READY:
             phase = row.phase.value
@@ -116,7 +118,7 @@ class FakeRowSupervisor:
         return Typed(len(data), "sent" if enter else "not_sent")
 
     async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
-        row = self.find(key)
+        row = self.find_terminal(key)
         if row is None:
             return TerminalRequestRefused("unknown_workspace", f"unknown workspace: {key}")
         terminal = TerminalEmulator(6, 2)

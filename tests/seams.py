@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import processes
 from sot_tui.base.disk import Disk
-from sot_tui.base.process_proof import ProcessRecord, current_process_record
+from sot_tui.base.process_proof import ProcessRecord, build_record_for_this_process
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -54,7 +54,7 @@ class MountedDisk(Disk):
     def __init__(self, mountinfo: bytes = FRESH_MOUNT) -> None:
         self.mountinfo = mountinfo
 
-    def mount_table(self) -> bytes:
+    def read_mount_table(self) -> bytes:
         return self.mountinfo
 
     def is_on_local_mount(self, path: str) -> bool:
@@ -110,13 +110,13 @@ class Process:
     def pid(self) -> int:
         return self._pid
 
-    def start_time(self, pid: int) -> str | None:
+    def read_process_start_time(self, pid: int) -> str | None:
         return self.machine.running.get(pid)
 
-    def status(self, pid):
+    def read_process_status(self, pid):
         return processes.read_process_status(pid)
 
-    def arguments(self, pid):
+    def read_process_arguments(self, pid):
         return processes.read_arguments(pid)
 
     def next_temp_file_number(self) -> int:
@@ -124,4 +124,4 @@ class Process:
         return self._serial
 
     def record(self) -> ProcessRecord:
-        return current_process_record(self, fresh_reads=True)
+        return build_record_for_this_process(self, fresh_reads=True)

@@ -16,7 +16,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.session import identity, joining
 
 if TYPE_CHECKING:
-    from sot_tui.session.identity import PinnedIdentity, SessionIdentity
+    from sot_tui.session.identity import FixedSelfFileAndProject, SessionIdentity
 
 NOW = 1_767_323_045.0
 """2026-01-02T03:04:05Z, the current time in every fake session."""
@@ -38,13 +38,13 @@ class Machine(SystemProcessInfo):
     def pid(self) -> int:
         return self.PID
 
-    def start_time(self, pid: int) -> str | None:
+    def read_process_start_time(self, pid: int) -> str | None:
         return "77" if pid == self.PID else None
 
-    def status(self, pid):
+    def read_process_status(self, pid):
         return ProcessStatus(pid + 1 if pid - self.PID < len(self.above) else 0, "x")
 
-    def arguments(self, pid):
+    def read_process_arguments(self, pid):
         return (["sot-tui"], *self.above)[pid - self.PID]
 
 
@@ -87,7 +87,10 @@ class Session:
     @property
     def slot(self) -> Path:
         """The path of the session's default self file."""
-        return Path(self.home.identity_folder) / f"box-a__{self.environ.get('SOT_WORKSPACE_ID') or 'nopane'}.txt"
+        return (
+            Path(self.home.session_identity_files_folder)
+            / f"box-a__{self.environ.get('SOT_WORKSPACE_ID') or 'nopane'}.txt"
+        )
 
     def claims(self, text: str, path: Path | None = None) -> Session:
         """Write `text` to the self file, replacing `{root}` with the project folder."""
@@ -127,16 +130,20 @@ class Session:
         found: dict[str, Any] = json.loads(Path(self.home.registry_path).read_text(encoding="utf-8"))["agents"]
         return found
 
-    def who_am_i(self, pin: PinnedIdentity | None = None) -> SessionIdentity:
+    def who_am_i(self, pin: FixedSelfFileAndProject | None = None) -> SessionIdentity:
         """Return the session's identity."""
         return identity.resolve_identity(self.home, self.environ, str(self.cwd), pin)
 
     def join(
-        self, name: str = "", *, repin: bool = False, pin: PinnedIdentity | None = None
+        self, name: str = "", *, repin: bool = False, pin: FixedSelfFileAndProject | None = None
     ) -> joining.JoinSuccess | joining.JoinFailure:
-        return joining.join(self.home, self.environ, str(self.cwd), joining.JoinRequest(name, (), repin), pin)
+        return joining.register_session(
+            self.home, self.environ, str(self.cwd), joining.JoinRequest(name, (), repin), pin
+        )
 
-    def joined(self, name: str = "", *, repin: bool = False, pin: PinnedIdentity | None = None) -> joining.JoinSuccess:
+    def joined(
+        self, name: str = "", *, repin: bool = False, pin: FixedSelfFileAndProject | None = None
+    ) -> joining.JoinSuccess:
         """Join, and assert that it succeeds."""
         outcome = self.join(name, repin=repin, pin=pin)
         assert isinstance(outcome, joining.JoinSuccess), outcome

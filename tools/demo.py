@@ -32,7 +32,7 @@ from demo_session import CAST, YOU, dead_lock_stands, has_joined
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
-from sot_tui.base.process_proof import SystemProcessInfo, current_process_record
+from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm import mounts, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import CreateRow
@@ -87,7 +87,9 @@ def _die_with_the_lock(folder: Path) -> None:
         fcntl.flock(turn, fcntl.LOCK_EX)
         held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
         if isinstance(held, registry_lock.HeldRegistryLock):
-            (folder / "fallen").write_text(f"{home.lock_path}\n{held.record.lock_file_line}", encoding="utf-8")
+            (folder / "fallen").write_text(
+                f"{home.lock_path}\n{held.record.serialized_lock_file_line}", encoding="utf-8"
+            )
         os._exit(0)
 
 
@@ -134,7 +136,7 @@ class Demo:
         (settings / "agents/claude.toml").write_text(f"program = {program}\nstart = {start}\n", encoding="utf-8")
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}"
         ensure_comm_home(self.home)
-        return mounts.record_lock_manager(self.home, named_hub=True).error
+        return mounts.write_lock_manager_file_if_hub(self.home, named_hub=True).error
 
     def _project(self, name: str) -> str:
         """Make a repository, or a worktree of one that came before; without git, a plain folder."""
@@ -153,8 +155,8 @@ class Demo:
 
     def proves_deaths(self) -> bool:
         """Tell whether a dead holder's lock can be cleared here; where it cannot, nobody dies."""
-        return current_process_record(
-            self.home.procs, fresh_reads=mounts.comm_home_guarantees_fresh_reads(self.home)
+        return build_record_for_this_process(
+            self.home.procs, fresh_reads=mounts.is_message_folder_never_read_stale(self.home)
         ).has_all_identity_fields
 
     # -- the processes -----------------------------------------------------------------------------------------------
@@ -162,7 +164,7 @@ class Demo:
     async def start_rows(self) -> str:
         """Start the rows by an engine of our own, which the dashboard's takes them over from; return why not."""
         columns, lines = os.get_terminal_size() if os.isatty(1) else (120, 40)
-        size = layout.choose_window_split(columns, lines, len(CAST), 0).terminal_size(columns, lines - 3)
+        size = layout.choose_window_split(columns, lines, len(CAST), 0).get_focused_terminal_size(columns, lines - 3)
         async with Engine(self.home, os.environ, window=False) as engine:
             until = time.monotonic() + ROW_SECS
             while engine.rows is None and time.monotonic() < until:  # noqa: ASYNC110  (a fact of another task)
@@ -238,9 +240,9 @@ class Demo:
 async def _end_row(lane_socket: str) -> None:
     with suppress(CapsuleUnreachable, CapsuleVersionMismatch):
         lane = await CapsuleClient.open(lane_socket)
-        capsule = (await lane.status()).pid
+        capsule = (await lane.fetch_terminal_status()).pid
         try:
-            await lane.end("the demo is over")
+            await lane.request_agent_stop("the demo is over")
             async with asyncio.timeout(GENTLE_SECS):
                 await lane.closed.wait()
         except TimeoutError:
@@ -263,7 +265,7 @@ _FOLDERS = {
 def _own_folder() -> Path:
     """Make the folder, where a death can be proved if that is anywhere."""
     bases = [base for base in BASES if os.access(base, os.W_OK)] or [tempfile.gettempdir()]
-    proved = [base for base in bases if mounts.comm_home_guarantees_fresh_reads(CommHome(base))]
+    proved = [base for base in bases if mounts.is_message_folder_never_read_stale(CommHome(base))]
     return Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-demo-", dir=(proved or bases)[0])))
 
 

@@ -34,11 +34,11 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import frames, inbox, registry, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.client import ConfirmedMergeDetails, MergeChoices, MergeToQueue, MessageKind
+from sot_tui.engine.client import ConfirmedMergeRequest, MessageKind, UserConfirmedMergePlan, UserMergeOptions
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.merges import MergeProgress, MergeState
-from sot_tui.fleet.state import session_key, terminal_list_key
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.state import make_agent_key_for_session, make_agent_key_for_terminal
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.messages.mail import InboxScreen
@@ -126,7 +126,9 @@ def _session(folder: Path, name: str, turn: Turn) -> Session:
         transcript.call("Bash", command=turn.words)
     report = StatusReport({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.sign, IDLE), "", FILE, NOW - 95)
     session = Session("claude", name, f"/src/{name}", report=report, place=turn.place)
-    return follower.summarise_records(transcript.path.read_bytes(), claude_log.FORMAT).apply_to_session(session, 0)
+    return follower.summarise_records(transcript.path.read_bytes(), claude_log.FORMAT).add_summary_fields_to_session(
+        session, 0
+    )
 
 
 def _scene(folder: Path) -> Scene:
@@ -135,7 +137,7 @@ def _scene(folder: Path) -> Scene:
     rows, sessions = dict(scene.fleet.rows), {}
     for name, turn in DAY.items():
         session = _session(folder, name, turn)
-        sessions[session_key(session) if turn.place else terminal_list_key(name)] = session
+        sessions[make_agent_key_for_session(session) if turn.place else make_agent_key_for_terminal(name)] = session
         if row := rows.get(name):
             says = f"approve Bash: {turn.words}" if turn.sign == "?" else ""
             report = row.report._replace(state=session.report.state, says=says, since=NOW - 240)
@@ -189,9 +191,9 @@ class Box(SystemProcessInfo):
         """Return the first one of every Linux."""
         return "4026531836"
 
-    def start_time(self, pid: int) -> str | None:
+    def read_process_start_time(self, pid: int) -> str | None:
         """Return a process's start; the one that died with the lock is gone."""
-        return None if pid == Mortal.PID else super().start_time(pid)
+        return None if pid == Mortal.PID else super().read_process_start_time(pid)
 
 
 class Mortal(Box):
@@ -203,9 +205,9 @@ class Mortal(Box):
         """Return its number."""
         return self.PID
 
-    def start_time(self, pid: int) -> str | None:
+    def read_process_start_time(self, pid: int) -> str | None:
         """Return its start."""
-        return "88231" if pid == self.PID else super().start_time(pid)
+        return "88231" if pid == self.PID else super().read_process_start_time(pid)
 
 
 class Stage:
@@ -235,7 +237,7 @@ class Stage:
                 "status_at": format_timestamp(now - 132),
             }
             facts = {"state": "done", "done": True} if turn.sign == "+" else {"state": "idle"}
-            book.agents[f"{name}-{BOX}"] = entry | facts
+            book.entries_by_handle[f"{name}-{BOX}"] = entry | facts
         return True
 
     def _file(self, message: Message) -> None:
@@ -297,8 +299,8 @@ class Shot:
     async def select(self, handle: str) -> None:
         """Select a handle as a person does, by keys."""
         lines = self.pilot.app.screen.query_one("#fleet", LineList)
-        for _ in lines.keys:
-            if lines.selected == handle:
+        for _ in lines.line_keys:
+            if lines.selected_key == handle:
                 return
             await self.pilot.press("j")
         raise SystemExit(f"{handle} is not listed\n{self.text}")
@@ -389,8 +391,8 @@ def store_merges(stage: Stage) -> None:
     jobs = []
     for number, name in enumerate(("docs", "parser", "billing", "mobile")):
         failed, branch = name == "billing", f"wt/{name}"
-        shown = ConfirmedMergeDetails(
-            terminal_list_key(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main"
+        shown = UserConfirmedMergePlan(
+            make_agent_key_for_terminal(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main"
         )
         state, text = (
             (MergeState.FAILED, "The check failed (exit 2)")
@@ -398,8 +400,8 @@ def store_merges(stage: Stage) -> None:
             else (MergeState.MERGED, f"Merged {branch} into main")
         )
         names = (shown.agent, name, branch, shown.target, shown.repository)
-        progress = MergeProgress(name, *names, "batch", state, text, NOW - 200 + 50 * number, has_fix_prompt=failed)
-        job = MergeJob(progress, MergeToQueue(shown, MergeChoices("merge")), "the user")
+        progress = MergeQueueEntry(name, *names, "batch", state, text, NOW - 200 + 50 * number, has_fix_prompt=failed)
+        job = MergeJob(progress, ConfirmedMergeRequest(shown, UserMergeOptions("merge")), "the user")
         jobs.append(job._replace(output=FAILING, fix_prompt=PROMPT.replace("wt/ledger", branch)) if failed else job)
     MergeJobFile(stage.home.disk, os.environ).save(jobs)
 

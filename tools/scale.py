@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from bench.shared.fleets import fill
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.registry import LIVE_SECS, Registry, RegistryWritten, update_registry
+from sot_tui.comm.registry import LIVE_SECS, Registry, RegistryWriteSucceeded, update_registry
 from sot_tui.comm.registry_lock import POLL_S, RegistryLockTimeout
 from sot_tui.engine.liveness import PASS_SECS
 from sot_tui.hooks.heartbeat import MIN_INTERVAL_SECS
@@ -228,12 +228,12 @@ def measured(folder: Path) -> tuple[Hold, dict[int, int]]:
 
 def _written(home: CommHome, change: Callable[[Registry], bool]) -> None:
     outcome = update_registry(home, change, RegistryLockTimeout.RULED)
-    if not isinstance(outcome, RegistryWritten):
+    if not isinstance(outcome, RegistryWriteSucceeded):
         raise SystemExit(f"the registry could not be written: {outcome}")
 
 
 def _stamp(number: int, book: Registry) -> bool:
-    book.agents["project-7-box"]["last_seen"] = f"2026-05-29T18:{number:02}:00Z"
+    book.entries_by_handle["project-7-box"]["last_seen"] = f"2026-05-29T18:{number:02}:00Z"
     return True
 
 

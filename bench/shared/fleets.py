@@ -38,9 +38,9 @@ class Fleet:
         self.home = CommHome(str(folder / "comm"), disk) if disk else CommHome(str(folder / "comm"))
         self.handles = [f"Project-{number:04}-{host}" for number in range(handles)]
         ensure_comm_home(self.home)
-        mounts.record_lock_manager(self.home, named_hub=True)
+        mounts.write_lock_manager_file_if_hub(self.home, named_hub=True)
         written = registry.update_registry(self.home, self._join_all, registry.RegistryLockTimeout.RULED)
-        assert isinstance(written, registry.RegistryWritten), written
+        assert isinstance(written, registry.RegistryWriteSucceeded), written
         for number, handle in enumerate(self.handles):
             self._mail(handle, read=number % 5 != 0)
 
@@ -61,19 +61,19 @@ class Fleet:
 
         def change(book: registry.Registry) -> bool:
             for handle, facts in said.items():
-                entry = book.agents[handle] | facts
-                book.agents[handle] = {key: value for key, value in entry.items() if value is not None}
+                entry = book.entries_by_handle[handle] | facts
+                book.entries_by_handle[handle] = {key: value for key, value in entry.items() if value is not None}
             return True
 
         written = registry.update_registry(self.home, change, registry.RegistryLockTimeout.RULED)
-        assert isinstance(written, registry.RegistryWritten), written
+        assert isinstance(written, registry.RegistryWriteSucceeded), written
 
     def _join_all(self, book: registry.Registry) -> bool:
         now = time.time()
         for number, handle in enumerate(self.handles):
             state = _STATES[number % len(_STATES)]
             facts = {"working": {"floor": "user"}, "waiting": {"waiting": "for CI"}}.get(state, {})
-            book.agents[handle] = {
+            book.entries_by_handle[handle] = {
                 "host": self.host,
                 "workspace_id": f"ws-{number:08x}",
                 "repo": f"Project-{number:04}",
@@ -110,7 +110,7 @@ def _put(path: str, data: bytes) -> None:
 def fill(agents: int, book: registry.Registry, box: str = "box") -> bool:
     """Put so many sessions at work into a registry."""
     for number in range(agents):
-        book.agents[f"project-{number}-{box}"] = {
+        book.entries_by_handle[f"project-{number}-{box}"] = {
             "host": box,
             "workspace_id": f"ws-{number:08x}",
             "repo": f"project-{number}",

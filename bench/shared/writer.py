@@ -18,14 +18,14 @@ def main() -> None:
     home, pause = CommHome(sys.argv[1]), 1 / float(sys.argv[2])
     book = registry.read_registry(home)
     assert isinstance(book, registry.Registry)
-    handles = sorted(book.agents)
+    handles = sorted(book.entries_by_handle)
     due, number = time.monotonic(), 0
     while not select.select([0], [], [], max(0.0, due - time.monotonic()))[0]:
         due, number = max(due + pause, time.monotonic() - 1), number + 1
 
         def change(found: registry.Registry, number: int = number) -> bool:
-            found.agents[handles[number % (len(handles) - 1)]]["summary"] = f"step {number}"
-            found.agents[handles[-1]]["writes"] = number
+            found.entries_by_handle[handles[number % (len(handles) - 1)]]["summary"] = f"step {number}"
+            found.entries_by_handle[handles[-1]]["writes"] = number
             return True
 
         registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)

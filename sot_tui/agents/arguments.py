@@ -71,7 +71,7 @@ def select_arguments_for_restart(table: AgentDefinition, argv: Sequence[str]) ->
     """Return the arguments to reuse on restart, dropping prompts and options that apply to one start only."""
     options = table.options
     once = f"{options.prompts} {options.selectors} {options.once} {options.batch}"
-    return _flatten_arguments(
+    return _arguments_to_argv(
         argument
         for argument in parse_arguments(table, argv)
         if (not argument.matches_any_option(once) if argument.option else not options.takes_prompt)
@@ -82,7 +82,7 @@ def strip_permission_mode(table: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments without those that set the permission mode."""
     head, tail = split_at_double_dash(argv)
     return (
-        *_flatten_arguments(
+        *_arguments_to_argv(
             argument
             for argument in parse_arguments(table, head)
             if not argument.matches_any_option(table.options.modes)
@@ -98,7 +98,9 @@ def has_option_or_subcommand(table: AgentDefinition, argv: Sequence[str], names:
     return subcommand in names.split() or any(argument.matches_any_option(names) for argument in parsed)
 
 
-def detect_interactive_agent(command: Sequence[str], tables: Mapping[str, AgentDefinition]) -> AgentDefinition | None:
+def find_interactive_agent_in_command(
+    command: Sequence[str], tables: Mapping[str, AgentDefinition]
+) -> AgentDefinition | None:
     """Return the agent that a command starts interactively, or None (as for `claude -p …` or `codex login`)."""
     program = command[0].rpartition("/")[2] if command else ""
     for table in tables.values():
@@ -108,7 +110,7 @@ def detect_interactive_agent(command: Sequence[str], tables: Mapping[str, AgentD
     return None
 
 
-def find_argument_error(table: AgentDefinition, argv: Sequence[str], *, from_user: bool) -> str | None:
+def find_agent_start_argument_error(table: AgentDefinition, argv: Sequence[str], *, from_user: bool) -> str | None:
     """Return an error message if an agent may not be started with these arguments, otherwise None.
 
     Only the user may prompt an agent, so unless `from_user` is set, anything that could be read as a prompt is an
@@ -135,5 +137,5 @@ def _is_option(arg: str) -> bool:
     return name.startswith("-") and name.lstrip("-")[:1].isalpha() and name.split() == [name]
 
 
-def _flatten_arguments(arguments: Iterable[CliArgument]) -> Argv:
+def _arguments_to_argv(arguments: Iterable[CliArgument]) -> Argv:
     return tuple(arg for argument in arguments for arg in argument.words)

@@ -1,6 +1,6 @@
 """The definition of Claude Code, which reports its state to the terminal and also writes it to a per-session file."""
 
-from sot_tui.agents.definition import DAY_S, NOTIFY, AgentDefinition, CliOptions, HookSpec
+from sot_tui.agents.definition import DAY_S, NOTIFY, AgentCliOptionKinds, AgentDefinition, HookSpec
 
 ASK_TOOL = "AskUserQuestion"
 """The tool that Claude Code calls to ask the user a question."""
@@ -44,7 +44,7 @@ TABLE = AgentDefinition(
         ("limit", r"limit to reset|(?:hit|reached) your .*limit"),
     ),
     package="@anthropic-ai/claude-code",
-    options=CliOptions(
+    options=AgentCliOptionKinds(
         switches="--allow-account-switch --allow-dangerously-skip-permissions --ax-screen-reader --bare --brief "
         "--chrome -c --continue --dangerously-skip-permissions --disable-slash-commands --fork-session --ide "
         "--exclude-dynamic-system-prompt-sections --no-chrome --restricted --safe-mode --strict-mcp-config --tmux "

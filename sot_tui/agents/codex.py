@@ -1,6 +1,6 @@
 """The definition of Codex. Its status reports carry a state but no text, and it chooses its own conversation ids."""
 
-from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
+from sot_tui.agents.definition import DAY_S, AgentCliOptionKinds, AgentDefinition, HookSpec
 
 SERVER, SHARED, _UNIX = "app-server", "--managed-daemon", "unix://"
 """The arguments that start a Codex server, and that mark the server shared by ordinary sessions."""
@@ -41,7 +41,7 @@ TABLE = AgentDefinition(
         ("plan", r"\AImplement this plan\?"),
     ),
     package="@openai/codex",
-    options=CliOptions(
+    options=AgentCliOptionKinds(
         switches="--all --approve-for-me --cloud --dangerously-bypass-approvals-and-sandbox --full-auto --last "
         "--dangerously-bypass-hook-trust --include-non-interactive --no-alt-screen --no-daemon --oss --search "
         "--strict-config --worktree --yolo",

@@ -49,7 +49,9 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
     Raises OSError if it cannot be read.
     """
     try:
-        stored_id = home.disk.read_up_to(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()
+        stored_id = (
+            home.disk.read_with_size_limit(f"{row_folder}/{FILE}.{agent}", 1024).decode("ascii", "replace").strip()
+        )
     except FileNotFoundError:
         return None
     return stored_id if is_valid_conversation_id(stored_id) else ""
@@ -63,7 +65,7 @@ def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversat
     if read_conversation_id(home, row_folder, agent) != conversation:
         _write_file_in_row_folder(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
         with suppress(FileNotFoundError):
-            current = home.disk.read_up_to(f"{row_folder}/{_ARGUMENTS}.{agent}", _HEAD_BYTES)
+            current = home.disk.read_with_size_limit(f"{row_folder}/{_ARGUMENTS}.{agent}", _HEAD_BYTES)
             if conversation:
                 _write_file_in_row_folder(
                     home, row_folder, f"{_ARGUMENTS}.{agent}.{conversation}", os.fsdecode(current)
@@ -81,7 +83,7 @@ def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversat
             _write_file_in_row_folder(home, row_folder, file, "".join(f"{arg}\0" for arg in argv))
 
 
-def read_last_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
+def read_last_used_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
     """Return the extra command-line arguments with which a conversation last ran. Raises OSError.
 
     The state folders of all agent terminals (rows) are searched, even those of removed terminals.
@@ -89,17 +91,19 @@ def read_last_extra_arguments(home: CommHome, rows_folder: str, agent: str, conv
     from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
     files = glob(f"{escape(rows_folder)}/*/{_ARGUMENTS}.{escape(agent)}.{conversation}")
-    data = home.disk.read_up_to(max(files, key=os.path.getmtime), _HEAD_BYTES) if files else b""
+    data = home.disk.read_with_size_limit(max(files, key=os.path.getmtime), _HEAD_BYTES) if files else b""
     return tuple(os.fsdecode(data).split("\0")[:-1])
 
 
-def read_config_folder(home: CommHome, row_folder: str, agent: str) -> str:
+def read_stored_agent_config_folder(home: CommHome, row_folder: str, agent: str) -> str:
     """Return the agent's config folder as recorded in a terminal's state folder, or "" if none is recorded.
 
     Raises OSError.
     """
     try:
-        return os.fsdecode(home.disk.read_up_to(f"{row_folder}/{FILE}-folder.{agent}", 8192)).replace("\0", "")
+        return os.fsdecode(home.disk.read_with_size_limit(f"{row_folder}/{FILE}-folder.{agent}", 8192)).replace(
+            "\0", ""
+        )
     except FileNotFoundError:
         return ""
 
@@ -117,7 +121,7 @@ def store_reported_conversation_id(
     if is_valid_conversation_id(reported) and os.path.isdir(row_folder):
         with suppress(OSError):
             store_conversation_id(home, row_folder, agent, reported)
-            if folder and folder != read_config_folder(home, row_folder, agent):
+            if folder and folder != read_stored_agent_config_folder(home, row_folder, agent):
                 _write_file_in_row_folder(home, row_folder, f"{FILE}-folder.{agent}", folder)
 
 
@@ -160,7 +164,9 @@ def find_conversation_for_legacy_row(table: AgentDefinition, folder: str, root: 
     The result is the newest conversation that is in the terminal's working directory, was written after the terminal
     was created, and begins with the start prompt that sot-tui sent back then. Returns "" if there is none.
     """
-    cwd_fields = [f'"cwd":{jsonline.encode(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))]
+    cwd_fields = [
+        f'"cwd":{jsonline.encode_strict_json(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))
+    ]
     candidates = []
     for path in find_transcript_files(table, folder, "*") if table.conversation else ():
         match = re.search(r"([0-9a-f-]{36})\.jsonl$", path)

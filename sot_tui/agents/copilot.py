@@ -3,7 +3,7 @@
 Copilot writes an event log for each session. It sends progress escape sequences only to terminals that it recognizes.
 """
 
-from sot_tui.agents.definition import DAY_S, AgentDefinition, CliOptions, HookSpec
+from sot_tui.agents.definition import DAY_S, AgentCliOptionKinds, AgentDefinition, HookSpec
 
 TABLE = AgentDefinition(
     key="copilot",
@@ -17,7 +17,7 @@ TABLE = AgentDefinition(
     progress=(("working", "[13]"), ("idle", "0")),
     headings=(("trust", r"\AConfirm folder trust"),),
     package="@github/copilot",
-    options=CliOptions(
+    options=AgentCliOptionKinds(
         lists="--allow-tool --deny-tool --available-tools --excluded-tools --secret-env-vars --allow-url --deny-url",
         prompts="-i --interactive -p --prompt --attachment",
         selectors="-r --resume --continue --session-id --connect",

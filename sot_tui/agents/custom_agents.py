@@ -31,22 +31,22 @@ _PATTERNS = frozenset({"titles", "progress", "screen"})
 _RESERVED_NAMES = frozenset({catalog.SHELL.key, catalog.SHELL.name, "command"})
 
 
-class LoadedAgents(NamedTuple):
+class LoadedAgentDefinitions(NamedTuple):
     """All agent definitions, and the error for each rejected file, both by agent key."""
 
     tables: Mapping[str, AgentDefinition] = catalog.BUILT_IN
     errors: Mapping[str, str] = {}
 
 
-def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgents:
+def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgentDefinitions:
     """Load the built-in agent definitions, merged with the user's definition files."""
     folder = catalog.custom_agents_folder(environ)
     try:
         names = sorted(name for name in disk.listdir(folder) if name.endswith(".toml") and not name.startswith("."))
     except FileNotFoundError:
-        return LoadedAgents()
+        return LoadedAgentDefinitions()
     except OSError as error:
-        return LoadedAgents(errors={"": f"{folder} could not be read: {error.strerror}"})
+        return LoadedAgentDefinitions(errors={"": f"{folder} could not be read: {error.strerror}"})
     tables, errors = dict(catalog.BUILT_IN), {}
     for name in names:
         key, path = name.removesuffix(".toml"), f"{folder}/{name}"
@@ -62,7 +62,7 @@ def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgen
         else:
             table = tables.get(key) or AgentDefinition(key, key, key, joins_as=key)
             tables[key] = table._replace(**{field: _collection_to_tuple(value) for field, value in fields.items()})
-    return LoadedAgents(tables, errors)
+    return LoadedAgentDefinitions(tables, errors)
 
 
 def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, Any]) -> str:
@@ -71,25 +71,25 @@ def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, An
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
         return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
     if unknown := config.format_unknown_key_warnings(
-        path, fields, KEYS, lambda name: config.format_toml_key_line_number(path, disk, name)
+        path, fields, KEYS, lambda name: config.format_line_number_of_toml_key(path, disk, name)
     ):
         return unknown[0]
     for field, value in fields.items():
         if error := _find_field_value_error(field, value):
-            return f"{path}: {field} {error}{config.format_toml_key_line_number(path, disk, field)}"
+            return f"{path}: {field} {error}{config.format_line_number_of_toml_key(path, disk, field)}"
     return ""
 
 
 def _find_field_value_error(field: str, value: Any) -> str:
     """Validate one field of an agent file. Returns the error to print after the field's name, or "" if it is valid."""
     if field in _LISTS:
-        is_valid = isinstance(value, list) and all(map(_is_valid_string, value))
+        is_valid = isinstance(value, list) and all(map(_is_string_without_nul, value))
         return "" if is_valid else 'must be a list of strings, like ["--model", "small"]'
     if field not in {*_PATTERNS, "environment"}:
-        if not _is_valid_string(value):
+        if not _is_string_without_nul(value):
             return "must be a string"
         return "must not be empty" if field in {"name", "program"} and not value.strip() else ""
-    if not isinstance(value, dict) or not all(map(_is_valid_string, value.values())):
+    if not isinstance(value, dict) or not all(map(_is_string_without_nul, value.values())):
         return f"must be a table of strings, below a line [{field}]"
     if field in _PATTERNS:
         return next((error for state, pattern in value.items() if (error := _find_regex_error(state, pattern))), "")
@@ -108,7 +108,7 @@ def _find_regex_error(state: str, pattern: str) -> str:
     return ""
 
 
-def _is_valid_string(value: object) -> bool:
+def _is_string_without_nul(value: object) -> bool:
     return isinstance(value, str) and "\0" not in value
 
 

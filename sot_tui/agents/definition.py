@@ -35,7 +35,7 @@ class HookSpec(NamedTuple):
     """The hook runs in the background, and starts a turn by exiting with code 2."""
 
 
-class CliOptions(NamedTuple):
+class AgentCliOptionKinds(NamedTuple):
     """Classifies an agent's command-line options. Each string is a space-separated list of names."""
 
     switches: str = ""
@@ -122,7 +122,7 @@ class AgentDefinition(NamedTuple):
     """The npm package name."""
     older_packages: Argv = ()
     """The names under which earlier versions were published."""
-    options: CliOptions = CliOptions()
+    options: AgentCliOptionKinds = AgentCliOptionKinds()
     modes: Pairs = ()
     """If we must restore the permission mode: the modes, strictest first, each with a pattern for its footer."""
     mode_key: str = ""

@@ -1,6 +1,6 @@
 """The definition of Gemini CLI, which reports its state only in the window title."""
 
-from sot_tui.agents.definition import AgentDefinition, CliOptions, HookSpec
+from sot_tui.agents.definition import AgentCliOptionKinds, AgentDefinition, HookSpec
 
 _FOOTER = r"^ *%s.*\n[▄╭─].*\n[ │]*[>*] [^▄╭]*\Z"
 """The mode is shown just above the input box."""
@@ -16,7 +16,7 @@ TABLE = AgentDefinition(
     titles=(("blocked", r"^✋ +Action Required"), ("working", r"^[✦⏲] "), ("idle", r"^◇ +Ready")),
     headings=(("question", r"\AAnswer Questions"),),
     package="@google/gemini-cli",
-    options=CliOptions(
+    options=AgentCliOptionKinds(
         switches="-d --debug --skip-trust -s --sandbox -y --yolo --screen-reader --raw-output --accept-raw-output-risk",
         prompts="-p --prompt -i --prompt-interactive --promptInteractive --query",
         selectors="-r --resume --session-id --session-file",

@@ -59,7 +59,7 @@ _SHELL, _VIM = "its input box is in shell mode", "its input box is in vim's norm
 _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
-def _build_last_screen_entry_regex(entry: str, later: str) -> str:
+def _build_regex_for_last_matching_line(entry: str, later: str) -> str:
     """Return a regex for a screen line that starts with `entry` and has no line starting with `later` below it."""
     return rf"(?m)^(?:{entry}).*(?:\n(?!{later}).*)*\Z"
 
@@ -78,8 +78,8 @@ STYLES = {
         before_bang=" ",
         piece=r"[^\n]{1,350}\n?|\n",
         stops=(
-            (ESC, _build_last_screen_entry_regex(r".{0,6}Interrupted ·", "[●❯]")),
-            (ERROR, _build_last_screen_entry_regex(r".{0,6}API Error", "[●❯]")),
+            (ESC, _build_regex_for_last_matching_line(r".{0,6}Interrupted ·", "[●❯]")),
+            (ERROR, _build_regex_for_last_matching_line(r".{0,6}API Error", "[●❯]")),
         ),
     ),
     codex.TABLE.key: InputBoxStyle(
@@ -92,8 +92,8 @@ STYLES = {
         modes=((_VIM, r"\b(?:NORMAL|REPLACE)\b|Vim: (?:Normal|Replace)"),),
         before_bang=" ",
         stops=(
-            (ESC, _build_last_screen_entry_regex("■ Conversation interrupted", "[•›■]")),
-            (ERROR, _build_last_screen_entry_regex("■ ", "[•›]")),
+            (ESC, _build_regex_for_last_matching_line("■ Conversation interrupted", "[•›■]")),
+            (ERROR, _build_regex_for_last_matching_line("■ ", "[•›]")),
         ),
     ),
     gemini.TABLE.key: InputBoxStyle(
@@ -107,8 +107,8 @@ STYLES = {
         menu_for="/.+",
         menu_entry=r" {1,3}([a-z][\w:.-]*)(?:  |$| \[)",
         stops=(
-            (ESC, _build_last_screen_entry_regex("ℹ Request cancelled", "✦| [>*] ")),
-            (ERROR, _build_last_screen_entry_regex("✕ |ℹ This request failed", "✦| [>*] ")),
+            (ESC, _build_regex_for_last_matching_line("ℹ Request cancelled", "✦| [>*] ")),
+            (ERROR, _build_regex_for_last_matching_line("✕ |ℹ This request failed", "✦| [>*] ")),
         ),
     ),
     copilot.TABLE.key: InputBoxStyle(
@@ -121,8 +121,8 @@ STYLES = {
         modes=(_VIM_MODES, (_SHELL, r"(?m)^Execute shell command|(?:^ |· )Shell\b")),
         before_bang=None,
         stops=(
-            (ESC, _build_last_screen_entry_regex(" ● Operation (?:cancelled|aborted)", " +[●❯] ")),
-            (ERROR, _build_last_screen_entry_regex(" ✗ ", " +[●❯] ")),
+            (ESC, _build_regex_for_last_matching_line(" ● Operation (?:cancelled|aborted)", " +[●❯] ")),
+            (ERROR, _build_regex_for_last_matching_line(" ✗ ", " +[●❯] ")),
         ),
     ),
     opencode.TABLE.key: InputBoxStyle(
@@ -137,7 +137,7 @@ STYLES = {
         aliases=(("clear", "new"), ("quit", "exit"), ("summarize", "compact")),
         stops=(
             (ESC, r"·\s+interrupted\Z"),
-            (ERROR, _build_last_screen_entry_regex(" +Error: ", " *┃| +Error: ")),
+            (ERROR, _build_regex_for_last_matching_line(" +Error: ", " *┃| +Error: ")),
             (ERROR, r"┃\n +▣ .*(?:\n(?! *┃).*)?\Z"),  # 1.x draws errors next to a bar, in place of the answer
             (ESC, r"▣ (?![^▣]*·\s+\d+(?:\.\d+)?(?:ms|s|m|h)\b)[^▣┃]*\Z"),  # and no duration after a refusal
         ),

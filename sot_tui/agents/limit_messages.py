@@ -33,7 +33,7 @@ def is_usage_limit_message(message: str) -> bool:
 
 
 @lru_cache(256)
-def parse_reset_time(message: str, sent_at: float) -> float:
+def parse_usage_limit_reset_time(message: str, sent_at: float) -> float:
     """Parse the reset time in `resets 7pm (Europe/Berlin)` or `try again at Dec 28th, 2026 7:05 PM`; 0 on failure."""
     from datetime import datetime, timedelta  # noqa: PLC0415  (only needed once a limit is hit)
     from zoneinfo import ZoneInfo  # noqa: PLC0415

@@ -8,7 +8,7 @@ from __future__ import annotations
 from sot_tui.base.light_typing import NamedTuple
 
 
-class FolderOccupant(NamedTuple):
+class AgentOrShellInFolder(NamedTuple):
     """An agent or shell that works in a folder, and whether it is busy."""
 
     name: str

@@ -1,6 +1,6 @@
 """The definition of opencode. opencode 2 reports its state; for opencode 1 the state is read from the screen."""
 
-from sot_tui.agents.definition import AgentDefinition, CliOptions
+from sot_tui.agents.definition import AgentCliOptionKinds, AgentDefinition
 
 TABLE = AgentDefinition(
     key="opencode",
@@ -16,7 +16,7 @@ TABLE = AgentDefinition(
     telltales=("OPENCODE", "OPENCODE_PID"),
     package="@opencode/cli",
     older_packages=("opencode-ai",),
-    options=CliOptions(
+    options=AgentCliOptionKinds(
         switches="--standalone --auto -c --continue --fork --print-logs --pure --mdns --mini --no-replay",
         selectors="-c --continue -s --session --fork",
         modes="--agent",

@@ -31,7 +31,7 @@ class _ObservedPermissionMode(NamedTuple):
     at: float
 
 
-def read_mode_from_screen(table: AgentDefinition, lines: Sequence[str]) -> str | None:
+def read_permission_mode_from_screen(table: AgentDefinition, lines: Sequence[str]) -> str | None:
     """Return the permission mode shown in an agent's footer, or None."""
     footer = "\n".join([line for line in lines if line][-FOOTER_LINES:])
     return next((mode for mode, pattern in table.modes if re.search(pattern, footer, re.MULTILINE)), None)
@@ -39,7 +39,7 @@ def read_mode_from_screen(table: AgentDefinition, lines: Sequence[str]) -> str |
 
 def store_permission_mode(disk: Disk, row_folder: str, table: AgentDefinition, mode: str) -> None:
     """Store the permission mode that an agent shows on its screen. Raises OSError."""
-    path = _mode_file_path(row_folder, table)
+    path = _permission_mode_file_path(row_folder, table)
     disk.replace(f"{path}.draft", path, f"{mode}\n".encode())
 
 
@@ -52,8 +52,8 @@ def find_last_permission_mode(
     was stored after the transcript was last written. Otherwise the stricter of the two wins.
     """
     order = [mode for mode, _ in table.modes]
-    shown = _read_stored_mode(disk, _mode_file_path(row_folder, table)) if row_folder else None
-    recorded = _read_transcript_mode(table, transcripts[0]) if transcripts and table.mode_key else None
+    shown = _read_stored_permission_mode(disk, _permission_mode_file_path(row_folder, table)) if row_folder else None
+    recorded = _read_permission_mode_from_log(table, transcripts[0]) if transcripts and table.mode_key else None
     if shown and recorded and shown.at > recorded.at:
         recorded = None
     return min((seen.mode for seen in (shown, recorded) if seen and seen.mode in order), key=order.index, default=None)
@@ -82,19 +82,19 @@ def build_resume_arguments(table: AgentDefinition, argv: Sequence[str], mode: st
     return (*others, *keep_allowed, table.options.modes.split()[0], mode)
 
 
-def _mode_file_path(row_folder: str, table: AgentDefinition) -> str:
+def _permission_mode_file_path(row_folder: str, table: AgentDefinition) -> str:
     return f"{row_folder}/conversation-mode.{table.key}"
 
 
-def _read_stored_mode(disk: Disk, path: str) -> _ObservedPermissionMode | None:
+def _read_stored_permission_mode(disk: Disk, path: str) -> _ObservedPermissionMode | None:
     with suppress(OSError):
         return _ObservedPermissionMode(
-            disk.read_up_to(path, 64).decode("ascii", "replace").strip(), disk.stat(path).st_mtime
+            disk.read_with_size_limit(path, 64).decode("ascii", "replace").strip(), disk.stat(path).st_mtime
         )
     return None
 
 
-def _read_transcript_mode(table: AgentDefinition, path: str) -> _ObservedPermissionMode | None:
+def _read_permission_mode_from_log(table: AgentDefinition, path: str) -> _ObservedPermissionMode | None:
     """Return the last permission mode recorded in a transcript, with the file's modification time."""
     import mmap  # noqa: PLC0415  (capsules do not read transcripts)
 

@@ -1,6 +1,6 @@
 """The definition of pi. pi 1 reports its state; for older releases the state is read from the on-screen spinner."""
 
-from sot_tui.agents.definition import AgentDefinition, CliOptions
+from sot_tui.agents.definition import AgentCliOptionKinds, AgentDefinition
 
 TABLE = AgentDefinition(
     key="pi",
@@ -16,7 +16,7 @@ TABLE = AgentDefinition(
     telltales=("PI_CODING_AGENT",),
     package="@earendil-works/pi-coding-agent",
     older_packages=("@mariozechner/pi-coding-agent",),
-    options=CliOptions(
+    options=AgentCliOptionKinds(
         switches="-c --continue -r --resume --no-session --no-tools -nt --no-builtin-tools -nbt --no-extensions -ne "
         "--no-mcp --no-skills -ns --no-prompt-templates -np --no-themes --no-context-files -nc --verbose --approve -a "
         "--no-approve -na --offline",

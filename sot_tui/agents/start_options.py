@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 Version = tuple[int, ...]
 
 
-class StartOptions(NamedTuple):
+class AgentHookLoadingOptions(NamedTuple):
     """The options that make an agent load sot-tui's hooks, skills and policies, for one run of the agent only.
 
     An empty field means that the agent has no such option.
@@ -55,7 +55,7 @@ class StartOptions(NamedTuple):
 
 
 _OPTIONS = {
-    claude.TABLE.key: StartOptions(
+    claude.TABLE.key: AgentHookLoadingOptions(
         summary="hooks, skills and the plugin for prompts",
         plugin="--plugin-dir",
         plugins_since=(2, 0, 25),
@@ -75,8 +75,8 @@ _OPTIONS = {
         cached_policy="remote-settings.json",
     ),
     # Codex asks whether to trust every hook. The rest is set through its server: see `doors/server_companion.py`.
-    codex.TABLE.key: StartOptions(summary="skills and permission to read its mail"),
-    copilot.TABLE.key: StartOptions(
+    codex.TABLE.key: AgentHookLoadingOptions(summary="skills and permission to read its mail"),
+    copilot.TABLE.key: AgentHookLoadingOptions(
         summary="hooks, skills and permission to read its mail",
         plugin="--plugin-dir",
         plugins_since=(1, 0, 0),
@@ -84,26 +84,26 @@ _OPTIONS = {
         deny="--deny-tool",
     ),
     # Gemini CLI accepts per-run hooks only from a file owned by root.
-    gemini.TABLE.key: StartOptions(
+    gemini.TABLE.key: AgentHookLoadingOptions(
         summary="permission to read its mail", policy="--policy", policy_folder="policies", policy_setting="policyPaths"
     ),
-    opencode.TABLE.key: StartOptions(summary="skills", config_variable="OPENCODE_CONFIG"),
-    pi.TABLE.key: StartOptions(summary="skills", skill="--skill", no_skills=("--no-skills", "-ns")),
+    opencode.TABLE.key: AgentHookLoadingOptions(summary="skills", config_variable="OPENCODE_CONFIG"),
+    pi.TABLE.key: AgentHookLoadingOptions(summary="skills", skill="--skill", no_skills=("--no-skills", "-ns")),
 }
 
 
-def get_start_options(table: AgentDefinition) -> StartOptions:
+def get_hook_loading_options(table: AgentDefinition) -> AgentHookLoadingOptions:
     """Return the options that make an agent load sot-tui's hooks, skills and policies. A custom agent has none."""
-    return _OPTIONS.get(table.key, StartOptions())
+    return _OPTIONS.get(table.key, AgentHookLoadingOptions())
 
 
 def list_hooks_supported_by_version(table: AgentDefinition, version: Version) -> tuple[HookSpec, ...]:
     """Return the hooks that a version of the agent accepts; an unknown version counts as the newest."""
-    since = dict(get_start_options(table).events_since)
+    since = dict(get_hook_loading_options(table).events_since)
     return tuple(entry for entry in table.hooks if not version or version >= since.get(entry.event, ()))
 
 
-def agent_setup_folder(environ: Mapping[str, str]) -> str:
+def agent_startup_files_folder(environ: Mapping[str, str]) -> str:
     """Return the folder of the plugin, settings and policy files that are passed to agents at start."""
     return f"{paths.tui_state_folder(environ)}/agent-setup"
 
@@ -113,4 +113,4 @@ def skills_folder(environ: Mapping[str, str]) -> str:
 
     The folder above it can be loaded as an agent plugin.
     """
-    return f"{agent_setup_folder(environ)}/sot-skills/skills"
+    return f"{agent_startup_files_folder(environ)}/sot-skills/skills"

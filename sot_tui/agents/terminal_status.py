@@ -70,12 +70,12 @@ def terminal_status_from_json(data: Any) -> TerminalStatus:
     return TerminalStatus(report.status_report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
 
 
-def derive_report_from_terminal_status(signs: TerminalStatus, table: AgentDefinition = ANY_AGENT) -> StatusReport:
+def terminal_status_to_status_report(signs: TerminalStatus, table: AgentDefinition = ANY_AGENT) -> StatusReport:
     """Derive the agent's state from its status report, or else its window title, or else its progress value."""
-    status = _normalize_status_report(signs.report) if signs.report.source else NO_REPORT
-    if not status.state and (state := _find_first_matching_state(table.titles, [signs.title])):
+    status = _apply_agent_rules_to_report(signs.report) if signs.report.source else NO_REPORT
+    if not status.state and (state := _find_state_matching_texts(table.titles, [signs.title])):
         status = status._replace(state=state, source=TITLE, since=signs.since)
-    if not status.state and (state := _find_first_matching_state(table.progress, [signs.progress])):
+    if not status.state and (state := _find_state_matching_texts(table.progress, [signs.progress])):
         status = status._replace(state=state, source=PROGRESS, since=signs.since)
     return status._replace(state=report.IDLE) if status.state == DONE and signs.viewed else status
 
@@ -88,29 +88,29 @@ def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
     return TerminalStatus(report.apply_osc_status_report(NO_REPORT, status, 0.0), title, viewed=True)
 
 
-def read_state_from_screen(lines: Sequence[str], table: AgentDefinition, now: float) -> StatusReport:
+def infer_agent_status_from_screen(lines: Sequence[str], table: AgentDefinition, now: float) -> StatusReport:
     """Derive a state from hints on the screen, for an agent that sends no status reports."""
-    state = _find_first_matching_state(table.screen, [line for line in lines if line][-LAST_LINES:])
+    state = _find_state_matching_texts(table.screen, [line for line in lines if line][-LAST_LINES:])
     return StatusReport(state, "", SCREEN, now) if state else NO_REPORT
 
 
-def _normalize_status_report(status: StatusReport) -> StatusReport:
+def _apply_agent_rules_to_report(status: StatusReport) -> StatusReport:
     """Return a status report with the corrections that are specific to the agent that sent it.
 
     Background tasks that are shell commands are marked as such, and status texts that carry no information are dropped.
     `working` becomes `done` if the text says that only background commands are still running.
     """
     table = catalog.find_agent_by_app_name(status.app) or catalog.SHELL
-    parts = tuple(part._replace(command=_matches_pattern(table.command_part, part.id)) for part in status.parts)
+    parts = tuple(part._replace(command=_text_matches_regex(table.command_part, part.id)) for part in status.parts)
     parts = tuple(part._replace(says="") if part.says in table.generic else part for part in parts)
     status = status._replace(says="") if status.says in table.generic else status
-    is_turn_over = status.state == WORKING and bool(parts) and _matches_pattern(table.turn_over, status.says)
+    is_turn_over = status.state == WORKING and bool(parts) and _text_matches_regex(table.turn_over, status.says)
     return status._replace(state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == table.vague)
 
 
-def _find_first_matching_state(patterns: Pairs, texts: Sequence[str]) -> str:
-    return next((state for state, pattern in patterns if any(_matches_pattern(pattern, text) for text in texts)), "")
+def _find_state_matching_texts(patterns: Pairs, texts: Sequence[str]) -> str:
+    return next((state for state, pattern in patterns if any(_text_matches_regex(pattern, text) for text in texts)), "")
 
 
-def _matches_pattern(pattern: str, text: str) -> bool:
+def _text_matches_regex(pattern: str, text: str) -> bool:
     return bool(pattern and text and re.search(pattern, text))

@@ -15,7 +15,7 @@ _ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file_
 
 
 @cache
-def version(package: str = "sot-tui", fallback: str = UNKNOWN) -> str:
+def get_package_version(package: str = "sot-tui", fallback: str = UNKNOWN) -> str:
     """Return the version of this program, or of another installed package."""
     if package == "sot-tui":
         return format_version(read_build_commit())

@@ -73,7 +73,7 @@ class SettingSpec(NamedTuple):
     """The allowed values of a CHOICE setting."""
 
     @property
-    def expected_format(self) -> str:
+    def valid_values_description(self) -> str:
         """A description of the valid values, for warnings."""
         return f"one of {', '.join(self.choices)}" if self.choices else self.kind.value
 
@@ -228,7 +228,7 @@ class Config(NamedTuple):
     def get_str(self, name: str) -> str:
         return str(self.values[name])
 
-    def get_lines(self, name: str) -> list[str]:
+    def get_setting_as_lines(self, name: str) -> list[str]:
         return self.get_str(name).splitlines()
 
     def get_bool(self, name: str) -> bool:
@@ -257,15 +257,17 @@ def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
             if value is None:
                 warnings.append(
                     f"{path}: {key.name!r} is not "
-                    f"{key.expected_format}{format_toml_key_line_number(path, disk, key.name)}"
+                    f"{key.valid_values_description}{format_line_number_of_toml_key(path, disk, key.name)}"
                 )
             else:
                 values[key.name], sources[key.name] = value, SettingSource.FILE
     warnings += format_unknown_key_warnings(
-        path, table, known, lambda name: format_toml_key_line_number(path, disk, name)
+        path, table, known, lambda name: format_line_number_of_toml_key(path, disk, name)
     )
     if not isinstance(bindings := table.get("keys", {}), dict):
-        warnings.append(f"{path}: 'keys' is not a table like [keys]{format_toml_key_line_number(path, disk, 'keys')}")
+        warnings.append(
+            f"{path}: 'keys' is not a table like [keys]{format_line_number_of_toml_key(path, disk, 'keys')}"
+        )
         bindings = None
     return Config(path, values, sources, tuple(warnings), unreadable=bool(error), key_bindings=bindings)
 
@@ -280,7 +282,7 @@ class SettingsFile:
 
     def _read_file_fingerprint(self) -> tuple[int, ...]:
         try:
-            info = Disk().target_stat(paths.settings_file(self._environ))
+            info = Disk().stat_following_links(paths.settings_file(self._environ))
         except (OSError, ValueError):
             return ()
         return info.st_ino, info.st_size, info.st_mtime_ns, info.st_ctime_ns
@@ -344,14 +346,14 @@ def normalize_key_spelling(table: Mapping[str, Any], known: Sequence[str]) -> di
     return result
 
 
-def format_toml_key_line_number(path: str, disk: Disk | None, *keys: str) -> str:
+def format_line_number_of_toml_key(path: str, disk: Disk | None, *keys: str) -> str:
     """Return ` (line N)`, where N is the line that sets a key in a TOML file, or "" if the key is not found.
 
     `keys` is the key's full path: the names of its enclosing tables, then its own name.
     """
     try:
         lines = (
-            text_encoding.decode_text((disk or Disk()).read_up_to(path, MAX_FILE_BYTES))
+            text_encoding.decode_text((disk or Disk()).read_with_size_limit(path, MAX_FILE_BYTES))
             .lower()
             .replace("-", "_")
             .replace("\r\n", "\n")
@@ -419,7 +421,7 @@ def quote_and_truncate(name: str) -> str:
 def read_toml(path: str, disk: Disk) -> tuple[dict[str, Any] | None, str]:
     """Return (contents, "") for a valid TOML file, (None, error) for an invalid one, (None, "") if it is missing."""
     try:
-        data = disk.read_up_to(path, MAX_FILE_BYTES)
+        data = disk.read_with_size_limit(path, MAX_FILE_BYTES)
     except FileNotFoundError:
         return None, ""
     except (OSError, ValueError) as error:

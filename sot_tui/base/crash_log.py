@@ -90,7 +90,7 @@ def _summarize_error(environ: Mapping[str, str], error: BaseException) -> str:
 
 
 def _append_log_entry(log: str, title: str, trace: str) -> None:
-    versions = f"sot-tui {about.version()}, Python {sys.version.split()[0]}, {sys.platform}"
+    versions = f"sot-tui {about.get_package_version()}, Python {sys.version.split()[0]}, {sys.platform}"
     data = f"{format_timestamp(time.time())} {title} ({versions}, pid {os.getpid()})\n{trace}\n".encode(
         errors="replace"
     )

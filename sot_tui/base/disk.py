@@ -26,7 +26,7 @@ MOUNTINFO = procfs.OWN_MOUNTS
 _CHUNK_BYTES = 1 << 20
 
 
-class NotRegularFile(OSError):
+class NotRegularFileError(OSError):
     """The path exists but is a pipe, socket or device instead of a regular file.
 
     As an OSError it is handled like any unreadable file. It never means that the file is missing.
@@ -48,7 +48,7 @@ class Disk:
         finally:
             self.close(descriptor)
 
-    def read_up_to(self, path: str, limit: int) -> bytes:
+    def read_with_size_limit(self, path: str, limit: int) -> bytes:
         """Read a whole file. Raises OSError (EFBIG) if it is larger than `limit` bytes."""
         descriptor = self.open(path, os.O_RDONLY)
         try:
@@ -59,22 +59,26 @@ class Disk:
     def open(self, path: str, flags: int) -> int:
         """Open a regular file without blocking. `O_CREAT` creates it with mode 0600.
 
-        Raises NotRegularFile for a pipe, socket or device, and IsADirectoryError for a folder. A symlink to a regular
-        file is followed, unless `O_NOFOLLOW` is set, in which case it also raises NotRegularFile.
+        Raises NotRegularFileError for a pipe, socket or device, and IsADirectoryError for a folder. A symlink to a
+        regular file is followed, unless `O_NOFOLLOW` is set, in which case it also raises NotRegularFileError.
         """
         try:
             descriptor = self._open_nonblocking(path, flags | os.O_CLOEXEC | os.O_NOCTTY)
         except OSError as error:
             # A socket, a pipe without a reader, or a symlink that must not be followed.
             if error.errno == errno.ENXIO or (error.errno == errno.ELOOP and flags & os.O_NOFOLLOW):
-                raise NotRegularFile(path) from error
+                raise NotRegularFileError(path) from error
             raise
         if not flags & os.O_EXCL:  # a newly created file is always regular
             try:
                 mode = os.fstat(descriptor).st_mode
                 if not stat.S_ISREG(mode):
                     is_folder = stat.S_ISDIR(mode)
-                    raise OSError(errno.EISDIR, os.strerror(errno.EISDIR), path) if is_folder else NotRegularFile(path)
+                    raise (
+                        OSError(errno.EISDIR, os.strerror(errno.EISDIR), path)
+                        if is_folder
+                        else NotRegularFileError(path)
+                    )
             except OSError:
                 os.close(descriptor)
                 raise
@@ -113,14 +117,14 @@ class Disk:
         """Stat `path` without following symlinks."""
         return os.lstat(path)
 
-    def target_stat(self, path: str) -> os.stat_result:
+    def stat_following_links(self, path: str) -> os.stat_result:
         """Stat `path`, following symlinks."""
         return os.stat(path)
 
     def exists(self, path: str) -> bool:
         """Return whether `path` exists, following symlinks."""
         try:
-            self.target_stat(path)
+            self.stat_following_links(path)
         except FileNotFoundError:
             return False
         return True
@@ -140,7 +144,7 @@ class Disk:
     def statvfs(self, path: str) -> os.statvfs_result:
         return os.statvfs(path)
 
-    def mount_table(self) -> bytes:
+    def read_mount_table(self) -> bytes:
         """Return Linux's current mount table. It is cached until the mounts change."""
         changes = _MountChangeCounter.change_count()
         cached = self._mount_table
@@ -153,7 +157,7 @@ class Disk:
     def listdir(self, path: str) -> list[str]:
         return os.listdir(path)
 
-    def revalidate(self, folder: str) -> None:
+    def refresh_folder_cache(self, folder: str) -> None:
         """Open and close a folder, which makes a network file system refresh its cached view of the folder."""
         os.close(os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC))
 

@@ -38,7 +38,7 @@ class JsonFile(NamedTuple):
     def read(self, parse: Callable[[dict[str, Any]], T]) -> T:
         """Read and parse the file. Raises OSError, including DamagedFileError and NewerFormatError."""
         try:
-            fields = jsonline.decode_object(self.disk.read_up_to(self.path, self.max_bytes))
+            fields = jsonline.decode_object(self.disk.read_with_size_limit(self.path, self.max_bytes))
             stored_format.require_supported_format(fields)
             fields.pop(stored_format.KEY, None)
             return parse(fields)
@@ -56,7 +56,7 @@ class JsonFile(NamedTuple):
         """Return the file's unparsed fields, or an empty dict on any failure."""
         return self.read_or_default(lambda fields: fields, {})
 
-    def load(self, parse: Callable[[dict[str, Any]], T], missing: T) -> T:
+    def read_or_default_only_if_missing(self, parse: Callable[[dict[str, Any]], T], missing: T) -> T:
         """Read a file whose data must not be lost.
 
         Returns `missing` only if the file does not exist; other failures raise UnreadableError.
@@ -72,10 +72,10 @@ class JsonFile(NamedTuple):
         """Replace the file, creating its folder if needed; raises OSError."""
         self.raise_if_newer_format()
         paths.make_folder(self.disk, os.path.dirname(self.path))
-        data = jsonline.encode(stored_format.add_format_version(fields)).encode()
+        data = jsonline.encode_strict_json(stored_format.add_format_version(fields)).encode()
         self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
 
-    def save(self, fields: Mapping[str, object]) -> None:
+    def write_or_raise_user_error(self, fields: Mapping[str, object]) -> None:
         """Replace the file with `fields`. Unlike `write`, a failure raises UnreadableError, which names the file."""
         try:
             self.write(fields)

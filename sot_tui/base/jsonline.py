@@ -38,7 +38,7 @@ class StrictJsonError(RefusedError):
     """The input is not exactly one strict JSON value. The message gives the reason."""
 
 
-def decode(data: bytes, *, unique_keys: bool = False) -> Any:
+def decode_strict_json(data: bytes, *, unique_keys: bool = False) -> Any:
     """Decode a line (without its newline) as strict JSON, or raise StrictJsonError.
 
     With `unique_keys`, duplicate keys are rejected too. Otherwise the last one wins, as in every other inbox reader.
@@ -61,7 +61,7 @@ def decode(data: bytes, *, unique_keys: bool = False) -> Any:
 
 def decode_object(data: bytes, *, unique_keys: bool = False) -> dict[str, Any]:
     """Like `decode`, but also raise StrictJsonError if the value is not an object."""
-    value = decode(data, unique_keys=unique_keys)
+    value = decode_strict_json(data, unique_keys=unique_keys)
     if not isinstance(value, dict):
         raise StrictJsonError("not an object")
     return value
@@ -102,7 +102,7 @@ def exceeds_nesting_depth(value: object, limit: int) -> bool:
     return True
 
 
-def encode(value: object, indent: int | None = 2) -> str:
+def encode_strict_json(value: object, indent: int | None = 2) -> str:
     """Encode a value as strict JSON, with a trailing newline.
 
     Characters that could control a terminal are escaped, which does not change the decoded value. Invalid UTF-8 bytes

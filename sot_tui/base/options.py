@@ -27,12 +27,12 @@ class ParsedArgs(NamedTuple):
     """The first parse error, or empty."""
 
     @property
-    def values(self) -> dict[str, str]:
+    def values_by_option_name(self) -> dict[str, str]:
         """Each option's value, by option name. If an option was repeated, the last value wins."""
         return dict(self.options)
 
     @property
-    def error_for_options_only_command(self) -> str:
+    def error_including_stray_arguments(self) -> str:
         """The error to report for a command that takes no positional arguments, or "" if the command line is valid."""
         return self.error or (f"unknown argument {self.positionals[0]}" if self.positionals else "")
 

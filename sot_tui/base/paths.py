@@ -35,14 +35,16 @@ def settings_file(environ: Mapping[str, str]) -> str:
     return f"{config_folder(environ)}/tui.toml"
 
 
-def ntfy_url_file(environ: Mapping[str, str]) -> str:
+def ntfy_url_file_path(environ: Mapping[str, str]) -> str:
     """Return the path of the file with the push notification URL, used if no environment variable sets one."""
     return f"{config_folder(environ)}/ntfy-url"
 
 
 def hosts_file_path(environ: Mapping[str, str]) -> str:
     """Return the path of the list of machines: `$SOT_HOSTS`, or `hosts.toml` in the config folder."""
-    return user_input.parse_path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
+    return (
+        user_input.resolve_typed_path(environ.get("SOT_HOSTS", ""), environ) or f"{config_folder(environ)}/hosts.toml"
+    )
 
 
 def daemon_state_folder(environ: Mapping[str, str]) -> str:
@@ -60,7 +62,7 @@ def events_log_path(environ: Mapping[str, str]) -> str:
     return f"{tui_state_folder(environ)}/events.log"
 
 
-def snooze_file(environ: Mapping[str, str]) -> str:
+def snoozed_agents_file_path(environ: Mapping[str, str]) -> str:
     return f"{tui_state_folder(environ)}/aside.json"
 
 
@@ -68,7 +70,7 @@ def away_marker_path(environ: Mapping[str, str]) -> str:
     return f"{tui_state_folder(environ)}/away"
 
 
-def mail_wake_status_path(environ: Mapping[str, str]) -> str:
+def mail_wake_blockers_file_path(environ: Mapping[str, str]) -> str:
     """Return the path of the file that records why an agent with unread mail has not been prompted to read it."""
     return f"{tui_state_folder(environ)}/wakes.json"
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.base.process_backends.interface import ProcessStatus
-    from sot_tui.base.processes import UnknownResult
+    from sot_tui.base.processes import UnknownProcessInfo
 
 UNREADABLE_FIELD = "-"
 """Marks a field that could not be read. It matches nothing, not even itself."""
@@ -56,7 +56,7 @@ class ProcessInfoProvider(Protocol):
 
     def pid(self) -> int: ...
 
-    def start_time(self, pid: int) -> str | None:
+    def read_process_start_time(self, pid: int) -> str | None:
         """Return a process's start time, `-` if it is unreadable, or None if the process has exited.
 
         On Linux the value is field 22 of the process's `stat` file.
@@ -65,10 +65,10 @@ class ProcessInfoProvider(Protocol):
     def next_temp_file_number(self) -> int:
         """Return a number that is unique within this process, for temp file names."""
 
-    def status(self, pid: int) -> ProcessStatus | UnknownResult | None:
+    def read_process_status(self, pid: int) -> ProcessStatus | UnknownProcessInfo | None:
         """Return a process's parent, name and state; None if it has exited."""
 
-    def arguments(self, pid: int) -> list[str] | UnknownResult:
+    def read_process_arguments(self, pid: int) -> list[str] | UnknownProcessInfo:
         """Return a process's arguments, from argv[0]; empty if it has exited."""
 
 
@@ -82,32 +82,34 @@ class SystemProcessInfo:
         return os.uname().nodename
 
     def machine_id(self) -> str:
-        return self._get_cached("machine", _read_machine_id)
+        return self._get_value_cached_per_process("machine", _read_machine_id)
 
     def boot_id(self) -> str:
-        return self._get_cached("boot", _read_boot_id)
+        return self._get_value_cached_per_process("boot", _read_boot_id)
 
     def pid_namespace(self) -> str:
-        return self._get_cached("namespace", _read_pid_namespace)
+        return self._get_value_cached_per_process("namespace", _read_pid_namespace)
 
     def pid(self) -> int:
         return os.getpid()
 
-    def start_time(self, pid: int) -> str | None:
+    def read_process_start_time(self, pid: int) -> str | None:
         if pid == os.getpid():
-            return self._get_cached("start", lambda: _read_start_time(pid) or UNREADABLE_FIELD)
-        return _read_start_time(pid)
+            return self._get_value_cached_per_process(
+                "start", lambda: _read_process_start_time(pid) or UNREADABLE_FIELD
+            )
+        return _read_process_start_time(pid)
 
     def next_temp_file_number(self) -> int:
         return next(SystemProcessInfo._serial)
 
-    def status(self, pid: int) -> ProcessStatus | UnknownResult | None:
+    def read_process_status(self, pid: int) -> ProcessStatus | UnknownProcessInfo | None:
         return processes.read_process_status(pid)
 
-    def arguments(self, pid: int) -> list[str] | UnknownResult:
+    def read_process_arguments(self, pid: int) -> list[str] | UnknownProcessInfo:
         return processes.read_arguments(pid)
 
-    def _get_cached(self, key: str, read: Callable[[], str]) -> str:
+    def _get_value_cached_per_process(self, key: str, read: Callable[[], str]) -> str:
         pid, cache = SystemProcessInfo._cache
         if pid != os.getpid():  # a forked child has its own pid and start time
             cache = {}
@@ -130,12 +132,12 @@ class ProcessRecord(NamedTuple):
     """The process's start time."""
 
     @property
-    def lock_file_line(self) -> str:
+    def serialized_lock_file_line(self) -> str:
         """This process record as stored in a lock or reclaim marker file, with a trailing newline."""
         return ":".join(self) + "\n"
 
     @property
-    def id(self) -> str:
+    def file_name_id(self) -> str:
         """This process record as used in file names, with dots instead of colons (LCK-06)."""
         return ".".join(self)
 
@@ -189,7 +191,7 @@ class LivenessVerdict(NamedTuple):
         return self.liveness in {ProcessLiveness.GONE, ProcessLiveness.REUSED, ProcessLiveness.REBOOTED}
 
 
-def current_process_record(procs: ProcessInfoProvider, *, fresh_reads: bool) -> ProcessRecord:
+def build_record_for_this_process(procs: ProcessInfoProvider, *, fresh_reads: bool) -> ProcessRecord:
     """Return the record that identifies this process as a lock holder.
 
     Pass `fresh_reads=False` if the lock's file system may return outdated file contents. The machine id, boot id, pid
@@ -200,7 +202,12 @@ def current_process_record(procs: ProcessInfoProvider, *, fresh_reads: bool) -> 
     if not fresh_reads:
         return _build_process_record(name, UNREADABLE_FIELD, UNREADABLE_FIELD, UNREADABLE_FIELD, pid, UNREADABLE_FIELD)
     return _build_process_record(
-        name, procs.machine_id(), procs.boot_id(), procs.pid_namespace(), pid, procs.start_time(pid) or UNREADABLE_FIELD
+        name,
+        procs.machine_id(),
+        procs.boot_id(),
+        procs.pid_namespace(),
+        pid,
+        procs.read_process_start_time(pid) or UNREADABLE_FIELD,
     )
 
 
@@ -305,14 +312,14 @@ def _sanitize_record_field(field: str) -> str:
 
 def _read_machine_id(path: str = "/etc/machine-id") -> str:
     if sys.platform == "darwin":
-        return _read_macos_uuid(of_boot=False)
+        return _read_macos_boot_or_machine_uuid(of_boot=False)
     value = _read_first_line(path) if sys.platform == "linux" else UNREADABLE_FIELD
     return value if value != _PLACEHOLDER_ID else UNREADABLE_FIELD
 
 
 def _read_boot_id() -> str:
     if sys.platform == "darwin":
-        return _read_macos_uuid(of_boot=True)
+        return _read_macos_boot_or_machine_uuid(of_boot=True)
     return _read_first_line(procfs.BOOT_ID) if sys.platform == "linux" else UNREADABLE_FIELD
 
 
@@ -325,7 +332,7 @@ def _read_pid_namespace() -> str:
         return UNREADABLE_FIELD
 
 
-def _read_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
+def _read_process_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
     if sys.platform == "darwin":
         from sot_tui.base import darwin  # noqa: PLC0415  (only macOS needs it and ctypes)
 
@@ -333,17 +340,17 @@ def _read_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
             start = darwin.read_process_start_time(pid)
         except OSError:
             return UNREADABLE_FIELD
-        return None if start is None and processes.is_pid_free(pid) else start or UNREADABLE_FIELD
+        return None if start is None and processes.is_pid_unused(pid) else start or UNREADABLE_FIELD
     try:
-        return procfs.read_start_tick(pid, proc)
+        return procfs.read_start_time_in_ticks(pid, proc)
     except (FileNotFoundError, ProcessLookupError):
         # /proc can hide other users' processes (hidepid), so check with a signal.
-        return None if processes.is_pid_free(pid) else UNREADABLE_FIELD
+        return None if processes.is_pid_unused(pid) else UNREADABLE_FIELD
     except OSError:
         return UNREADABLE_FIELD
 
 
-def _read_macos_uuid(*, of_boot: bool) -> str:
+def _read_macos_boot_or_machine_uuid(*, of_boot: bool) -> str:
     """Return the UUID of the current boot if `of_boot` is set, else the machine's UUID; `-` if it is unreadable."""
     from sot_tui.base import darwin  # noqa: PLC0415  (as above)
 

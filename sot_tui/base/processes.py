@@ -33,7 +33,7 @@ _MAX_ANCESTORS = 64
 _INIT_PID = 1
 
 
-class UnknownResult(Enum):
+class UnknownProcessInfo(Enum):
     """The type of `UNKNOWN`, which a process lookup returns when the operating system refuses it or it fails."""
 
     UNKNOWN = "unknown"
@@ -42,7 +42,7 @@ class UnknownResult(Enum):
         return False
 
 
-UNKNOWN: Final = UnknownResult.UNKNOWN
+UNKNOWN: Final = UnknownProcessInfo.UNKNOWN
 
 
 def has_procfs() -> bool:
@@ -64,7 +64,7 @@ def _select_backend() -> ProcessBackend:
 
 def _query_process_backend(
     pid: int, read: Callable[[ProcessBackend], _Answer], if_exited: _Empty
-) -> _Answer | _Empty | UnknownResult:
+) -> _Answer | _Empty | UnknownProcessInfo:
     """Call `read` on this system's backend. Return `if_exited` if the process has exited, `UNKNOWN` on other errors."""
     if not 0 < pid < 1 << 31:
         return if_exited
@@ -73,7 +73,7 @@ def _query_process_backend(
     except ProcessLookupError:
         return if_exited
     except FileNotFoundError:  # /proc may be unmounted, or hide other accounts' processes
-        return if_exited if is_pid_free(pid) or _is_zombie(pid) else UNKNOWN
+        return if_exited if is_pid_unused(pid) or _is_zombie(pid) else UNKNOWN
     except (OSError, ImportError):
         return UNKNOWN
 
@@ -89,7 +89,7 @@ def _is_zombie(pid: int) -> bool:
 # -- One process -------------------------------------------------------------------------------------------------------
 
 
-def is_pid_free(pid: int) -> bool:
+def is_pid_unused(pid: int) -> bool:
     """Return whether no process has this pid. Signal 0 only checks, and is never delivered."""
     try:
         os.kill(pid, 0)
@@ -100,33 +100,33 @@ def is_pid_free(pid: int) -> bool:
     return False
 
 
-def read_process_status(pid: int) -> ProcessStatus | UnknownResult | None:
+def read_process_status(pid: int) -> ProcessStatus | UnknownProcessInfo | None:
     """Return a process's parent, name and state; None if it has exited, even if it is still a zombie."""
     return _query_process_backend(pid, lambda backend: backend.read_process_status(pid), None)
 
 
-def is_stopped(pid: int) -> bool:
+def is_stopped_by_signal(pid: int) -> bool:
     """Return whether a process is known to be stopped by a signal, such as SIGSTOP."""
     status = read_process_status(pid)
     return bool(status and status.is_stopped)
 
 
-def belongs_to_other_account(pid: int) -> bool:
+def is_owned_by_other_os_user(pid: int) -> bool:
     """Return whether a process is known to run as another OS user."""
     return _query_process_backend(pid, lambda backend: backend.read_owner_uid(pid) != os.geteuid(), False) is True
 
 
-def read_process_age_secs(pid: int) -> float | UnknownResult | None:
+def read_process_age_secs(pid: int) -> float | UnknownProcessInfo | None:
     """Return the seconds since a process started; None if it has exited."""
     return _query_process_backend(pid, lambda backend: backend.read_process_age_secs(pid), None)
 
 
-def read_arguments(pid: int) -> list[str] | UnknownResult:
+def read_arguments(pid: int) -> list[str] | UnknownProcessInfo:
     """Return a process's exact arguments, from argv[0]. They are empty for a moment during an exec."""
     return _query_process_backend(pid, lambda backend: backend.read_arguments(pid), list[str]())
 
 
-def read_cmdline(pid: int) -> list[str]:
+def read_arguments_or_process_name(pid: int) -> list[str]:
     """Return a process's non-empty arguments, for recognizing its program.
 
     If the system hides the arguments, the list holds only the process's name.
@@ -138,22 +138,22 @@ def read_cmdline(pid: int) -> list[str]:
     return [argument for argument in arguments if argument]
 
 
-def read_environment(pid: int) -> dict[str, str] | UnknownResult:
+def read_environment(pid: int) -> dict[str, str] | UnknownProcessInfo:
     """Return the whole environment that a process started with, secrets included."""
     return _query_process_backend(pid, lambda backend: backend.read_environment(pid), dict[str, str]())
 
 
-def read_selected_env_vars(pid: int, names: Collection[str]) -> dict[str, str] | UnknownResult:
+def read_selected_env_vars(pid: int, names: Collection[str]) -> dict[str, str] | UnknownProcessInfo:
     """Return only the named environment variables of a process, because the others may hold secrets."""
     environment = read_environment(pid)
     return UNKNOWN if environment is UNKNOWN else {name: environment[name] for name in names if name in environment}
 
 
-def read_executable(pid: int) -> str | UnknownResult:
+def read_executable(pid: int) -> str | UnknownProcessInfo:
     return _query_process_backend(pid, lambda backend: backend.read_executable(pid), "")
 
 
-def read_cwd(pid: int) -> str | UnknownResult:
+def read_cwd(pid: int) -> str | UnknownProcessInfo:
     return _query_process_backend(pid, lambda backend: backend.read_cwd(pid), "")
 
 
@@ -180,11 +180,11 @@ def list_listening_ports(pid: int) -> list[int]:
     return _query_process_backend(pid, lambda backend: backend.list_listening_ports(pid), None) or []
 
 
-def has_file_open(pid: int, path: str) -> bool | UnknownResult:
+def has_file_open(pid: int, path: str) -> bool | UnknownProcessInfo:
     return _query_process_backend(pid, lambda backend: backend.has_file_open(pid, path), False)
 
 
-def read_session_leader_pid(pid: int) -> int | UnknownResult:
+def read_session_leader_pid(pid: int) -> int | UnknownProcessInfo:
     """Return the pid of the leader of a process's session. That leader may have exited."""
     try:
         return os.getsid(pid)
@@ -195,14 +195,16 @@ def read_session_leader_pid(pid: int) -> int | UnknownResult:
 # -- All processes -----------------------------------------------------------------------------------------------------
 
 
-def list_all_pids() -> list[int] | UnknownResult:
+def list_all_pids() -> list[int] | UnknownProcessInfo:
     try:
         return _select_backend().list_pids()
     except (OSError, ImportError):
         return UNKNOWN
 
 
-def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int] | UnknownResult:
+def find_lock_holders(
+    files: Mapping[str, os.stat_result], candidates: Iterable[int]
+) -> dict[str, int] | UnknownProcessInfo:
     """Return the pid that holds the lock on each of `files`, by path; `UNKNOWN` if the system does not tell.
 
     On a system without /proc, only the pids in `candidates` are checked.
@@ -213,7 +215,7 @@ def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[
         return UNKNOWN
 
 
-def find_processes_in_folder(path: str) -> list[int] | UnknownResult:
+def find_processes_in_folder(path: str) -> list[int] | UnknownProcessInfo:
     """Return the processes whose working directory is `path` or a folder below it.
 
     Processes that always hide their working directory are skipped, since otherwise the result would always be
@@ -228,7 +230,10 @@ def find_processes_in_folder(path: str) -> list[int] | UnknownResult:
         if cwd is not UNKNOWN:
             inside += [pid] if _is_inside_folder(cwd, folder) else []
         elif not (
-            has_procfs() or belongs_to_other_account(pid) or _is_system_service(pid) or read_process_status(pid) is None
+            has_procfs()
+            or is_owned_by_other_os_user(pid)
+            or _is_system_service(pid)
+            or read_process_status(pid) is None
         ):
             return UNKNOWN
     return inside
@@ -309,19 +314,21 @@ def parse_capsule_folder(argv: Sequence[str]) -> str:
     return next((argument for argument in argv[1:] if argument.startswith("/")), "")
 
 
-def find_row_id_of_process(pid: int) -> str | UnknownResult:
+def find_row_id_of_process(pid: int) -> str | UnknownProcessInfo:
     """Return the id of the agent terminal (row) in which a process started, even if the process has detached.
 
     Returns "" only if the process is known to have started outside every agent terminal.
     """
     variables = read_selected_env_vars(pid, [ROW_VARIABLE])
     for member in _list_pid_and_ancestors(pid) or (pid, *iter_ancestors(pid)):
-        if is_capsule_command(argv := read_cmdline(member)):
+        if is_capsule_command(argv := read_arguments_or_process_name(member)):
             return os.path.basename(parse_capsule_folder(argv)) or UNKNOWN
     if variables and variables[ROW_VARIABLE]:
         return variables[ROW_VARIABLE]
     return (
-        UNKNOWN if variables is UNKNOWN or has_uninspectable_ancestor(pid) or may_have_detached_from_agent(pid) else ""
+        UNKNOWN
+        if variables is UNKNOWN or has_uninspectable_ancestor(pid) or may_be_orphan_of_agent_terminal(pid)
+        else ""
     )
 
 
@@ -333,11 +340,11 @@ def has_uninspectable_ancestor(pid: int) -> bool:
     """
     lineage = _list_pid_and_ancestors(pid)
     return lineage is UNKNOWN or any(
-        read_arguments(member) is UNKNOWN and not belongs_to_other_account(member) for member in lineage
+        read_arguments(member) is UNKNOWN and not is_owned_by_other_os_user(member) for member in lineage
     )
 
 
-def may_have_detached_from_agent(pid: int) -> bool:
+def may_be_orphan_of_agent_terminal(pid: int) -> bool:
     """Return whether a process outside every agent terminal might have started in one and then detached.
 
     Always False on Linux, where a terminal's host process adopts its orphans and so remains their ancestor. macOS gives
@@ -352,7 +359,7 @@ def may_have_detached_from_agent(pid: int) -> bool:
     if len(lineage) < 2:
         return False
     top = lineage[-2]  # launchd either started or adopted this one
-    if belongs_to_other_account(top) or read_session_leader_pid(top) == _INIT_PID:
+    if is_owned_by_other_os_user(top) or read_session_leader_pid(top) == _INIT_PID:
         return False
     if any((read_selected_env_vars(top, [ROW_VARIABLE]) or {}).values()):
         return True
@@ -383,7 +390,7 @@ def _is_older_than_all_capsules(pid: int) -> bool:
         if not is_capsule_command(read_arguments(other) or ()):
             continue
         variables = read_selected_env_vars(other, ["HOME"])
-        if belongs_to_other_account(other) or (variables and variables["HOME"] != os.environ.get("HOME")):
+        if is_owned_by_other_os_user(other) or (variables and variables["HOME"] != os.environ.get("HOME")):
             continue
         # An age grows between two reads, so this order errs on the side of a younger process.
         age, capsule_age = read_process_age_secs(pid), read_process_age_secs(other)
@@ -392,7 +399,7 @@ def _is_older_than_all_capsules(pid: int) -> bool:
     return True
 
 
-def _list_pid_and_ancestors(pid: int) -> list[int] | UnknownResult:
+def _list_pid_and_ancestors(pid: int) -> list[int] | UnknownProcessInfo:
     """Return a process and all its ancestors up to the root of the process tree."""
     lineage: list[int] = []
     while len(lineage) <= _MAX_ANCESTORS and (status := read_process_status(pid)):

@@ -62,14 +62,18 @@ def stable_executable_path(environ: Mapping[str, str]) -> str:
     executable = executable_path()
     real = os.path.realpath(executable)
     for path in (f"{environ.get('HOME', '')}/{USER_BIN_FOLDER}/{NAME}", find_on_path(NAME, environ), executable):
-        if path.startswith("/") and os.path.realpath(path) == real and not _find_enclosing_cache_dir(path, environ):
+        if (
+            path.startswith("/")
+            and os.path.realpath(path) == real
+            and not _find_cache_folder_containing_path(path, environ)
+        ):
             return path
     return real
 
 
 def format_temporary_install_warning(environ: Mapping[str, str]) -> str:
     """Return a warning if this executable runs from a cache, as with `uvx` and `pipx run`; otherwise empty."""
-    cache = _find_enclosing_cache_dir(os.path.realpath(executable_path()), environ)
+    cache = _find_cache_folder_containing_path(os.path.realpath(executable_path()), environ)
     return cache and f"this copy runs from the cache {cache}, which can be emptied at any time"
 
 
@@ -82,7 +86,7 @@ def require_permanent_install(environ: Mapping[str, str]) -> None:
         raise RefusedError(f"{reason}, so nothing was written; first {INSTALL_ADVICE}")
 
 
-def _find_enclosing_cache_dir(path: str, environ: Mapping[str, str]) -> str:
+def _find_cache_folder_containing_path(path: str, environ: Mapping[str, str]) -> str:
     home = environ.get("HOME", "")
     candidates = (
         environ.get("XDG_CACHE_HOME"),
@@ -102,7 +106,7 @@ def _find_enclosing_cache_dir(path: str, environ: Mapping[str, str]) -> str:
     return ""
 
 
-def use_full_path_if_not_on_path(command: str, environ: Mapping[str, str]) -> str:
+def qualify_program_path_in_command(command: str, environ: Mapping[str, str]) -> str:
     """Return a `sot-tui` or `sotd` command line, with the program's full path if its bare name would not work."""
     name, space, arguments = command.partition(" ")
     if name == "sotd" and not find_on_path(name, environ):

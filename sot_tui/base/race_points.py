@@ -1,6 +1,6 @@
 """Named points in the code at which tests can trigger race conditions.
 
-`notify_race_point_listener("lock.settled")` normally does nothing. A test sets a listener that stops or kills the
+`notify_test_of_race_point("lock.settled")` normally does nothing. A test sets a listener that stops or kills the
 process at exactly that point, which reproduces a race without sleeping. Production code never sets a listener and must
 not depend on one.
 """
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _listener: Callable[[str], None] | None = None
 
 
-def notify_race_point_listener(point: str) -> None:
+def notify_test_of_race_point(point: str) -> None:
     """Tell a test that execution has reached the place named `point`. Does nothing unless a test has set a listener."""
     if _listener is not None:
         _listener(point)

@@ -61,7 +61,7 @@ def signal_process_group(group: int, signal_number: int) -> None:
         os.killpg(group, signal_number)
 
 
-def capture_output(
+def run_and_capture_stdout(
     command: Sequence[str], timeout: float, *, env: Mapping[str, str] | None = None, cwd: str | None = None
 ) -> str:
     """Return what a program prints if it succeeds, without surrounding whitespace; else an empty string."""

@@ -71,12 +71,12 @@ def is_utf8_locale(environ: Mapping[str, str]) -> bool:
 
 def sanitize_for_stdout(text: str) -> str:
     """Sanitize `text` if stdout is a terminal. Pipes and files get the exact bytes."""
-    return "\n".join(map(_replace_unsafe_chars, text.split("\n"))) if _is_terminal(1) else text
+    return "\n".join(map(_replace_unsafe_chars, text.split("\n"))) if _is_output_stream_a_tty(1) else text
 
 
 def sanitize_line_for_stdout(text: str) -> str:
     """Like `sanitize_for_stdout`, but on a terminal newlines are replaced too, so that the text stays one line."""
-    return _replace_unsafe_chars(text) if _is_terminal(1) else text
+    return _replace_unsafe_chars(text) if _is_output_stream_a_tty(1) else text
 
 
 def format_message_for_stdout(text: str) -> str:
@@ -85,7 +85,7 @@ def format_message_for_stdout(text: str) -> str:
     On a terminal, the text is sanitized and continuation lines are indented. In a pipe, only lines that look like a
     header are indented and quoted (decision 0041).
     """
-    if not _is_terminal(1):
+    if not _is_output_stream_a_tty(1):
         lines = enumerate(text.splitlines(keepends=True))
         return "".join(
             f"{INDENT}> {line}" if index and _looks_like_message_header(line) else line for index, line in lines
@@ -109,10 +109,10 @@ def _looks_like_message_header(line: str) -> bool:
 
 def sanitize_for_stderr(text: str) -> str:
     """Sanitize `text` if stderr is a terminal. Pipes and files get the exact bytes."""
-    return "\n".join(map(_replace_unsafe_chars, text.split("\n"))) if _is_terminal(2) else text
+    return "\n".join(map(_replace_unsafe_chars, text.split("\n"))) if _is_output_stream_a_tty(2) else text
 
 
-def _is_terminal(descriptor: int) -> bool:
+def _is_output_stream_a_tty(descriptor: int) -> bool:
     stream = sys.stdout if descriptor == 1 else sys.stderr
     try:
         return stream is not None and stream.isatty()

@@ -24,7 +24,7 @@ _QUOTED = r"""'[^']*'|"(?:\\.|[^"\\])*"|\\."""
 _TILDE = r"^~[\w.-]*(?=/|\Z)"
 
 
-class RemoteEnvironment(dict[str, str]):
+class RemoteEnvironmentVariables(dict[str, str]):
     """Environment variables that belong to another machine.
 
     When a parser in this module gets this type as `environ`, it does not look at this machine's files or user accounts.
@@ -44,7 +44,7 @@ def parse_bool(value: object) -> bool | None:
     return _BOOLEANS.get(strip_whitespace_and_quotes(value).lower()) if isinstance(value, str) else None
 
 
-def is_truthy(text: str) -> bool:
+def is_truthy_env_value(text: str) -> bool:
     """Return whether an environment variable's value turns something on: anything but empty, false, no, off or 0."""
     return bool(strip_whitespace_and_quotes(text)) and parse_bool(text) is not False
 
@@ -63,7 +63,7 @@ def parse_handle(text: str, known: Iterable[str] = ()) -> str:
     return matches[0]
 
 
-def split_command(text: str, environ: Mapping[str, str]) -> list[str]:
+def split_shell_command(text: str, environ: Mapping[str, str]) -> list[str]:
     """Split a command into arguments as a shell would. Unset variables are left as written. Raises ValueError."""
     tokens = re.finditer(rf"""(?s)((?:{_QUOTED}|[^ \t\r\n'"\\])+)|['"\\]""", text)
     argv = []
@@ -74,7 +74,7 @@ def split_command(text: str, environ: Mapping[str, str]) -> list[str]:
     return argv
 
 
-def parse_path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
+def resolve_typed_path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
     """Resolve a path that the user typed, relative to `cwd` if given. Spaces need no quoting.
 
     Quotes, `$` and backslashes are interpreted as in a shell, unless a file exists with exactly the typed name.
@@ -91,7 +91,7 @@ def parse_path(text: str, environ: Mapping[str, str], cwd: str = "") -> str:
         _expand_variables(strip_whitespace_and_quotes(stripped), environ),
         _unquote_and_expand(stripped + quote, environ),
     )
-    if isinstance(environ, RemoteEnvironment):
+    if isinstance(environ, RemoteEnvironmentVariables):
         return os.path.join(cwd, variants[-1])
     paths = list(dict.fromkeys(os.path.join(cwd, candidate) for candidate in variants))
     if len(paths) == 1:
@@ -112,7 +112,7 @@ def _unquote_and_expand(text: str, environ: Mapping[str, str]) -> str:
 
 def _expand_shell_token(fragment: str, environ: Mapping[str, str]) -> str:
     match fragment[0]:
-        case "~" if isinstance(environ, RemoteEnvironment):
+        case "~" if isinstance(environ, RemoteEnvironmentVariables):
             return environ.get("HOME", fragment) if fragment == "~" else fragment
         case "~":
             return (environ.get("HOME") if fragment == "~" else "") or os.path.expanduser(fragment)

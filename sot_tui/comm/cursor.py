@@ -38,12 +38,10 @@ def compute_read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
     """Return how many lines of `inbox` the read cursor marks as read. An unfinished last line is ignored."""
     total = inbox.count(b"\n")
     if is_timestamp(cursor):
-        before = _count_lines_until_time(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
+        before = _count_lines_up_to_timestamp(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
         return ReadPosition(before if before <= total else 0, total)
     count = parse_cursor_line_count(cursor)
-    return read_position_from_line_count(
-        cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b""
-    )
+    return resolve_line_count_cursor(cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b"")
 
 
 def parse_cursor_line_count(cursor: bytes) -> int:
@@ -55,7 +53,7 @@ def parse_cursor_line_count(cursor: bytes) -> int:
     return int(digits) if len(digits) <= _MAX_COUNT_DIGITS else 10**_MAX_COUNT_DIGITS
 
 
-def read_position_from_line_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
+def resolve_line_count_cursor(cursor: bytes, total: int, line: bytes) -> ReadPosition:
     """Return the line at which to resume reading an inbox of `total` lines, for a cursor that holds a line count.
 
     Pass the last line that the cursor marks as read as `line`, without its newline. If it does not match the cursor's
@@ -137,13 +135,15 @@ def _read_line_at(inbox: bytes, number: int, total: int) -> bytes:
     return inbox[start : inbox.index(b"\n", start)]
 
 
-def _count_lines_until_time(timestamp: bytes, inbox: bytes) -> int:
+def _count_lines_up_to_timestamp(timestamp: bytes, inbox: bytes) -> int:
     """Return the number of non-empty lines before the first one whose `ts` is later than `timestamp`."""
     segments = [segment for segment in inbox.split(b"\n") if segment]
-    return next((index for index, line in enumerate(segments) if _is_after_timestamp(line, timestamp)), len(segments))
+    return next(
+        (index for index, line in enumerate(segments) if _is_line_newer_than_timestamp(line, timestamp)), len(segments)
+    )
 
 
-def _is_after_timestamp(segment: bytes, timestamp: bytes) -> bool:
+def _is_line_newer_than_timestamp(segment: bytes, timestamp: bytes) -> bool:
     """Return whether an inbox line's `ts` field is later than `timestamp`.
 
     Values are compared as jq does, so an array or object counts as later than any string.

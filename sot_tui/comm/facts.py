@@ -25,7 +25,7 @@ _OBSOLETE_KEYS = ("sticky", "sticky_at", "turn_origin")
 """Keys written by older clients. Left in an entry, they would make those clients restore a stale `waiting`."""
 
 
-class WorkState(NamedTuple):
+class AgentWorkState(NamedTuple):
     """The work state and summary derived from a registry entry."""
 
     state: str
@@ -75,20 +75,20 @@ MACHINE = "machine"
 """The value of `floor` when anything but the user started the turn."""
 
 
-def derive_work_state(entry: dict[str, Any]) -> WorkState:
+def derive_work_state(entry: dict[str, Any]) -> AgentWorkState:
     """Derive an agent's state, such as blocked or idle, and its summary from its registry entry (WRK-04).
 
     The checks are in order of priority: the first that matches decides.
     """
     if _is_status_field_set(entry, "dialog"):
-        return WorkState("blocked", get_str(entry, "dialog"))
+        return AgentWorkState("blocked", get_str(entry, "dialog"))
     if _is_status_field_set(entry, "question") and not _is_status_field_set(entry, "floor"):
-        return WorkState("blocked", get_str(entry, "question"))
+        return AgentWorkState("blocked", get_str(entry, "question"))
     if _is_status_field_set(entry, "floor"):
-        return WorkState("working", get_str(entry, "note"))
+        return AgentWorkState("working", get_str(entry, "note"))
     if _is_status_field_set(entry, "waiting"):
-        return WorkState("waiting", get_str(entry, "waiting"))
-    return WorkState("done" if _is_status_field_set(entry, "done") else "idle", get_str(entry, "note"))
+        return AgentWorkState("waiting", get_str(entry, "waiting"))
+    return AgentWorkState("done" if _is_status_field_set(entry, "done") else "idle", get_str(entry, "note"))
 
 
 def apply_status_to_registry_entry(
@@ -124,27 +124,27 @@ def apply_status_to_registry_entry(
             if text is not None:
                 updated["note"] = text
         case StatusSubcommand.BLOCKED:
-            _set_question_or_waiting_field(updated, "question", text)
+            _set_question_or_waiting_text(updated, "question", text)
         case StatusSubcommand.WAITING:
-            _set_question_or_waiting_field(updated, "waiting", text)
+            _set_question_or_waiting_text(updated, "waiting", text)
     return refresh_entry_timestamps(updated, now)
 
 
 def refresh_entry_timestamps(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
     """Return a copy of an agent's registry entry with only its timestamps renewed, for a heartbeat."""
-    updated = entry | {fact: truncate_text(text) for fact in FACTS if (text := get_str(entry, fact))}
+    updated = entry | {fact: truncate_to_registry_limit(text) for fact in FACTS if (text := get_str(entry, fact))}
     _clear_status_fields(updated, *_OBSOLETE_KEYS)
     updated["state"], updated["summary"] = derive_work_state(updated)
     updated["status_at"] = updated["last_seen"] = now
     return updated
 
 
-def truncate_text(text: str) -> str:
+def truncate_to_registry_limit(text: str) -> str:
     """Truncate `text` to the registry's limit, ending it with an ellipsis if it was too long."""
     return text if len(text) <= TEXT_LIMIT else text[: TEXT_LIMIT - 1] + "…"
 
 
-def _set_question_or_waiting_field(entry: dict[str, Any], fact: str, text: str | None) -> None:
+def _set_question_or_waiting_text(entry: dict[str, Any], fact: str, text: str | None) -> None:
     """Set the `question` or `waiting` field of a registry entry. `fact` is the field's name.
 
     If `text` is given, it becomes the value and the entry's `note` is cleared. If `text` is None, an existing value is

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
-class MessageFrame(NamedTuple):
+class ParsedInboxMessage(NamedTuple):
     """A parsed inbox line. Each field is a string, empty if the line lacks it."""
 
     sender: str
@@ -43,7 +43,7 @@ def encode_frame(sender: str, to: str, repo: str, msg: str, ts: str) -> bytes:
     return encode_utf8(_encode_compact_json({"from": sender, "to": to, "repo": repo, "msg": msg, "ts": ts})) + b"\n"
 
 
-def parse_inbox_line(line: bytes) -> MessageFrame | None:
+def parse_inbox_line(line: bytes) -> ParsedInboxMessage | None:
     """Parse an inbox line, with or without its newline. Return None if it is not a JSON object.
 
     Parsing is as lenient as jq's and drops NUL bytes, so every line that counts as unread can be shown. A missing, null
@@ -53,7 +53,7 @@ def parse_inbox_line(line: bytes) -> MessageFrame | None:
     if not isinstance(fields, dict):
         return None
     to = fields.get("to")
-    return MessageFrame(
+    return ParsedInboxMessage(
         _field_to_string(fields.get("from")),
         _field_to_string(to) if isinstance(to, str) else None,
         _field_to_string(fields.get("repo")),

@@ -74,7 +74,7 @@ class CommHome(NamedTuple):
         return f"{self.path}/read"
 
     @property
-    def identity_folder(self) -> str:
+    def session_identity_files_folder(self) -> str:
         """Folder of the identity files, which record the address (handle) of each agent session."""
         return f"{self.path}/self"
 
@@ -96,7 +96,7 @@ class CommHome(NamedTuple):
 def resolve_comm_home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     """Return the messaging folder: `$SOT_COMM_HOME`, resolved against the working directory, or `~/.sot-comm`."""
     configured = environ.get("SOT_COMM_HOME", "")
-    configured = configured if os.path.isabs(configured) else user_input.parse_path(configured, environ)
+    configured = configured if os.path.isabs(configured) else user_input.resolve_typed_path(configured, environ)
     if not configured:
         from sot_tui.base.paths import home_folder  # noqa: PLC0415  (sessions have SOT_COMM_HOME set)
 
@@ -117,13 +117,13 @@ def ensure_comm_home(home: CommHome) -> None:
     """
     disk = home.disk
     try:
-        mode = stat.S_IMODE(disk.target_stat(home.path).st_mode)
+        mode = stat.S_IMODE(disk.stat_following_links(home.path).st_mode)
     except FileNotFoundError:
         paths.make_folder(Disk(), os.path.dirname(home.path) or "/")
         _make_private_folder(home, home.path)
         mode = FOLDER_MODE
     if mode != FOLDER_MODE:
-        if is_folder_used_for_other_purpose(home):
+        if has_unrelated_files_in_comm_home(home):
             raise OSError(errno.ENOTEMPTY, NOT_A_COMM_HOME)
         # The top folder comes last, because its mode records that everything beneath it is private.
         _make_folder_contents_private(home)
@@ -133,7 +133,7 @@ def ensure_comm_home(home: CommHome) -> None:
     _create_empty_registry(home)
 
 
-def is_folder_used_for_other_purpose(home: CommHome) -> bool:
+def has_unrelated_files_in_comm_home(home: CommHome) -> bool:
     """Return whether the path chosen for the message folder holds unrelated files, as `/tmp` would.
 
     Making such a folder private (mode 0700) would lock other users out.

@@ -61,9 +61,9 @@ def append_lines(
     looked up by default. The caller must already have checked that it matches the `inbox-lock-manager` file. `wait_s`
     is the lock timeout, `$SOT_INBOX_LOCK_WAIT_SECS` by default.
     """
-    timeout = inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE) if wait_s is None else wait_s
+    timeout = inbox_lock.read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE) if wait_s is None else wait_s
     held = _acquire_write_lock(
-        home, handle, mounts.identify_lock_manager(home) if manager is None else manager, timeout
+        home, handle, mounts.identify_file_locking_system(home) if manager is None else manager, timeout
     )
     if isinstance(held, inbox_lock.InboxLockTimeout):
         return AppendFailed(f"the inbox lock for @{handle} was held for {timeout:g}s — nothing was appended")
@@ -223,10 +223,10 @@ def read_unread_batch(
     `manager` names this machine's file locking system, and `wait_s` is the lock timeout. See `count_unread` for their
     defaults.
     """
-    scan = _scan_inbox(home, handle, manager, wait_s, batch=True)
+    scan = _lock_inbox_and_find_unread_range(home, handle, manager, wait_s, batch=True)
     if scan is None:
         return UnreadMessageBatch([], missing=True)
-    if not isinstance(scan, _InboxScan):
+    if not isinstance(scan, _InboxScanResult):
         return scan
     position = scan.unread_range.position
     note = f"note: the last line read from @{handle}'s inbox was cut back; reading from the line before it"
@@ -271,14 +271,14 @@ def count_unread(
     The inbox's shared lock is held only to find where the unread lines start and end. They are parsed after it is
     released, so that writers need not wait. That is safe because they are complete and flushed (decision 0020).
     """
-    scan = _scan_inbox(home, handle, manager, wait_s, batch=False, use_cache=limit is None)
+    scan = _lock_inbox_and_find_unread_range(home, handle, manager, wait_s, batch=False, use_cache=limit is None)
     if scan is None:
         return UnreadCount(0)
-    if not isinstance(scan, _InboxScan):
+    if not isinstance(scan, _InboxScanResult):
         return scan
     counted, oldest, newest = scan.cached.unread, b"", scan.cached.newest
     try:
-        lines = _read_lines(home, scan.descriptor, scan.unread_range.start, scan.unread_range.end)
+        lines = _iter_lines_in_byte_range(home, scan.descriptor, scan.unread_range.start, scan.unread_range.end)
         for line_number, line in enumerate(lines, scan.unread_range.position.lines + 1):
             if frames.is_message_addressed_to(line, handle):
                 counted, newest = counted + 1, line_number
@@ -317,7 +317,7 @@ def read_cursor(home: CommHome, handle: str) -> bytes:
     An empty cursor means line 0, so messages may be shown again but none is lost.
     """
     try:
-        return home.disk.read_up_to(home.cursor_path(handle), _MAX_CURSOR_BYTES)
+        return home.disk.read_with_size_limit(home.cursor_path(handle), _MAX_CURSOR_BYTES)
     except OSError:
         return b""
 
@@ -336,7 +336,7 @@ class _UnreadRange(NamedTuple):
     """The offset just after the last complete line."""
 
 
-class _InboxScan(NamedTuple):
+class _InboxScanResult(NamedTuple):
     """The result of inspecting an inbox under the shared lock."""
 
     unread_range: _UnreadRange
@@ -351,20 +351,20 @@ class _InboxScan(NamedTuple):
     """The fingerprint to store with the next cached count."""
 
 
-def _scan_inbox(
+def _lock_inbox_and_find_unread_range(
     home: CommHome, handle: str, manager: str | None, wait_s: float | None, *, batch: bool, use_cache: bool = False
-) -> _InboxScan | InboxBusy | InboxReadFailed | None:
+) -> _InboxScanResult | InboxBusy | InboxReadFailed | None:
     """Find the byte range of an inbox's unread lines. Return None if the inbox does not exist.
 
     Takes the shared inbox lock if this machine is allowed to append to inboxes.
     """
-    timeout = inbox_lock.timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE) if wait_s is None else wait_s
+    timeout = inbox_lock.read_lock_timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE) if wait_s is None else wait_s
     path = home.inbox_path(handle)
     held: HeldInboxLock | None = None
     warning = ""
     try:
         home.disk.close(home.disk.open(path, os.O_RDONLY))  # avoids creating a lock file for a missing inbox
-        shared_manager = (mounts.get_lock_manager_if_append_allowed(home) or "") if manager is None else manager
+        shared_manager = (mounts.get_lock_manager_if_may_write_inbox(home) or "") if manager is None else manager
         if shared_manager:
             lock = inbox_lock.acquire_inbox_lock(home, handle, LockMode.READER, shared_manager, timeout)
             if isinstance(lock, inbox_lock.InboxLockTimeout):
@@ -394,15 +394,19 @@ def _scan_inbox(
                 and cursor.parse_cursor_line_count(cursor_data) <= unread_range.position.total
             )
             fingerprint = (
-                unread_cache.compute_fingerprint(home, descriptor, cursor_data, unread_range.end) if cacheable else ()
+                unread_cache.compute_inbox_fingerprint(home, descriptor, cursor_data, unread_range.end)
+                if cacheable
+                else ()
             )
-            lines = list(_read_lines(home, descriptor, unread_range.start, unread_range.end)) if batch else []
+            lines = (
+                list(_iter_lines_in_byte_range(home, descriptor, unread_range.start, unread_range.end)) if batch else []
+            )
         except OSError:
             _close_quietly(home, descriptor)
             raise
         if batch:
             _close_quietly(home, descriptor)
-        return _InboxScan(unread_range, lines, descriptor, warning, cached, fingerprint)
+        return _InboxScanResult(unread_range, lines, descriptor, warning, cached, fingerprint)
     except FileNotFoundError:
         return None
     except OSError as error:
@@ -416,7 +420,7 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
     """Return the byte range of the lines after the cursor. Earlier lines are counted in blocks, not parsed."""
     size = home.disk.size(descriptor)
     if cursor.is_timestamp(cursor_data):
-        content = b"".join(_read_blocks(home, descriptor, 0, size))
+        content = b"".join(_iter_file_range_in_blocks(home, descriptor, 0, size))
         read_position = cursor.compute_read_position(cursor_data, content)
         return _UnreadRange(
             read_position,
@@ -426,7 +430,7 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
     count = cursor.parse_cursor_line_count(cursor_data)
     last_start = -1 if count else 0  # offset of line `count`, the last one shown
     total, position, end = 0, start, start
-    for block in _read_blocks(home, descriptor, start, size):
+    for block in _iter_file_range_in_blocks(home, descriptor, start, size):
         newlines = block.count(b"\n")
         if last_start < 0 and total + newlines >= count - 1:
             last_start = position + cursor.find_line_start(block, count - 1 - total, newlines)
@@ -434,8 +438,8 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
             end = position + block.rfind(b"\n") + 1
         total += newlines
         position += len(block)
-    line = next(_read_lines(home, descriptor, last_start, end), b"") if 0 < count <= total else b""
-    read_position = cursor.read_position_from_line_count(cursor_data, total, line)
+    line = next(_iter_lines_in_byte_range(home, descriptor, last_start, end), b"") if 0 < count <= total else b""
+    read_position = cursor.resolve_line_count_cursor(cursor_data, total, line)
     if not read_position.lines:
         return _UnreadRange(read_position, 0, end)
     return _UnreadRange(read_position, last_start + len(line) + 1 if read_position.lines == count else last_start, end)
@@ -451,10 +455,10 @@ def _find_range_appended_since_cache(
     )
 
 
-def _read_lines(home: CommHome, descriptor: int, start: int, end: int) -> Iterator[bytes]:
+def _iter_lines_in_byte_range(home: CommHome, descriptor: int, start: int, end: int) -> Iterator[bytes]:
     """Yield the complete lines in a byte range, without their newlines. A partial last line is skipped."""
     parts: list[bytes] = []
-    for block in _read_blocks(home, descriptor, start, end):
+    for block in _iter_file_range_in_blocks(home, descriptor, start, end):
         first, *more = block.split(b"\n")
         parts.append(first)
         if more:
@@ -463,7 +467,7 @@ def _read_lines(home: CommHome, descriptor: int, start: int, end: int) -> Iterat
             parts = [more[-1]]
 
 
-def _read_blocks(home: CommHome, descriptor: int, start: int, end: int) -> Iterator[bytes]:
+def _iter_file_range_in_blocks(home: CommHome, descriptor: int, start: int, end: int) -> Iterator[bytes]:
     """Yield a byte range of a file in blocks, stopping early if the file was truncated meanwhile."""
     while start < end and (block := home.disk.read_at(descriptor, min(_READ_BLOCK_BYTES, end - start), start)):
         yield block

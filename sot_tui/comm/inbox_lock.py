@@ -67,7 +67,7 @@ class InboxLockFailed(NamedTuple):
     """The error, without the handle's name."""
 
 
-def timeout_from_env(name: str, environ: Mapping[str, str] = os.environ) -> float:
+def read_lock_timeout_from_env(name: str, environ: Mapping[str, str] = os.environ) -> float:
     """Return the timeout in seconds from the environment variable `name`, or its default.
 
     Raises UsageError if invalid.

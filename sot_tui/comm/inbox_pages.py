@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 MAX_PAGE_BYTES = 1 << 25
-"""Maximum bytes that one `peek_inbox` returns, unless a single line is longer. For more, request the previous page."""
+"""The most bytes in one page of an inbox, unless a single line is longer. For more, request the previous page."""
 
 _BACKWARD_BLOCK_BYTES = 1 << 16
 """Block size for scanning backwards for a newline. Most lines are shorter."""
@@ -47,7 +47,7 @@ class InboxPage(NamedTuple):
     """Number of complete lines in the inbox."""
 
 
-class InboxMatches(NamedTuple):
+class InboxSearchMatches(NamedTuple):
     """The result of searching one part of an inbox."""
 
     lines: list[InboxLine]
@@ -56,7 +56,7 @@ class InboxMatches(NamedTuple):
     """The byte offset at which the searched part begins. The next search ends there; 0 means nothing is left."""
 
 
-def peek_inbox(
+def read_inbox_page_without_marking_read(
     home: CommHome, handle: str, newest: int, before: int = 0, max_bytes: int = MAX_PAGE_BYTES
 ) -> InboxPage | InboxReadFailed:
     """Return one page of an inbox's lines, without marking them as read.
@@ -77,7 +77,7 @@ def peek_inbox(
             start, end, total = _find_line_offsets(home, descriptor, before - newest, before)
             start, part = _read_last_lines_in_range(home, descriptor, start, end, max_bytes)
         else:
-            start, part = _read_tail(home, descriptor, newest, max_bytes)
+            start, part = _read_last_inbox_lines(home, descriptor, newest, max_bytes)
             total = -1
         lines_before = _count_newlines(home, descriptor, start)
         full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp(cursor_data) else b""
@@ -96,7 +96,7 @@ def peek_inbox(
 
 def search_inbox_backwards(
     home: CommHome, handle: str, end: int | None, max_bytes: int, predicate: Callable[[bytes], bool]
-) -> InboxMatches | InboxReadFailed:
+) -> InboxSearchMatches | InboxReadFailed:
     """Search about `max_bytes` of an inbox, going backwards from byte `end`, or from the inbox's end if it is None.
 
     Returns the matching lines and the offset at which to continue. A line longer than `max_bytes` is searched in full,
@@ -107,7 +107,7 @@ def search_inbox_backwards(
     try:
         descriptor = disk.open(home.inbox_path(handle), os.O_RDONLY)
     except FileNotFoundError:
-        return InboxMatches([], 0)
+        return InboxSearchMatches([], 0)
     except OSError as error:
         return InboxReadFailed(f"{error.strerror}")
     try:
@@ -116,7 +116,7 @@ def search_inbox_backwards(
         lines = part.split(b"\n")[:-1]
         matches = [index for index, line in enumerate(lines) if predicate(line)]
         if not matches:
-            return InboxMatches([], start)
+            return InboxSearchMatches([], start)
         lines_before = _count_newlines(home, descriptor, start)
         total = _count_newlines(home, descriptor, size)
         full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp(cursor_data) else b""
@@ -126,7 +126,7 @@ def search_inbox_backwards(
         with suppress(OSError):
             disk.close(descriptor)
     read = _count_lines_marked_read(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
-    return InboxMatches(
+    return InboxSearchMatches(
         [InboxLine(lines_before + index + 1, lines[index], lines_before + index + 1 <= read) for index in matches],
         start,
     )
@@ -145,7 +145,7 @@ def _count_lines_marked_read(
     ).lines
 
 
-def _read_tail(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:
+def _read_last_inbox_lines(home: CommHome, descriptor: int, newest: int, max_bytes: int) -> tuple[int, bytes]:
     """Read the end of an inbox, enough to cover its last `newest` lines. Return the start offset and the bytes.
 
     Reading stops early after about `max_bytes`.

@@ -10,12 +10,12 @@ import errno
 import os
 from enum import Enum
 
-from sot_tui.base.disk import NotRegularFile, read_first_bytes
+from sot_tui.base.disk import NotRegularFileError, read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_proof import ProcessRecord, current_process_record, parse_process_record
-from sot_tui.base.race_points import notify_race_point_listener
+from sot_tui.base.process_proof import ProcessRecord, build_record_for_this_process, parse_process_record
+from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.base.text import sanitize_line
-from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
+from sot_tui.comm.mounts import is_message_folder_never_read_stale
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -96,7 +96,7 @@ def create_lock_by_hard_link(home: CommHome, identity: LockHolderIdentity, targe
             unlink_quietly(home, temp)
         why = f"its record could not be written in {home.path}: {format_os_error(error)}"
         return HardLinkResult(error=why, permanent=error.errno not in TRANSIENT_ERRORS)
-    notify_race_point_listener("lock.recorded")
+    notify_test_of_race_point("lock.recorded")
     try:
         disk.link(temp, target)
         return HardLinkResult(True, read_file_fingerprint(home, temp), False, "", False)
@@ -134,13 +134,13 @@ def read_lock_file(home: CommHome, path: str) -> LockFileContent:
     """Read a lock file or reclaim marker, first opening its folder to refresh NFS caches (RCL-02)."""
     disk = home.disk
     try:
-        disk.revalidate(home.path)
+        disk.refresh_folder_cache(home.path)
         data = read_first_bytes(disk, path, MAX_RECORD_BYTES, os.O_NOFOLLOW)
     except FileNotFoundError:
         return LockFileContent(LockFileState.FREE)
     except IsADirectoryError:
         return LockFileContent(LockFileState.OLDER_VERSION)
-    except NotRegularFile as error:  # retrying cannot find a holder in it
+    except NotRegularFileError as error:  # retrying cannot find a holder in it
         return LockFileContent(LockFileState.UNPARSABLE, text=f"{error.strerror}")
     except OSError as error:
         return LockFileContent(LockFileState.UNREADABLE, text=format_os_error(error))
@@ -172,7 +172,7 @@ def read_file_fingerprint(home: CommHome, path: str) -> tuple[int, int, int] | N
 
 def reclaim_marker_path(home: CommHome, record: ProcessRecord) -> str:
     """Return the path of the marker file that a process must create before it removes a dead holder's lock."""
-    return f"{home.path}/{MARKER_PREFIX}{record.id}"
+    return f"{home.path}/{MARKER_PREFIX}{record.file_name_id}"
 
 
 def unlink_quietly(home: CommHome, path: str) -> None:
@@ -208,11 +208,14 @@ def get_own_lock_holder_identity(home: CommHome) -> LockHolderIdentity:
     cached = _identity_cache.get(home)
     if cached is not None and now < cached.expires_at and cached.record.pid == str(home.procs.pid()):
         return cached
-    record = current_process_record(home.procs, fresh_reads=comm_home_guarantees_fresh_reads(home))
+    record = build_record_for_this_process(home.procs, fresh_reads=is_message_folder_never_read_stale(home))
     if len(_identity_cache) >= IDENTITY_CACHE_SIZE:
         _identity_cache.clear()
     identity = LockHolderIdentity(
-        now + IDENTITY_CACHE_S, record, record.lock_file_line.encode(), f"{home.lock_path}.tmp.{record.id}."
+        now + IDENTITY_CACHE_S,
+        record,
+        record.serialized_lock_file_line.encode(),
+        f"{home.lock_path}.tmp.{record.file_name_id}.",
     )
     _identity_cache[home] = identity
     return identity

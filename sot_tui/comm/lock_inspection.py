@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 
-class LockSnapshot(NamedTuple):
+class RegistryLockSnapshot(NamedTuple):
     """A snapshot of the registry lock. It is taken without locking, so it may already be out of date."""
 
     state: LockFileState
@@ -59,7 +59,7 @@ class ReclaimMarker(NamedTuple):
     """A description of whether the marker's creator is alive."""
 
 
-class ReclaimMarkers(NamedTuple):
+class RegistryLockReclaimMarkers(NamedTuple):
     """The marker files by which processes have claimed the right to remove a dead process's registry lock."""
 
     chain: tuple[ReclaimMarker, ...] = ()
@@ -68,19 +68,19 @@ class ReclaimMarkers(NamedTuple):
     """The number of other markers, which are kept forever (RCL-06). None if the folder could not be listed."""
 
 
-def inspect_lock(home: CommHome) -> LockSnapshot:
+def inspect_lock(home: CommHome) -> RegistryLockSnapshot:
     """Return the registry lock's holder and age, and whether this machine can prove the holder dead."""
     content = read_lock_file(home, home.lock_path)
     age = None if content.state is LockFileState.FREE else read_registry_lock_age(home)
     if age is None:
-        return LockSnapshot(LockFileState.FREE)
+        return RegistryLockSnapshot(LockFileState.FREE)
     if content.record is None:
         blocked = build_invalid_lock_failure(content)
         verdict = {
             LockFileState.OLDER_VERSION: "cannot be proved anywhere: an older version's lock names no holder",
             LockFileState.UNPARSABLE: "cannot be proved anywhere: the record names no holder",
         }.get(content.state, "cannot be proved: the record could not be read")
-        return LockSnapshot(
+        return RegistryLockSnapshot(
             content.state,
             None,
             age,
@@ -90,12 +90,12 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
             format_lock_failure(home, blocked, age),
         )
     own_record = get_own_lock_holder_identity(home).record
-    judgement = check_process_liveness(content.record, own_record, home.procs.start_time)
+    judgement = check_process_liveness(content.record, own_record, home.procs.read_process_start_time)
     if judgement.is_dead and read_lock_file(home, home.lock_path).record != content.record:
         return inspect_lock(home)  # the holder released the lock and exited after it was read
     blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
     leaked = is_current_process(content.record, own_record) and not is_lock_in_use_by_this_process()
-    return LockSnapshot(
+    return RegistryLockSnapshot(
         LockFileState.HELD,
         content.record,
         age,
@@ -106,7 +106,7 @@ def inspect_lock(home: CommHome) -> LockSnapshot:
     )
 
 
-def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> ReclaimMarkers:
+def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> RegistryLockReclaimMarkers:
     """Return the marker files that claim the right to remove the dead `holder`'s lock, and a count of all others.
 
     A process creates such a marker before it removes the lock. If it dies too, the next process adds another, so the
@@ -121,7 +121,7 @@ def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> Rec
         if content.state is LockFileState.FREE:
             break
         verdict = (
-            check_process_liveness(content.record, own_record, home.procs.start_time).explanation
+            check_process_liveness(content.record, own_record, home.procs.read_process_start_time).explanation
             if content.record
             else describe_invalid_marker(content)
         )
@@ -130,6 +130,6 @@ def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> Rec
     try:
         marker_names = [name for name in home.disk.listdir(home.path) if name.startswith(MARKER_PREFIX)]
     except OSError:
-        return ReclaimMarkers(tuple(chain), None)
+        return RegistryLockReclaimMarkers(tuple(chain), None)
     known = {os.path.basename(marker.path) for marker in chain}
-    return ReclaimMarkers(tuple(chain), len([name for name in marker_names if name not in known]))
+    return RegistryLockReclaimMarkers(tuple(chain), len([name for name in marker_names if name not in known]))

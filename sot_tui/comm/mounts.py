@@ -119,9 +119,9 @@ def find_mount_for_path_cached(home: CommHome, path: str) -> Mount | None:
     """
     disk = home.disk
     try:
-        table = disk.mount_table()
+        table = disk.read_mount_table()
         with suppress(FileNotFoundError):
-            folder = disk.target_stat(path)
+            folder = disk.stat_following_links(path)
             cached = _mount_cache.get(path)
             if cached and cached[0] is table and cached[1:3] == (folder.st_dev, folder.st_ino):
                 return cached[3]
@@ -140,7 +140,7 @@ _MOUNT_CACHE_SIZE = 8
 _mount_cache: dict[str, tuple[bytes, int, int, Mount | None]] = {}
 
 
-def comm_home_guarantees_fresh_reads(home: CommHome) -> bool:
+def is_message_folder_never_read_stale(home: CommHome) -> bool:
     """Return whether reads from the message folder are never stale, which is required to prove a lock holder dead."""
     if sys.platform != "linux":
         try:
@@ -159,7 +159,7 @@ def mount_guarantees_fresh_reads(mount: Mount) -> bool:
     return mount.fs_type in FRESH_READ_TYPES or (mount.fs_type in NFS_TYPES and "nocto" not in mount.options)
 
 
-class LockManagerRecord(NamedTuple):
+class InboxLockManagerRecord(NamedTuple):
     """The contents of the `inbox-lock-manager` file, which names the file locking system that protects the inboxes."""
 
     manager: str
@@ -168,7 +168,7 @@ class LockManagerRecord(NamedTuple):
     """Line 2: the id of the machine that wrote the file, or "" if unknown."""
 
 
-def identify_lock_manager(home: CommHome) -> str:
+def identify_file_locking_system(home: CommHome) -> str:
     """Name the file locking system (lock manager) that this machine uses for the inboxes.
 
     The result is `nfs4 <export>` for NFSv4 with server-side locks, and `local <machine id>` for a local Linux disk.
@@ -184,16 +184,16 @@ def identify_lock_manager(home: CommHome) -> str:
     return NO_MANAGER if machine == UNREADABLE_FIELD else f"{NO_MANAGER}@{machine}"
 
 
-def read_lock_manager_record(home: CommHome) -> LockManagerRecord | None:
+def read_lock_manager_record(home: CommHome) -> InboxLockManagerRecord | None:
     """Read the hub's `inbox-lock-manager` file. Returns None if it is missing, and raises OSError if unreadable."""
     try:
-        lines = os.fsdecode(home.disk.read_up_to(home.lock_manager_file_path, _MAX_RECORD_BYTES)).split("\n")
+        lines = os.fsdecode(home.disk.read_with_size_limit(home.lock_manager_file_path, _MAX_RECORD_BYTES)).split("\n")
     except FileNotFoundError:
         return None
-    return LockManagerRecord(lines[0], lines[1] if len(lines) > 1 else "")
+    return InboxLockManagerRecord(lines[0], lines[1] if len(lines) > 1 else "")
 
 
-def get_lock_manager_if_append_allowed(home: CommHome, *, daemon: bool = False) -> str | None:
+def get_lock_manager_if_may_write_inbox(home: CommHome, *, daemon: bool = False) -> str | None:
     """Return the name of this machine's file locking system if it may write to inboxes directly, else None.
 
     All writers must use the same locking system, so the name must equal line 1 of the `inbox-lock-manager` file.
@@ -206,7 +206,7 @@ def get_lock_manager_if_append_allowed(home: CommHome, *, daemon: bool = False) 
         record = read_lock_manager_record(home)
     except OSError:
         return None
-    own_manager = identify_lock_manager(home)
+    own_manager = identify_file_locking_system(home)
     return own_manager if record is not None and record.manager == own_manager != NO_MANAGER else None
 
 
@@ -219,7 +219,7 @@ class LockManagerCheckResult(NamedTuple):
     """A message for the log and the screen if mail cannot be filed on this machine, otherwise ""."""
 
 
-def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheckResult:
+def write_lock_manager_file_if_hub(home: CommHome, *, named_hub: bool) -> LockManagerCheckResult:
     """If this is the main machine (hub), record its file locking system in the `inbox-lock-manager` file.
 
     This machine is the hub if `named_hub` is true, or if the message folder is on its local disk (RT1-12). Pass
@@ -228,13 +228,13 @@ def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheckR
 
     Called when the engine starts. The inbox folder must exist.
     """
-    own_manager = identify_lock_manager(home)
+    own_manager = identify_file_locking_system(home)
     if not (named_hub or is_on_local_disk(home)):
         return LockManagerCheckResult(own_manager, "")
     if own_manager == NO_MANAGER:
         return LockManagerCheckResult(own_manager, format_no_machine_id_error(home))
     try:
-        return LockManagerCheckResult(own_manager, _ensure_lock_manager_file(home, own_manager))
+        return LockManagerCheckResult(own_manager, _claim_or_verify_lock_manager_file(home, own_manager))
     except OSError as error:
         return LockManagerCheckResult(
             own_manager,
@@ -244,7 +244,7 @@ def record_lock_manager(home: CommHome, *, named_hub: bool) -> LockManagerCheckR
 
 def is_on_local_disk(home: CommHome) -> bool:
     """Return whether the message folder is on a local disk. False if that cannot be determined."""
-    if identify_lock_manager(home).startswith("local "):
+    if identify_file_locking_system(home).startswith("local "):
         return True
     try:
         return home.disk.is_on_local_mount(home.path)
@@ -260,7 +260,7 @@ def format_no_machine_id_error(home: CommHome) -> str:
     )
 
 
-def format_foreign_lock_manager_error(home: CommHome, record: LockManagerRecord, own_manager: str) -> str:
+def format_foreign_lock_manager_error(home: CommHome, record: InboxLockManagerRecord, own_manager: str) -> str:
     """Return the error for a main machine (hub) that finds an `inbox-lock-manager` file written by another machine.
 
     It cannot deliver messages until this is fixed.
@@ -273,7 +273,7 @@ def format_foreign_lock_manager_error(home: CommHome, record: LockManagerRecord,
     )
 
 
-def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | None, own_manager: str) -> str:
+def format_lock_manager_mismatch(home: CommHome, record: InboxLockManagerRecord | None, own_manager: str) -> str:
     """Return the error shown when the main machine (hub) cannot lock inboxes in the agreed way (RT1-23).
 
     `record` is the `inbox-lock-manager` file, which names the file locking system that all writers must use.
@@ -291,7 +291,7 @@ def format_lock_manager_mismatch(home: CommHome, record: LockManagerRecord | Non
     return format_foreign_lock_manager_error(home, record, own_manager)
 
 
-def _ensure_lock_manager_file(home: CommHome, own_manager: str) -> str:
+def _claim_or_verify_lock_manager_file(home: CommHome, own_manager: str) -> str:
     """Write this machine's file locking system to the `inbox-lock-manager` file, unless it is already named.
 
     A file that another machine wrote is never replaced. Returns "" on success, or an error message for the user.

@@ -35,14 +35,14 @@ _HANDLE_CHARS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0
 _SLUG_CHARS = frozenset("abcdefghijklmnopqrstuvwxyz0123456789_-")
 
 
-def is_handle(name: object) -> bool:
+def is_valid_handle(name: object) -> bool:
     """Return whether `name` is a valid handle: 1 to 64 bytes of `[A-Za-z0-9._-]`."""
     return isinstance(name, str) and 0 < len(name) <= HANDLE_LIMIT and _HANDLE_CHARS.issuperset(name)
 
 
 def is_file_safe_handle(name: str) -> bool:
     """Return whether `name` is a valid handle that can also be a file name, which rules out `.` and `..`."""
-    return is_handle(name) and name not in {".", ".."}
+    return is_valid_handle(name) and name not in {".", ".."}
 
 
 def format_invalid_handle_error(text: str) -> str:
@@ -120,7 +120,7 @@ def derive_handle(root: str, host: str, tier: int) -> str:
     return f"{base}-{qualifier}-{build_handle_host_suffix(host)}"
 
 
-def resolve_operator_handle(host: str, configured: str) -> str:
+def resolve_users_own_handle(host: str, configured: str) -> str:
     """Return the user's own address (handle): the `configured` one, or `operator-<host>` by default.
 
     Raises RefusedError if the configured value is not a valid handle.

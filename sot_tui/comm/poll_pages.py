@@ -19,7 +19,7 @@ _CONTINUED = b"[sot-comm] The long message continues: "
 """Goes on the same line as the text, so that a split cannot make part of a message look like another's header."""
 
 
-class MessageOutputPage(NamedTuple):
+class PollOutputPage(NamedTuple):
     """The page of messages that one run of `sot-tui poll` prints."""
 
     text: bytes
@@ -34,7 +34,7 @@ def fits_on_page(text: bytes, max_bytes: int = PAGE_BYTES) -> bool:
     return len(text) <= max_bytes and text.count(b"\n") <= PAGE_LINES
 
 
-def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> MessageOutputPage:
+def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> PollOutputPage:
     """Return as many of the formatted messages in `entries` as fit on one page of `sot-tui poll` output.
 
     An empty entry stands for an inbox line that is not a message. `offset` is how many bytes of the first message
@@ -43,7 +43,7 @@ def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = 
     if offset:
         entries = [_CONTINUED + entries[0][offset:], *entries[1:]]
     if fits_on_page(combined := b"".join(entries), max_bytes):
-        return MessageOutputPage(combined, len(entries))
+        return PollOutputPage(combined, len(entries))
     max_bytes -= _FOOTER_BYTES
     text, count = b"", 0
     while fits_on_page(text + entries[count], max_bytes):
@@ -52,13 +52,13 @@ def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = 
     remaining = sum(map(bool, entries[count:]))
     if text:
         notice = "1 more message remains" if remaining == 1 else f"{remaining} more messages remain"
-        return MessageOutputPage(text + _format_footer(notice), count)
+        return PollOutputPage(text + _format_footer(notice), count)
     message = entries[count]
     end = _find_message_split_offset(message, max_bytes)
     notice = f"This message goes on for {len(message) - end:,} more bytes"
     notice += f", and {remaining - 1} more after it" if remaining > 1 else ""
     part = message[:end].removesuffix(b"\n") + b"\n"
-    return MessageOutputPage(part + _format_footer(notice), count, offset + end - len(_CONTINUED) if offset else end)
+    return PollOutputPage(part + _format_footer(notice), count, offset + end - len(_CONTINUED) if offset else end)
 
 
 def _format_footer(notice: str) -> bytes:

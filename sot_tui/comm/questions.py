@@ -31,7 +31,7 @@ _ANSWER_HINT, _QUESTION_REMINDER = "\n(To answer: ", "\n(You asked: "
 _SEARCH_BYTES = 1 << 22
 
 
-class MailQuestion(NamedTuple):
+class AgentToAgentQuestion(NamedTuple):
     """A question that one agent sent to another, found in the inbox of the address `to`."""
 
     id: str
@@ -44,12 +44,12 @@ class MailQuestion(NamedTuple):
     read: bool = False
 
     @property
-    def title(self) -> str:
+    def one_line_title(self) -> str:
         """The start of the question's text, on one line."""
         return " ".join(self.text[:MAX_CHOICE_CHARS].split()) + "…" * (len(self.text) > MAX_CHOICE_CHARS)
 
     @property
-    def command(self) -> str:
+    def shell_command_to_answer(self) -> str:
         """The shell command that answers this question."""
         return f"sot-tui answer {self.id} {'NUMBER, or ' if self.choices else ''}--text 'your words'"
 
@@ -58,7 +58,7 @@ class MailQuestion(NamedTuple):
         """The question encoded as a message body."""
         escaped = (re.sub(r'["\\]', r"\\\g<0>", choice) for choice in self.choices)
         choices = "".join(f' {number}="{choice}"' for number, choice in enumerate(escaped, 1))
-        return f"[question {self.id}{choices}] {self.text}{_ANSWER_HINT}{self.command})"
+        return f"[question {self.id}{choices}] {self.text}{_ANSWER_HINT}{self.shell_command_to_answer})"
 
     def parse_answer(self, text: str) -> QuestionReply:
         """Convert what the user typed into an answer. A choice's number selects that choice; the rest is free text."""
@@ -73,13 +73,13 @@ class QuestionReply(NamedTuple):
     text: str
     choice: int | None = None
 
-    def format_body(self, question: MailQuestion) -> str:
+    def format_body(self, question: AgentToAgentQuestion) -> str:
         """Encode this reply as a message body."""
         choice = f" {self.choice}" if self.choice else ""
-        return f"[{self.kind} {question.id}{choice}] {self.text}{_QUESTION_REMINDER}{question.title})"
+        return f"[{self.kind} {question.id}{choice}] {self.text}{_QUESTION_REMINDER}{question.one_line_title})"
 
 
-def parse_question(line: bytes, handle: str) -> MailQuestion | None:
+def parse_question(line: bytes, handle: str) -> AgentToAgentQuestion | None:
     """Parse an inbox line as a question for `handle`. Return None if it is not one."""
     frame = frames.parse_inbox_line(line) if frames.is_message_addressed_to(line, handle) else None
     head = frame and re.match(rf"\[question ({ID_PATTERN})((?:{_CHOICE}){{0,{MAX_CHOICES}}})\] ", frame.msg)
@@ -88,10 +88,14 @@ def parse_question(line: bytes, handle: str) -> MailQuestion | None:
     text = frame.msg[head.end() :].rsplit(_ANSWER_HINT, 1)[0]
     choices = tuple(re.sub(r"\\(.)", r"\1", choice) for choice in re.findall(_CHOICE, head[2]))
     since = parse_timestamp(frame.ts) or 0.0
-    return MailQuestion(head[1], frame.sender, handle, text, choices, since) if len(text) <= MAX_TEXT_CHARS else None
+    return (
+        AgentToAgentQuestion(head[1], frame.sender, handle, text, choices, since)
+        if len(text) <= MAX_TEXT_CHARS
+        else None
+    )
 
 
-def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict[str, MailQuestion]:
+def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict[str, AgentToAgentQuestion]:
     """Return all questions in an inbox, answered or not, keyed by id and oldest first.
 
     If two questions have the same id, the older one is kept.
@@ -103,7 +107,7 @@ def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict
     return dict(reversed(by_id.items()))
 
 
-def find_reply(home: CommHome, question: MailQuestion) -> QuestionReply | None:
+def find_reply(home: CommHome, question: AgentToAgentQuestion) -> QuestionReply | None:
     """Return the first answer to a question from the asker's inbox, or None if there is no reply yet.
 
     If there is no answer but there is a notice that the question went unanswered, return that notice. Only replies from

@@ -14,7 +14,7 @@ from contextlib import suppress
 from sot_tui.base.clock import format_timestamp, is_last_seen_recent, read_env_seconds
 from sot_tui.base.disk import create_temp_file
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.race_points import notify_race_point_listener
+from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.comm.lock_files import unlink_quietly
 from sot_tui.comm.registry_json import (
     Registry as Registry,
@@ -59,7 +59,7 @@ class RegistryReadFailed(NamedTuple):
     """The system error, or 0 if the file was read but is not a valid registry."""
 
 
-class RegistryWritten(NamedTuple):
+class RegistryWriteSucceeded(NamedTuple):
     """The registry update is on disk, or there was nothing to change."""
 
     registry: Registry
@@ -91,7 +91,7 @@ def read_registry_bytes(home: CommHome) -> bytes | RegistryReadFailed:
         if pause:
             home.clock.sleep(pause)
         with suppress(OSError):  # the open reports any real error
-            home.disk.revalidate(home.path)
+            home.disk.refresh_folder_cache(home.path)
         result = _read_registry_once(home)
     return result
 
@@ -108,7 +108,7 @@ def read_registry(home: CommHome) -> Registry | RegistryReadFailed:
 
 def update_registry(
     home: CommHome, change: Callable[[Registry], bool], wait: RegistryLockTimeout
-) -> RegistryWritten | RegistryWriteFailed:
+) -> RegistryWriteSucceeded | RegistryWriteFailed:
     """Update the registry under its lock.
 
     `change` modifies the current registry in place, and returns False if there is nothing to write. Raises UsageError
@@ -125,23 +125,23 @@ def update_registry(
 
 def update_registry_while_locked(
     home: CommHome, lock: HeldRegistryLock, change: Callable[[Registry], bool]
-) -> RegistryWritten | RegistryWriteFailed:
+) -> RegistryWriteSucceeded | RegistryWriteFailed:
     """Like `update_registry`, for a caller that already holds the registry lock."""
     registry = read_registry(home)
     if isinstance(registry, RegistryReadFailed):
         return RegistryWriteFailed(NOT_WRITTEN)
-    notify_race_point_listener("registry.read")
+    notify_test_of_race_point("registry.read")
     if not change(registry):
-        return RegistryWritten(registry)
+        return RegistryWriteSucceeded(registry)
     try:
         data = serialize_registry(registry)
     except (ValueError, RecursionError):  # it contains a value that JSON cannot represent
         return RegistryWriteFailed(NOT_WRITTEN)
     failure = _write_atomically(home, lock, data)
-    return RegistryWriteFailed(failure) if failure else RegistryWritten(registry)
+    return RegistryWriteFailed(failure) if failure else RegistryWriteSucceeded(registry)
 
 
-def liveness_timeout() -> float:
+def read_agent_liveness_timeout() -> float:
     """Return how many seconds an agent counts as live after it was last seen: `COMM_LIVE_SECS`, or ten minutes.
 
     Raises UsageError if the variable is invalid.
@@ -152,12 +152,12 @@ def liveness_timeout() -> float:
 def is_entry_recently_seen(entry: object, now: float, secs: float | None = None) -> bool:
     """Return whether a registry entry's `last_seen` is recent enough for it to count as live."""
     last_seen = entry.get("last_seen") if isinstance(entry, dict) else None
-    return is_last_seen_recent(last_seen, now, liveness_timeout() if secs is None else secs)
+    return is_last_seen_recent(last_seen, now, read_agent_liveness_timeout() if secs is None else secs)
 
 
 def update_last_seen(
     home: CommHome, handle: str, wait: RegistryLockTimeout = RegistryLockTimeout.TOUCH
-) -> RegistryWritten | RegistryWriteFailed:
+) -> RegistryWriteSucceeded | RegistryWriteFailed:
     """Set a registered agent's `last_seen` to now. A failure is harmless, so commands do not report it."""
 
     def set_last_seen(registry: Registry) -> bool:
@@ -170,7 +170,7 @@ def update_last_seen(
     return update_registry(home, set_last_seen, wait)
 
 
-def clear_done_flag(home: CommHome, handle: str, own_host: str) -> RegistryWritten | RegistryWriteFailed | None:
+def clear_done_flag(home: CommHome, handle: str, own_host: str) -> RegistryWriteSucceeded | RegistryWriteFailed | None:
     """Clear the `done` flag in an agent's registry entry, once the user has seen that the agent finished.
 
     Returns the result of the write, or None if there was nothing to clear. Only an entry of the machine `own_host` is
@@ -210,13 +210,13 @@ def remove_row_entries(registry: Registry, row: str, handle: str, own_host: str 
     """
     removed = [
         name
-        for name, entry in registry.agents.items()
+        for name, entry in registry.entries_by_handle.items()
         if isinstance(entry, dict)
         and _entry_belongs_to_row(entry, name, row, handle)
         and (own_host is None or entry_belongs_to_host(entry, own_host))
     ]
     for name in removed:
-        del registry.agents[name]
+        del registry.entries_by_handle[name]
     return bool(removed)
 
 
@@ -273,22 +273,22 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
             disk.flush(descriptor)
         finally:
             disk.close(descriptor)
-        notify_race_point_listener("registry.flushed")
+        notify_test_of_race_point("registry.flushed")
         failure = "FAILED: the registry update could not be renamed into place ({}), so nothing was written"
         if not is_lock_still_held(home, lock):
             unlink_quietly(home, temp)
             return NOT_WRITTEN
         disk.rename(temp, home.registry_path)
     except OSError as error:
-        if _registry_file_equals(home, data):
+        if _registry_file_has_content(home, data):
             return ""
         unlink_quietly(home, temp)
         return failure.format(_describe_error(error))
-    notify_race_point_listener("registry.renamed")
+    notify_test_of_race_point("registry.renamed")
     return ""
 
 
-def _registry_file_equals(home: CommHome, data: bytes) -> bool:
+def _registry_file_has_content(home: CommHome, data: bytes) -> bool:
     """Return whether the registry file contains exactly `data`.
 
     Used after a failed rename, because NFS can report an error for a rename that succeeded.

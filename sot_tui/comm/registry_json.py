@@ -93,7 +93,7 @@ class RegistryEntries(_Entries):
     def __repr__(self) -> str:
         return f"Agents({dict(self)!r})"
 
-    def unparsed_entries(self) -> dict[str, str]:
+    def get_raw_json_of_unparsed_entries(self) -> dict[str, str]:
         """Return the source text (`"handle": {...}`) of each entry that has not been accessed, by address (handle)."""
         opened = self._opened
         return {name: text for name, text in self._members.items() if text is not None and name not in opened}
@@ -113,27 +113,27 @@ class Registry(NamedTuple):
     """The top-level JSON object. `agents` maps each handle to its entry."""
 
     @property
-    def agents(self) -> MutableMapping[str, Any]:
+    def entries_by_handle(self) -> MutableMapping[str, Any]:
         """The entries by address (handle), in file order. An entry written by another program may not be an object."""
         agents: MutableMapping[str, Any] = self.document["agents"]
         return agents
 
     @property
-    def version(self) -> object:
+    def protocol_version(self) -> object:
         """The document's `protocol_version`, unvalidated, or None if it is absent."""
         return self.document.get("protocol_version")
 
-    def unparsed_entries(self) -> dict[str, str]:
+    def get_raw_json_of_unparsed_entries(self) -> dict[str, str]:
         """Return the JSON text of each agent's entry that has not been parsed yet, by address.
 
         Comparing this text between two reads shows whether an entry changed, without parsing it.
         """
-        agents = self.agents
-        return agents.unparsed_entries() if isinstance(agents, RegistryEntries) else {}
+        agents = self.entries_by_handle
+        return agents.get_raw_json_of_unparsed_entries() if isinstance(agents, RegistryEntries) else {}
 
     def entry(self, handle: str) -> dict[str, Any] | None:
         """Return an address's entry, or None if it is missing or not a JSON object."""
-        value = self.agents.get(handle)
+        value = self.entries_by_handle.get(handle)
         return value if isinstance(value, dict) else None
 
 
@@ -212,16 +212,16 @@ def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_Regist
     values: dict[str, Any] = {}
     top: dict[str, str] = {}
     others: dict[str, Any] = {}
-    offset = _require_regex_match(_START.match(text)).end()
+    offset = _raise_if_no_match(_START.match(text)).end()
     while not text.startswith("}", offset):
-        key, start = _parse_key(text, offset)
+        key, start = _parse_json_key_at(text, offset)
         agents = _START.match(text, start) if key == "agents" else None
         if agents:
             members, values, end = _parse_object_members(text, agents.end(), known)
         else:
-            others[key], end = _parse_value(text, start, MAX_DEPTH - 1)
+            others[key], end = _parse_json_value_at(text, start, MAX_DEPTH - 1)
         top[key] = "" if agents else text[start:end]
-        after = _require_regex_match(_NEXT.match(text, end))
+        after = _raise_if_no_match(_NEXT.match(text, end))
         if not after[1]:
             offset = after.end() - 1
             break
@@ -261,8 +261,8 @@ def _parse_object_members(
                 values.pop(expected_key, None)
             expected_key, member = next(previous, ("", ""))
         else:
-            key, start = _parse_key(text, offset)
-            values[key], end = _parse_value(text, start, MAX_DEPTH - 2)
+            key, start = _parse_json_key_at(text, offset)
+            values[key], end = _parse_json_value_at(text, start, MAX_DEPTH - 2)
             members[key] = text[offset:end]  # for a duplicate key the last one wins, as in jq
             if key == expected_key:
                 expected_key, member = next(previous, ("", ""))
@@ -277,7 +277,7 @@ def _parse_object_members(
             return members, values, offset
 
 
-def _parse_value(text: str, offset: int, depth: int) -> tuple[Any, int]:
+def _parse_json_value_at(text: str, offset: int, depth: int) -> tuple[Any, int]:
     """Parse the JSON value at `offset` and return it with its end. Raises ValueError if nested deeper than `depth`."""
     value, end = _DECODER.raw_decode(text, offset)
     if text.count("[", offset, end) + text.count("{", offset, end) > depth and exceeds_nesting_depth(value, depth):
@@ -285,7 +285,7 @@ def _parse_value(text: str, offset: int, depth: int) -> tuple[Any, int]:
     return value, end
 
 
-def _parse_key(text: str, offset: int) -> tuple[str, int]:
+def _parse_json_key_at(text: str, offset: int) -> tuple[str, int]:
     """Parse the JSON key at `offset` and return it with the offset of its value."""
     plain = _PLAIN_KEY.match(text, offset)
     if plain:
@@ -293,15 +293,15 @@ def _parse_key(text: str, offset: int) -> tuple[str, int]:
     if not text.startswith('"', offset):
         raise ValueError("a key was to come")
     key, end = _DECODER.raw_decode(text, offset)
-    return key, _require_regex_match(_COLON.match(text, end)).end()
+    return key, _raise_if_no_match(_COLON.match(text, end)).end()
 
 
 def _parse_entry(member: str) -> Any:
     """Parse the value from an entry's source text, `"handle": {...}`."""
-    return _DECODER.raw_decode(member, _parse_key(member, 0)[1])[0]
+    return _DECODER.raw_decode(member, _parse_json_key_at(member, 0)[1])[0]
 
 
-def _require_regex_match(match: re.Match[str] | None) -> re.Match[str]:
+def _raise_if_no_match(match: re.Match[str] | None) -> re.Match[str]:
     if match is None:
         raise ValueError("another sign was to come")
     return match

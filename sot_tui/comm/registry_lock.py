@@ -20,7 +20,7 @@ from enum import Enum
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessLiveness, ProcessRecord, check_process_liveness, is_current_process
-from sot_tui.base.race_points import notify_race_point_listener
+from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.comm.lock_files import (
     LockFileContent,
     LockFileState,
@@ -112,14 +112,14 @@ class LockAlreadyFree(NamedTuple):
     message: str
 
 
-class LockNotCleared(NamedTuple):
+class RegistryLockNotCleared(NamedTuple):
     """The result when the registry lock was left in place: its holder may be alive, or the removal failed."""
 
     message: str
     """The reason and the recovery advice."""
 
 
-class _LockRemoved(NamedTuple):
+class _StaleLockRemoved(NamedTuple):
     """The result of successfully removing a dead process's registry lock."""
 
     holder: ProcessRecord
@@ -161,14 +161,14 @@ def acquire_registry_lock(home: CommHome, wait: RegistryLockTimeout) -> HeldRegi
         )
     outcome: HeldRegistryLock | LockNotAcquired | None = None
     try:
-        outcome = _LockAcquirer(home, deadline).acquire()
+        outcome = _RegistryLockAcquirer(home, deadline).acquire()
     finally:
         if not isinstance(outcome, HeldRegistryLock):
             _thread_mutex.release()
     return outcome
 
 
-def pop_reclaimed_dead_holders(thread: int = 0) -> list[ProcessRecord]:
+def pop_holders_of_removed_stale_locks(thread: int = 0) -> list[ProcessRecord]:
     """Return the dead processes whose registry locks were removed by `thread`, and clear that list.
 
     If `thread` is 0, all threads of this process count. A registry update removes a dead holder's lock automatically,
@@ -193,7 +193,7 @@ def release_registry_lock(home: CommHome, held: HeldRegistryLock) -> None:
             unlink_quietly(home, home.lock_path)
     finally:
         _thread_mutex.release()
-    notify_race_point_listener("lock.released")
+    notify_test_of_race_point("lock.released")
 
 
 def is_lock_in_use_by_this_process() -> bool:
@@ -219,13 +219,13 @@ def is_lock_still_held(home: CommHome, held: HeldRegistryLock) -> bool:
     return content.state is LockFileState.UNREADABLE or content.record == held.record
 
 
-def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
+def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | RegistryLockNotCleared:
     """Remove the registry lock if this machine can prove that its holder is dead.
 
     Unlike `acquire_registry_lock`, this has no deadline for the removal.
     """
     if not _acquire_thread_mutex(home, home.clock.monotonic() + MUTEX_TIMEOUT_S):
-        return LockNotCleared(
+        return RegistryLockNotCleared(
             f"NOT cleared: registry lock {home.lock_path} was not tried: another thread of this daemon held its turn "
             "past the bound"
         )
@@ -235,7 +235,7 @@ def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | Loc
         _thread_mutex.release()
 
 
-class _LockAcquirer:
+class _RegistryLockAcquirer:
     """Acquires the registry lock for one caller before a deadline, removing a dead holder's lock if necessary."""
 
     def __init__(self, home: CommHome, deadline: float) -> None:
@@ -250,9 +250,9 @@ class _LockAcquirer:
         while True:
             link = create_lock_by_hard_link(self.home, self.identity, self.home.lock_path)
             if link.created:
-                notify_race_point_listener("lock.taken")
+                notify_test_of_race_point("lock.taken")
                 return HeldRegistryLock(self.own_record, link.identity)
-            notify_race_point_listener("lock.failed")
+            notify_test_of_race_point("lock.failed")
             if blocked is None or not self._is_past_deadline():
                 if link.exists:
                     result = self._reclaim_and_acquire()
@@ -275,18 +275,18 @@ class _LockAcquirer:
         result = self.remove_lock_if_stale()
         if isinstance(result, LockFailure):
             return result
-        notify_race_point_listener("lock.removed")
+        notify_test_of_race_point("lock.removed")
         _unreported_reclaims.append((get_ident(), result.holder))
         del _unreported_reclaims[:-_MAX_UNREPORTED_RECLAIMS]
         link = create_lock_by_hard_link(self.home, self.identity, self.home.lock_path)
         if link.created:
-            notify_race_point_listener("lock.taken")
+            notify_test_of_race_point("lock.taken")
             return HeldRegistryLock(self.own_record, link.identity)
         if link.exists:
-            return self._build_lost_race_failure(read_lock_file(self.home, self.home.lock_path))
+            return self._build_lock_taken_by_other_failure(read_lock_file(self.home, self.home.lock_path))
         return LockFailure(LockFailureKind.FAULT, link.error)
 
-    def remove_lock_if_stale(self) -> _LockRemoved | LockFailure:
+    def remove_lock_if_stale(self) -> _StaleLockRemoved | LockFailure:
         """Remove the registry lock if its holder is proved dead, or if this process itself left it behind.
 
         A reclaim marker file is created first, to claim the right to remove it.
@@ -297,19 +297,19 @@ class _LockAcquirer:
             return build_invalid_lock_failure(content)
         is_ours = is_current_process(holder, self.own_record)
         if not is_ours:
-            judgement = check_process_liveness(holder, self.own_record, self.home.procs.start_time)
+            judgement = check_process_liveness(holder, self.own_record, self.home.procs.read_process_start_time)
             if not judgement.is_dead:
                 return LockFailure(LockFailureKind.HELD, judgement.reason, holder, holder, judgement.liveness)
-        notify_race_point_listener("lock.judged")
+        notify_test_of_race_point("lock.judged")
         chain = self._create_reclaim_marker(holder, "a thread of this process left it" if is_ours else "it is dead")
         if isinstance(chain, LockFailure):
             return chain
-        notify_race_point_listener("lock.marked")
+        notify_test_of_race_point("lock.marked")
         self.home.clock.sleep(SETTLE_S)
-        notify_race_point_listener("lock.settled")
+        notify_test_of_race_point("lock.settled")
         content = read_lock_file(self.home, self.home.lock_path)
         if content.record == holder:
-            notify_race_point_listener("lock.reread")
+            notify_test_of_race_point("lock.reread")
             try:
                 self.home.disk.unlink(self.home.lock_path)
             except FileNotFoundError:
@@ -318,16 +318,18 @@ class _LockAcquirer:
                 why = f"{chain.stale_reason}, but the lock could not be removed ({format_os_error(error)})"
                 return LockFailure(LockFailureKind.HELD, why, holder, holder, None)
         elif content.state is not LockFileState.FREE:
-            return self._build_lost_race_failure(content)
+            return self._build_lock_taken_by_other_failure(content)
         if chain.records == [self.own_record]:
             # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
             # holder that dies with a marker naming itself wedges the lock.
             unlink_quietly(self.home, reclaim_marker_path(self.home, self.own_record))
         if content.state is LockFileState.FREE:
             return LockFailure(LockFailureKind.NOT_TAKEN, RELEASED)
-        return _LockRemoved(holder)
+        return _StaleLockRemoved(holder)
 
-    def _create_reclaim_marker(self, holder: ProcessRecord, stale_reason: str) -> _ReclaimMarkerChain | LockFailure:
+    def _create_reclaim_marker(
+        self, holder: ProcessRecord, stale_reason: str
+    ) -> _OwnedReclaimMarkerChain | LockFailure:
         """Claim the right to remove a dead holder's lock, by creating a marker file named after that holder.
 
         Another process may have created that marker and then died too. In that case a marker named after that process
@@ -339,7 +341,7 @@ class _LockAcquirer:
             marker = reclaim_marker_path(self.home, visited[-1])
             link = create_lock_by_hard_link(self.home, self.identity, marker)
             if link.created:
-                return _ReclaimMarkerChain(visited, stale_reason)
+                return _OwnedReclaimMarkerChain(visited, stale_reason)
             if not link.exists:
                 return LockFailure(
                     LockFailureKind.HELD,
@@ -353,12 +355,12 @@ class _LockAcquirer:
             if content.record is None:
                 return build_invalid_marker_failure(content, marker, holder, stale_reason)
             if is_current_process(content.record, self.own_record):
-                return _ReclaimMarkerChain(visited, stale_reason)
+                return _OwnedReclaimMarkerChain(visited, stale_reason)
             if content.record in visited:
-                named = content.record.lock_file_line.rstrip("\n")
+                named = content.record.serialized_lock_file_line.rstrip("\n")
                 why = f"its reclaim marker {marker} names {named}, which its reclaim chain already holds, so no reclaim"
                 return LockFailure(LockFailureKind.UNPASSABLE, f"{why} can pass it", holder)
-            judgement = check_process_liveness(content.record, self.own_record, self.home.procs.start_time)
+            judgement = check_process_liveness(content.record, self.own_record, self.home.procs.read_process_start_time)
             if not judgement.is_dead:
                 who = f"{content.record.name} pid {content.record.pid}"
                 why = f"{stale_reason}, but its reclaim by {who} did not finish: {judgement.reason}"
@@ -368,7 +370,7 @@ class _LockAcquirer:
                 why = f"{stale_reason}, but its reclaim chain was still being walked at the deadline"
                 return LockFailure(LockFailureKind.HELD, why, holder, content.record, judgement.liveness)
 
-    def _build_lost_race_failure(self, content: LockFileContent) -> LockFailure:
+    def _build_lock_taken_by_other_failure(self, content: LockFileContent) -> LockFailure:
         if content.record is None:
             return build_invalid_lock_failure(content)
         return LockFailure(
@@ -399,7 +401,7 @@ class _LockAcquirer:
         return LockNotAcquired(format_lock_failure(home, blocked, age), blocked.holder)
 
 
-class _ReclaimMarkerChain(NamedTuple):
+class _OwnedReclaimMarkerChain(NamedTuple):
     """Proof that this process has won the right to remove a dead process's registry lock.
 
     That right is claimed by creating a marker file. If the claimant dies too, the next one adds a marker, forming a
@@ -420,15 +422,15 @@ def _acquire_thread_mutex(home: CommHome, deadline: float) -> bool:
     return True
 
 
-def _clear_stale_lock_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | LockNotCleared:
-    acquirer = _LockAcquirer(home, float("inf"))
+def _clear_stale_lock_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | RegistryLockNotCleared:
+    acquirer = _RegistryLockAcquirer(home, float("inf"))
     deadline = home.clock.monotonic() + OTHER_RECLAIM_WAIT_S
     first = read_lock_file(home, home.lock_path)
     if first.state is LockFileState.FREE:
         return LockAlreadyFree(f"registry lock {home.lock_path} is free")
     while True:
         result = acquirer.remove_lock_if_stale()
-        if isinstance(result, _LockRemoved):
+        if isinstance(result, _StaleLockRemoved):
             return StaleLockCleared(
                 f"cleared registry lock {home.lock_path}, held by {result.holder.name} pid {result.holder.pid}"
             )
@@ -450,7 +452,7 @@ def _clear_stale_lock_under_mutex(home: CommHome) -> StaleLockCleared | LockAlre
         )
     if released:
         return LockAlreadyFree(f"registry lock {home.lock_path} is free")
-    return LockNotCleared(
+    return RegistryLockNotCleared(
         f"NOT cleared: registry lock {home.lock_path}: {result.why}. "
         f"{format_advice_for_failed_lock_clear(home, result)}"
     )

@@ -34,7 +34,7 @@ class CachedUnreadCount(NamedTuple):
 _cache: dict[str, CachedUnreadCount] = {}
 
 
-def compute_fingerprint(home: CommHome, descriptor: int, cursor: bytes, end: int) -> tuple[object, ...]:
+def compute_inbox_fingerprint(home: CommHome, descriptor: int, cursor: bytes, end: int) -> tuple[object, ...]:
     """Return a fingerprint of an inbox up to byte `end`, used to check that its cached unread count is still valid.
 
     The fingerprint is empty for a small inbox, whose count is not cached.
@@ -49,7 +49,9 @@ def load_cached_count(home: CommHome, handle: str, descriptor: int, cursor: byte
     """Return an inbox's cached unread count, or an empty count if none is cached or the cached one is out of date."""
     count = _cache.get(home.inbox_path(handle), CachedUnreadCount())
     return (
-        count if count.fingerprint == compute_fingerprint(home, descriptor, cursor, count.end) else CachedUnreadCount()
+        count
+        if count.fingerprint == compute_inbox_fingerprint(home, descriptor, cursor, count.end)
+        else CachedUnreadCount()
     )
 
 

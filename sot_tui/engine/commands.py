@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import event_log
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.history.service import HistoryService
 from sot_tui.engine.limits.continuing import UsageLimitHandler
-from sot_tui.engine.machines.caller_environments import CallerEnvironments
+from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.prompts.first_task import FirstTaskSender
-from sot_tui.engine.pulls.jobs import PullRequestJobs
+from sot_tui.engine.pulls.jobs import PullRequestJobRunner
 from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.fleet.values import EngineRole
 
@@ -34,8 +34,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.mail.mail_service import MailService
     from sot_tui.engine.prompts.dispatcher import PromptDispatcher
     from sot_tui.engine.pulls.polling import PullRequestPoller
-    from sot_tui.engine.registry_observer import RegistryObserver
-    from sot_tui.engine.rows.dialogs import TerminalDialogs
+    from sot_tui.engine.registry_observer import RegistryAndLockReader
+    from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.waking import WakeService
     from sot_tui.engine.window_state_store import WindowStateStore
@@ -89,7 +89,7 @@ class RunningServices(NamedTuple):
     prompts: Callable[[], PromptDispatcher]
     forget_turn: Callable[[str], None]
     """Marks a row's turn as over, after the user ended it deliberately."""
-    dialogs: TerminalDialogs
+    dialogs: TerminalDialogController
     git: GitStatusService
     reviews: ReviewService
     pull_requests: PullRequestPoller
@@ -101,7 +101,7 @@ class CommandContext:
     def __init__(
         self,
         core: EngineCore,
-        observer: RegistryObserver,
+        observer: RegistryAndLockReader,
         mailroom: MailService,
         store: WindowStateStore,
         running: RunningServices,
@@ -116,8 +116,8 @@ class CommandContext:
         self.limits = UsageLimitHandler(core, running.prompts(), work)
         self.first_tasks = FirstTaskSender(core, self.run_command, running.prompts())
         self.merges = MergeQueue(core, self.run_command, work)
-        self.history, self.callers = HistoryService(), CallerEnvironments(core.home, core.environ, work)
-        self.pull_request_jobs = PullRequestJobs(self.merges, self.run_command, work)
+        self.history, self.callers = HistoryService(), CallerEnvironmentResolver(core.home, core.environ, work)
+        self.pull_request_jobs = PullRequestJobRunner(self.merges, self.run_command, work)
         self.opening_shell = asyncio.Lock()
 
     def close(self) -> None:
@@ -127,7 +127,7 @@ class CommandContext:
         self.history.close()
         self.pull_request_jobs.close()
 
-    def with_origin(self, origin: CommandOrigin) -> CommandContext:
+    def copy_for_caller(self, origin: CommandOrigin) -> CommandContext:
         """Return a copy of this context for another caller. All parts of the engine are shared."""
         context = copy(self)
         context.origin = origin
@@ -158,5 +158,5 @@ class CommandContext:
             if handler.rescan:
                 self.core.rescan_requested.set()
         for line in event_log.describe_command_result(command, result, handler.log, self.origin):
-            self.core.apply_event(LogEvent(*line))
+            self.core.apply_event(LogOnlyEvent(*line))
         return result

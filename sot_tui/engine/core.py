@@ -15,7 +15,13 @@ from sot_tui.engine import event_log
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.event_log import EventLogBuffer
 from sot_tui.engine.executors import SingleThreadExecutor
-from sot_tui.engine.fleet_events import FleetEvent, FleetFieldsUpdated, LogEvent, ServiceRecovered, apply_event_to_fleet
+from sot_tui.engine.fleet_events import (
+    FleetEvent,
+    FleetFieldsUpdated,
+    LogOnlyEvent,
+    ServiceRecovered,
+    apply_event_to_fleet,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -74,7 +80,7 @@ class EngineCore:
         before, after = self.fleet, apply_event_to_fleet(self.fleet, event)
         line = event_log.describe_event(before, event, after)
         if line is not None:
-            at = event.at if isinstance(event, LogEvent) else None
+            at = event.at if isinstance(event, LogOnlyEvent) else None
             self.event_buffer.add(line, self.home.clock.now() if at is None else at)
             after = apply_event_to_fleet(after, FleetFieldsUpdated({"events": self.event_buffer.last_number}))
             self.log_pending.set()
@@ -92,7 +98,7 @@ class EngineCore:
         """Run a blocking function in the worker thread named `executor`, and return its result."""
         return await self._executors[executor].run(function)
 
-    async def write_registry(self, description: str, function: Callable[[], T]) -> T:
+    async def run_registry_write(self, description: str, function: Callable[[], T]) -> T:
         """Run a registry write in a worker thread.
 
         If the write clears a dead process's lock, that is logged, with `description` naming the write.
@@ -103,7 +109,7 @@ class EngineCore:
             try:
                 return function()
             finally:
-                cleared.extend(registry_lock.pop_reclaimed_dead_holders(get_ident()))
+                cleared.extend(registry_lock.pop_holders_of_removed_stale_locks(get_ident()))
 
         self._writing += 1
         try:
@@ -118,12 +124,12 @@ class EngineCore:
         Does nothing while a `write_registry` call is running, because that call writes such log lines itself.
         """
         if not self._writing:
-            self._log_reclaimed_locks(registry_lock.pop_reclaimed_dead_holders(), "a write of our own")
+            self._log_reclaimed_locks(registry_lock.pop_holders_of_removed_stale_locks(), "a write of our own")
 
     def _log_reclaimed_locks(self, holders: list[ProcessRecord], description: str) -> None:
         for holder in holders:
             message = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {description}"
-            self.apply_event(LogEvent(EventTopic.LOCK, message))
+            self.apply_event(LogOnlyEvent(EventTopic.LOCK, message))
 
     async def wait_for_user_registration(self) -> None:
         """Wait until the user's own address has been registered, if that is in progress."""

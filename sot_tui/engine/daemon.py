@@ -20,10 +20,10 @@ from sot_tui.base import paths, preload
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine import event_log
-from sot_tui.engine.client import ReadEvents
+from sot_tui.engine.client import ReadEventLog
 from sot_tui.engine.control import listener
 from sot_tui.engine.executors import SingleThreadExecutor
-from sot_tui.engine.hand_over import needs_daemon
+from sot_tui.engine.hand_over import is_daemon_needed_after_exit
 from sot_tui.engine.hosting import EngineWriteLock
 from sot_tui.engine.maintenance.restart import EXIT_TIMEOUT_SECS
 from sot_tui.engine.service import Engine
@@ -123,7 +123,7 @@ async def _run_engine_until_signal(
         if not error and not stop.is_set():
             message = f"sotd: serving {hosting.path} for the message folder {home.path}"
             print(sanitize_line(message), file=sys.stderr, flush=True)  # noqa: T201  (the startup message for the user)
-            manager.notify("READY=1")
+            manager.send_status("READY=1")
             watchers = [asyncio.create_task(_stop_when_lock_lost(hosting, stop), name="sotd-lock")]
             if while_rows:
                 watchers.append(asyncio.create_task(stop_when_idle(engine, stop), name="sotd-rows"))
@@ -134,7 +134,7 @@ async def _run_engine_until_signal(
                 error = (
                     f"{paths.daemon_lock_path(os.environ)} is gone or belongs to another daemon, so this daemon exits"
                 )
-        manager.notify("STOPPING=1")
+        manager.send_status("STOPPING=1")
     await log.close(writing)
     return error
 
@@ -159,7 +159,7 @@ async def stop_when_idle(engine: Engine, stop: asyncio.Event, idle_secs: float =
     last_needed = clock()
     while clock() - last_needed < idle_secs:
         await asyncio.sleep(idle_secs / 10)
-        if engine.windows or needs_daemon(engine.fleet, engine.core.home.clock.now()):
+        if engine.windows or is_daemon_needed_after_exit(engine.fleet, engine.core.home.clock.now()):
             last_needed = clock()
     stop.set()
 
@@ -193,7 +193,7 @@ class SystemdNotifier:
         is_ours = not pid or pid == str(os.getpid())
         self._period_s = int(period) / 1e6 if is_ours and period.isdecimal() else 0.0
 
-    def notify(self, message: str) -> None:
+    def send_status(self, message: str) -> None:
         """Send one status message without blocking. Errors are ignored."""
         if self._address[:1] not in {"/", "\0"}:
             return
@@ -207,7 +207,7 @@ class SystemdNotifier:
         while not stop.is_set():
             await wait_for_event(stop, pause)
             if not stop.is_set():
-                self.notify("WATCHDOG=1")
+                self.send_status("WATCHDOG=1")
 
 
 class _DaemonLogWriter:
@@ -235,7 +235,7 @@ class _DaemonLogWriter:
         await self._disk.close(1.0)
 
     async def _append_new_log_lines(self) -> None:
-        lines = (await self._engine.run_command(ReadEvents(self._written))).lines
+        lines = (await self._engine.run_command(ReadEventLog(self._written))).lines
         if not lines:
             return
         path = paths.daemon_log_path(os.environ)

@@ -19,7 +19,7 @@ from sot_tui.comm import facts, registry
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.fleet import registry_entry, state as rules
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.session import entry_updates
@@ -51,7 +51,7 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
     for agent in fleet.agents.values():
         if agent.fact not in {"floor", "dialog"}:
             continue
-        evidence, row = rules.collect_state_inputs(fleet, agent), rules.find_terminal(fleet, agent)
+        evidence, row = rules.collect_agent_state_inputs(fleet, agent), rules.find_terminal(fleet, agent)
         report, is_screen_read = (
             evidence.best_status_report,
             row is not None and catalog.get_agent_definition(row.agent).woken,
@@ -105,13 +105,13 @@ async def _write_status_to_registry(core: EngineCore, agent: Agent, fact: Status
         apply_status_if_entry_unchanged,
         RegistryLockTimeout.TOUCH,
     )
-    result = await core.write_registry("our own write (a dialog)", write)
+    result = await core.run_registry_write("our own write (a dialog)", write)
     core.rescan_requested.set()
     if isinstance(result, registry.RegistryWriteFailed):
         core.apply_event(
-            LogEvent(EventTopic.WAKE, f"@{agent.handle}: its dialog was not stamped: {result.message}", good=False)
+            LogOnlyEvent(EventTopic.WAKE, f"@{agent.handle}: its dialog was not stamped: {result.message}", good=False)
         )
         await asyncio.sleep(RETRY_SECS)
     else:
         message = "its question has closed" if fact.text is None else f"a dialog waits on you: {fact.text}"
-        core.apply_event(LogEvent(EventTopic.WAKE, f"@{agent.handle}: {message}"))
+        core.apply_event(LogOnlyEvent(EventTopic.WAKE, f"@{agent.handle}: {message}"))

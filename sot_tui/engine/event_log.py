@@ -17,27 +17,27 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     BroadcastResult,
     Command,
-    CommandChannel,
     CommandOrigin,
+    CommandOriginChannel,
     CommandOutcome,
     EventLogEntry,
     EventTopic,
     LockRecoveryResult,
     LockRecoveryStatus,
-    PromptOutcome,
+    SendPromptResult,
     StartRowResult,
 )
 from sot_tui.engine.fleet_events import (
     EngineRoleDecided,
     FleetEvent,
-    LockInspected,
-    LogEvent,
+    LogOnlyEvent,
     RegistryLoaded,
     RegistryLoadFailed,
+    RegistryLockInspected,
     ServiceFailed,
     ServiceRecovered,
 )
-from sot_tui.fleet.values import LockPhase, RegistryReadStatus
+from sot_tui.fleet.values import RegistryLockPhase, RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -49,14 +49,14 @@ MEMORY_LINES = 2000
 """How many lines are kept in memory. Also limits the unwritten lines while the disk is failing."""
 
 _ORIGINS = {
-    CommandChannel.HOST: "in the first dashboard",
-    CommandChannel.WINDOW: "in another window",
-    CommandChannel.SOCKET: "by a command",
-    CommandChannel.PHONE: "by a push button",
+    CommandOriginChannel.HOST: "in the first dashboard",
+    CommandOriginChannel.WINDOW: "in another window",
+    CommandOriginChannel.SOCKET: "by a command",
+    CommandOriginChannel.PHONE: "by a push button",
 }
 
 
-class EventDescription(NamedTuple):
+class EventLogLineContent(NamedTuple):
     """A log line before it gets its number and timestamp."""
 
     topic: EventTopic
@@ -64,51 +64,53 @@ class EventDescription(NamedTuple):
     good: bool = True
 
 
-def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventDescription | None:
+def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLineContent | None:
     """Return the log line for an event, given the state before and after it, or None if it needs no line."""
     match event:
-        case LogEvent(topic, text, good):
-            return EventDescription(topic, text, good)
+        case LogOnlyEvent(topic, text, good):
+            return EventLogLineContent(topic, text, good)
         case ServiceFailed(service, message):
             known = any((failure.duty, failure.sentence) == (service, message) for failure in before.faults)
-            return None if known else EventDescription(EventTopic.DUTY, f"{service}: {message}", good=False)
+            return None if known else EventLogLineContent(EventTopic.DUTY, f"{service}: {message}", good=False)
         case ServiceRecovered(service):
             failed = any(failure.duty == service for failure in before.faults)
-            return EventDescription(EventTopic.DUTY, f"{service}: it works again") if failed else None
+            return EventLogLineContent(EventTopic.DUTY, f"{service}: it works again") if failed else None
         case RegistryLoadFailed(_, reason, _):
             known = before.registry.reading is RegistryReadStatus.UNREADABLE and before.registry.why == reason
             return (
-                None if known else EventDescription(EventTopic.REGISTRY, f"it could not be read: {reason}", good=False)
+                None
+                if known
+                else EventLogLineContent(EventTopic.REGISTRY, f"it could not be read: {reason}", good=False)
             )
         case RegistryLoaded():
             previous = before.registry.reading
             return (
-                EventDescription(EventTopic.REGISTRY, "it can be read again")
+                EventLogLineContent(EventTopic.REGISTRY, "it can be read again")
                 if previous is RegistryReadStatus.UNREADABLE
                 else None
             )
-        case LockInspected():
+        case RegistryLockInspected():
             return _describe_lock_change(before, after)
         case EngineRoleDecided(role, reason) if (role, reason) != (before.stance, before.stance_why):
-            return EventDescription(EventTopic.ENGINE, reason or f"started, watching {after.home}")
+            return EventLogLineContent(EventTopic.ENGINE, reason or f"started, watching {after.home}")
         case _:
             return None
 
 
-def _describe_lock_change(before: Fleet, after: Fleet) -> EventDescription | None:
+def _describe_lock_change(before: Fleet, after: Fleet) -> EventLogLineContent | None:
     previous, current = before.lock, after.lock
     if current.is_stuck and (not previous.is_stuck or previous.record != current.record):
         who = f" by {current.holder}" if current.holder else ""
         age = format_age(current.held_seconds(current.looked_at))
         verdict = current.verdict or current.phase.value
-        return EventDescription(
+        return EventLogLineContent(
             EventTopic.LOCK, f"the registry lock is {current.status_label} for {age}{who}: {verdict}", good=False
         )
     if previous.is_stuck and not current.is_stuck:
-        free = current.phase is LockPhase.FREE
+        free = current.phase is RegistryLockPhase.FREE
         then = "is free again" if free else f"is held by {current.holder or 'someone else'} now"
         by = f" by {previous.holder or 'an unknown holder'}" if previous.status_label == "held" else ""
-        return EventDescription(EventTopic.LOCK, f"the registry lock that was {previous.status_label}{by} {then}")
+        return EventLogLineContent(EventTopic.LOCK, f"the registry lock that was {previous.status_label}{by} {then}")
     return None
 
 
@@ -121,7 +123,7 @@ def describe_command_origin(origin: CommandOrigin) -> str:
 
 def describe_command_result(
     command: Command[Any], result: object, topic: EventTopic | None, origin: CommandOrigin
-) -> tuple[EventDescription, ...]:
+) -> tuple[EventLogLineContent, ...]:
     """Return the event log lines for a command's result.
 
     If the command is one that only the user may run, the log also says which process sent it.
@@ -132,13 +134,13 @@ def describe_command_result(
     match result:
         case BroadcastResult(good, message, failed):
             return (
-                EventDescription(topic, prefix + message, good),
-                *(EventDescription(topic, line, good=False) for line in failed),
+                EventLogLineContent(topic, prefix + message, good),
+                *(EventLogLineContent(topic, line, good=False) for line in failed),
             )
         case LockRecoveryResult(status, message):
-            return (EventDescription(topic, prefix + message, status is not LockRecoveryStatus.REFUSED),)
-        case CommandOutcome(good, message) | StartRowResult(good, message) | PromptOutcome(good, message) if message:
-            return (EventDescription(topic, prefix + message, good),)
+            return (EventLogLineContent(topic, prefix + message, status is not LockRecoveryStatus.REFUSED),)
+        case CommandOutcome(good, message) | StartRowResult(good, message) | SendPromptResult(good, message) if message:
+            return (EventLogLineContent(topic, prefix + message, good),)
         case _:
             return ()
 
@@ -152,7 +154,7 @@ class EventLogBuffer:
         self.last_number = 0
         """The number of the newest line."""
 
-    def add(self, message: EventDescription, at: float) -> None:
+    def add(self, message: EventLogLineContent, at: float) -> None:
         self.last_number += 1
         line = EventLogEntry(self.last_number, at, message.topic, message.text, message.good)
         self._lines.append(line)

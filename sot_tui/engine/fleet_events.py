@@ -17,15 +17,15 @@ from sot_tui.fleet.values import (
     Agent,
     EngineRole,
     Fleet,
-    LockCleared,
-    LockPhase,
-    LockState,
-    Mail,
+    InboxSummary,
     MailCountStatus,
+    RegistryLockPhase,
+    RegistryLockRemoval,
+    RegistryLockState,
+    RegistryReadResult,
     RegistryReadStatus,
-    RegistryState,
     ServiceFailure,
-    merge_lock_inspection,
+    update_lock_state_from_inspection,
 )
 
 if TYPE_CHECKING:
@@ -59,20 +59,20 @@ class RegistryLoadFailed:
 class UnreadCountsUpdated:
     """New unread counts for some inboxes; the others have not changed."""
 
-    mail: Mapping[str, Mail]
+    mail: Mapping[str, InboxSummary]
 
 
 @frozen
-class LockInspected:
+class RegistryLockInspected:
     """An event with the result of inspecting the registry lock.
 
     Two fields of `seen` are filled in later, by `apply_event_to_fleet`: `looks`, the number of inspections that found
     this same lock, and `first_mono`, the time of the first one.
     """
 
-    seen: LockState
+    seen: RegistryLockState
     mono: float
-    cleared: LockCleared | None = None
+    cleared: RegistryLockRemoval | None = None
 
 
 @frozen
@@ -88,7 +88,7 @@ class ServiceRecovered:
 
 
 @frozen
-class LogEvent:
+class LogOnlyEvent:
     """An event that only adds a line to the event log, and changes no agent's state."""
 
     topic: EventTopic
@@ -111,10 +111,10 @@ FleetEvent: TypeAlias = (
     | RegistryLoaded
     | RegistryLoadFailed
     | UnreadCountsUpdated
-    | LockInspected
+    | RegistryLockInspected
     | ServiceFailed
     | ServiceRecovered
-    | LogEvent
+    | LogOnlyEvent
     | EngineRoleDecided
 )
 
@@ -128,7 +128,7 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
         case FleetFieldsUpdated(fields):
             after = fleet._replace(**{name: _freeze_mapping(value) for name, value in fields.items()})
         case RegistryLoaded():
-            after = _apply_registry(fleet, event)
+            after = _apply_registry_loaded_event(fleet, event)
         case RegistryLoadFailed(missing, reason, no_home):
             state = fleet.registry._replace(
                 reading=RegistryReadStatus.UNREADABLE, missing=missing, why=reason, no_home=no_home
@@ -136,9 +136,10 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
             after = fleet._replace(registry=state)
         case UnreadCountsUpdated(mail):
             after = _apply_mail_counts(fleet, mail)
-        case LockInspected(seen, mono, cleared):
+        case RegistryLockInspected(seen, mono, cleared):
             after = fleet._replace(
-                lock=merge_lock_inspection(fleet.lock, seen, mono), lock_cleared=cleared or fleet.lock_cleared
+                lock=update_lock_state_from_inspection(fleet.lock, seen, mono),
+                lock_cleared=cleared or fleet.lock_cleared,
             )
         case ServiceFailed(service, message, at):
             after = _apply_service_failure(fleet, service, message, at)
@@ -146,33 +147,33 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
             after = fleet._replace(faults=tuple(failure for failure in fleet.faults if failure.duty != service))
         case EngineRoleDecided(role, reason):
             after = fleet._replace(stance=role, stance_why=reason)
-        case LogEvent():
+        case LogOnlyEvent():
             return fleet
         case _:
             assert_never(event)
     return (
         after._replace(revision=fleet.revision + 1)
-        if _strip_volatile_fields(fleet) != _strip_volatile_fields(after)
+        if _strip_fields_changing_every_poll(fleet) != _strip_fields_changing_every_poll(after)
         else after
     )
 
 
-def _strip_volatile_fields(fleet: Fleet) -> tuple[Fleet, bool]:
+def _strip_fields_changing_every_poll(fleet: Fleet) -> tuple[Fleet, bool]:
     """Blank out the fields that change with every poll, so that they alone do not cause a repaint."""
     lock = _FREE if fleet.lock.looks == 1 else fleet.lock  # a lock seen only once is probably a write in progress
     untimed_lock = lock._replace(age_s=0.0, looks=0, first_mono=0.0, looked_at=0.0)
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=untimed_lock), lock.is_stuck
 
 
-_FREE = LockState(LockPhase.FREE)
+_FREE = RegistryLockState(RegistryLockPhase.FREE)
 
 
 def _freeze_mapping(value: Any) -> Any:
     return MappingProxyType(dict(value)) if isinstance(value, Mapping) else value
 
 
-def _apply_registry(fleet: Fleet, event: RegistryLoaded) -> Fleet:
-    state = RegistryState(RegistryReadStatus.PRESENT, event.at, version=event.version)
+def _apply_registry_loaded_event(fleet: Fleet, event: RegistryLoaded) -> Fleet:
+    state = RegistryReadResult(RegistryReadStatus.PRESENT, event.at, version=event.version)
     if event.agents == fleet.agents:
         return fleet._replace(registry=state)
     agents = MappingProxyType({handle: event.agents[handle] for handle in sorted(event.agents)})
@@ -180,7 +181,7 @@ def _apply_registry(fleet: Fleet, event: RegistryLoaded) -> Fleet:
     return fleet._replace(agents=agents, mail=mail, registry=state)
 
 
-def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, Mail]) -> Fleet:
+def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Fleet:
     mail = dict(fleet.mail)
     for handle, new in counts.items():
         if handle not in fleet.agents:

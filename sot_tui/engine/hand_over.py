@@ -44,7 +44,7 @@ def count_running_terminals(fleet: Fleet) -> int:
     return sum(row.phase in RUNNING_PHASES for row in fleet.rows.values())
 
 
-def count_agents_sending_through_daemon(fleet: Fleet, now: float) -> int:
+def count_external_agents_needing_daemon(fleet: Fleet, now: float) -> int:
     """Count the running local agents that were started outside sot-tui and need a daemon to send mail.
 
     On Linux such agents need no daemon, so the count is always 0.
@@ -54,21 +54,21 @@ def count_agents_sending_through_daemon(fleet: Fleet, now: float) -> int:
         for agent in fleet.agents.values()
         if state.is_local(fleet, agent) and agent.handle != fleet.operator and agent.workspace_id not in fleet.rows
     )
-    live = sum(agent.handle in fleet.sessions or state.is_live(fleet, agent, now) for agent in joined)
+    live = sum(agent.handle in fleet.sessions or state.has_recent_heartbeat(fleet, agent, now) for agent in joined)
     return 0 if sys.platform == "linux" else live
 
 
-def count_dependent_agents(fleet: Fleet, now: float) -> int:
+def count_agents_needing_daemon(fleet: Fleet, now: float) -> int:
     """Count the agents that need this machine's daemon, to run in its terminals or to send mail through it."""
-    return count_running_terminals(fleet) + count_agents_sending_through_daemon(fleet, now)
+    return count_running_terminals(fleet) + count_external_agents_needing_daemon(fleet, now)
 
 
-def needs_daemon(fleet: Fleet, now: float) -> bool:
+def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
     """Return whether a daemon must run after the dashboard closes.
 
     It must if agents depend on it, if merges are queued, or if away mode needs it to send push notifications.
     """
-    return fleet.away or count_dependent_agents(fleet, now) > 0 or count_pending_merges(fleet.merges) > 0
+    return fleet.away or count_agents_needing_daemon(fleet, now) > 0 or count_pending_merges(fleet.merges) > 0
 
 
 def _describe_running_agents(rows: int) -> str:
@@ -97,18 +97,18 @@ class DaemonHandover:
         With `on_leave = "rows"`, it is started only if an agent depends on it, a merge is queued or the user is away.
         """
         now = self._home.clock.now()
-        running = count_dependent_agents(fleet, now)
+        running = count_agents_needing_daemon(fleet, now)
         self._status_text = "Away mode stays on" if fleet.away and not running else _describe_running_agents(running)
         if merges := count_pending_merges(fleet.merges):
             self._status_text = f"{self._status_text}. " * bool(running) + "The merge queue continues"
-        if on_leave == "never" or (on_leave == "rows" and not needs_daemon(fleet, now)):
+        if on_leave == "never" or (on_leave == "rows" and not is_daemon_needed_after_exit(fleet, now)):
             if merges:
                 self.exit_message = 'The merge queue is paused until you open sot-tui again, as on_leave is "never"'
             elif fleet.away:
                 self.exit_message = (
                     f'{self._status_text}, but on_leave is "never": no push has buttons until you open sot-tui again'
                 )
-            elif count_agents_sending_through_daemon(fleet, now):
+            elif count_external_agents_needing_daemon(fleet, now):
                 self.exit_message = f"{self._status_text}, but no message can be sent until you open sot-tui again"
             elif running:
                 self.exit_message = (
@@ -117,18 +117,18 @@ class DaemonHandover:
             return
         await self._blocking(partial(self._start_daemon, () if on_leave == "always" else ("--while-rows",)))
 
-    async def set_client_exit_message(self, fleet: Fleet) -> None:
+    async def set_exit_message_if_daemon_runs(self, fleet: Fleet) -> None:
         """Set the message to print on exit, for a dashboard whose engine runs in another process.
 
         The message says how many agents keep running. It is set only if some do, and the other process is a daemon.
         """
-        running = count_dependent_agents(fleet, self._home.clock.now())
+        running = count_agents_needing_daemon(fleet, self._home.clock.now())
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
         if running and holder.process_kind == "daemon":
             self.exit_message = f"{_describe_running_agents(running)}. Run sot-tui to come back"
 
     def _start_daemon(self, arguments: tuple[str, ...]) -> None:
-        command = services.find_daemon_command()
+        command = services.find_sotd_executable()
         if not command:
             self.exit_message = (
                 f"{self._status_text}, but without the background service: "

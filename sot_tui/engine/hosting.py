@@ -44,7 +44,7 @@ def get_read_only_reason(home: CommHome, *, requested: bool) -> str:
     verdict = ancestry.analyze_ancestry(ancestry.read_process_and_ancestors(home, home.procs.pid()), "")
     if verdict.agents:
         return f"this dashboard was started by {verdict.agents[0]}, an agent, so it is read-only"
-    if verdict.verdict is ancestry.CapsuleCheckResult.UNREAD:
+    if verdict.verdict is ancestry.TerminalAncestryCheckResult.UNREAD:
         return "it is not clear who started this dashboard, so it is read-only"
     reason = ancestry.explain_why_process_is_not_user(home, home.procs.pid())
     return f"this dashboard is read-only: {reason}" if reason else ""
@@ -85,7 +85,7 @@ class EngineWriteLock:
         if self._read_only_reason:
             return EngineRoleDecided(EngineRole.READ_ONLY, self._read_only_reason)
         if self._held is None:
-            lock = daemon_lock.try_acquire(self._home, self._environ, self._process_kind)
+            lock = daemon_lock.try_acquire_daemon_lock(self._home, self._environ, self._process_kind)
             if isinstance(lock, daemon_lock.DaemonLockUnavailable):
                 prefix = "" if self._process_kind == "daemon" else "this dashboard is read-only: "
                 return EngineRoleDecided(EngineRole.READ_ONLY, f"{prefix}{lock.reason}")
@@ -93,12 +93,12 @@ class EngineWriteLock:
                 return EngineRoleDecided(EngineRole.VIEWER, self._describe_lock_holder(lock))
             other_daemon = self._describe_daemon_without_lock()
             if other_daemon:
-                daemon_lock.release(self._home, lock)
+                daemon_lock.release_daemon_lock(self._home, lock)
                 return EngineRoleDecided(EngineRole.VIEWER, other_daemon)
             try:
                 machine_name.store_machine_name(self._home.disk, self._environ, self._home.procs)
             except stored_format.NewerFormatError as error:
-                daemon_lock.release(self._home, lock)
+                daemon_lock.release_daemon_lock(self._home, lock)
                 return EngineRoleDecided(
                     EngineRole.READ_ONLY, f"{paths.daemon_state_folder(self._environ)} is left alone: {error.strerror}"
                 )
@@ -125,12 +125,12 @@ class EngineWriteLock:
 
     def is_still_held(self) -> bool:
         """Return whether this process still holds the daemon lock. A lock whose file was deleted does not count."""
-        return self._held is not None and daemon_lock.is_lock_still_valid(self._home, self._environ, self._held)
+        return self._held is not None and daemon_lock.is_daemon_lock_still_valid(self._home, self._environ, self._held)
 
     def release(self) -> None:
         """Release the daemon lock, so that another dashboard can take it."""
         if self._held is not None:
-            daemon_lock.release(self._home, self._held)
+            daemon_lock.release_daemon_lock(self._home, self._held)
             self._held = None
 
     def _describe_lock_holder(self, holder: daemon_lock.DaemonLockHolder) -> str:

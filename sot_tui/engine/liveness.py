@@ -60,12 +60,12 @@ class HeartbeatSchedule:
         self._handles, self._last_monotonic, self._last_wall_time = handles, self._clock.monotonic(), self._clock.now()
 
 
-def find_sessions_awaiting_answer(fleet: Fleet) -> list[str]:
+def find_agents_awaiting_user_answer(fleet: Fleet) -> list[str]:
     """Return the addresses of running agents that were started outside sot-tui and wait for the user's answer."""
     return sorted({question.session for question in fleet.get_mail(fleet.operator).questions} & fleet.sessions.keys())
 
 
-def update_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
+def update_agents_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
     """Set `last_seen` to now in the registry entries of `handles`, skipping those of other machines.
 
     Return a warning, or "" on success.
@@ -77,7 +77,7 @@ def update_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
         for handle in handles:
             entry = contents.entry(handle)
             if entry is not None and registry.entry_belongs_to_host(entry, host):
-                contents.agents[handle] = {**entry, "last_seen": now}
+                contents.entries_by_handle[handle] = {**entry, "last_seen": now}
                 changed = True
         return changed
 

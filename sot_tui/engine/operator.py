@@ -14,7 +14,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.session import identity, joining, operators
-from sot_tui.session.identity import PinnedIdentity
+from sot_tui.session.identity import FixedSelfFileAndProject
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -27,7 +27,7 @@ class UserMailIdentity(NamedTuple):
     """The user's address (handle), with the identity file and project folder that it is tied to."""
 
     handle: str
-    pin: PinnedIdentity
+    pin: FixedSelfFileAndProject
 
 
 def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_handle: str) -> UserMailIdentity:
@@ -38,11 +38,11 @@ def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_han
     host = names.get_configured_host_name(environ, home.procs)
     host_part = names.build_handle_host_suffix(host)
     return UserMailIdentity(
-        names.resolve_operator_handle(host, configured_handle),
+        names.resolve_users_own_handle(host, configured_handle),
         # Use the real path, so that the same folder reached through a symlink is the same project.
-        PinnedIdentity(
-            f"{home.identity_folder}/{operators.PREFIX}{host_part}.txt",
-            identity.make_project(home.disk.real_path(home.path)),
+        FixedSelfFileAndProject(
+            f"{home.session_identity_files_folder}/{operators.PREFIX}{host_part}.txt",
+            identity.build_project_for_folder(home.disk.real_path(home.path)),
         ),
     )
 
@@ -52,7 +52,7 @@ def register_user_address(home: CommHome, environ: Mapping[str, str], operator: 
     # The self file belongs to sot-tui and is inside the comm home. If it names another root, the comm home has moved,
     # so it is overwritten.
     request = joining.JoinRequest(name=operator.handle, repin=True)
-    outcome = joining.join(home, environ, home.path, request, operator.pin)
+    outcome = joining.register_session(home, environ, home.path, request, operator.pin)
     if isinstance(outcome, joining.JoinFailure):
         raise RefusedError(outcome.notes[-1] if outcome.notes else f"@{operator.handle} could not join")
     return outcome.handle

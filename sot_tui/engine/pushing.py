@@ -24,7 +24,7 @@ from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.rows import launch
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import state_changes
-from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import MailCountStatus
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
@@ -75,8 +75,9 @@ _LOGGED_ERRORS = ("notify handler failed", "notify frame rejected", "notify ack 
 class PushService:
     """Sends the engine's push notifications. It is created only if a way to send them is configured.
 
-    The engine runs `serve_hook_push_requests` and `push_engine_events` in the background. The result of each push is
-    written to a log file that all engines on this machine read. If that fails, it goes to this engine's event log.
+    The engine runs `serve_hook_push_requests` and `send_pushes_for_engine_events` in the background. The result of each
+    push is written to a log file that all engines on this machine read. If that fails, it goes to this engine's event
+    log.
     """
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
@@ -152,7 +153,7 @@ class PushService:
         serving = server.NotifyServer(channel, log_if_error, cancel=served.cancel, drain_secs=DRAIN_SECS)
         work = asyncio.ensure_future(self._server_thread.run(partial(serving.serve, listening.listener)))
         try:
-            self._log_status_once(f"the hooks' pushes are taken at {self._path}")
+            self._log_status_if_changed(f"the hooks' pushes are taken at {self._path}")
             error = await self._wait_for_hook_server_exit(work, listening, mark_healthy)
         finally:
             serving.stop()
@@ -180,15 +181,19 @@ class PushService:
             try:
                 return await asyncio.shield(binding)
             except asyncio.CancelledError:
-                with suppress(server.CannotListen):  # the engine stopped during the bind, so close the socket here
+                with suppress(
+                    server.NotifySocketOpenError
+                ):  # the engine stopped during the bind, so close the socket here
                     await self._disk.run(partial(server.close_notify_socket, self._home, await binding))
                 raise
             except server.NotifySocketInUse as taken:
-                self._log_status_once(f"{taken.message}: this engine serves no hooks until it ends ({self._path})")
+                self._log_status_if_changed(
+                    f"{taken.message}: this engine serves no hooks until it ends ({self._path})"
+                )
             mark_healthy()
             await asyncio.sleep(TAKE_OVER_SECS)
 
-    def _log_status_once(self, message: str) -> None:
+    def _log_status_if_changed(self, message: str) -> None:
         if message != self._last_status:
             self._last_status = message
             self._log_status(message)
@@ -196,16 +201,17 @@ class PushService:
     # -- answers from the phone ----------------------------------------------------------------------------------------
 
     @property
-    def _are_buttons_enabled(self) -> bool:
+    def _are_answer_buttons_enabled(self) -> bool:
         return bool(self.switch) and not self.buttons_fail
 
     def _is_event_answerable_by_phone(self, event: events.NotifyEvent) -> bool:
-        return self._are_buttons_enabled and event.session_id in unhooked_needs.list_sessions_answerable_by_phone(
-            self._fleet()
+        return (
+            self._are_answer_buttons_enabled
+            and event.session_id in unhooked_needs.list_sessions_answerable_by_phone(self._fleet())
         )
 
-    def _send_notification(self, notice: PushNotification) -> decision_log.SendResult:
-        return self.budget.send_or_queue(notice) if self._are_buttons_enabled else self.sender.send(notice)
+    def _send_notification(self, notice: PushNotification) -> decision_log.PushSendResult:
+        return self.budget.send_or_queue(notice) if self._are_answer_buttons_enabled else self.sender.send(notice)
 
     def is_in_quiet_hours(self) -> bool:
         """Return whether quiet hours currently delay pushes about agents waiting for the user. Reads the settings."""
@@ -220,7 +226,9 @@ class PushService:
 
         def send_and_log_push() -> bool:
             is_on = expected_switch == switch.read_phone_answer_settings(self._home, self._environ, self.sender.target)
-            sent = self.sender.send(notice, actions, sequence) if is_on else decision_log.SendResult(delivered=False)
+            sent = (
+                self.sender.send(notice, actions, sequence) if is_on else decision_log.PushSendResult(delivered=False)
+            )
             decision_log.log_engine_push_result(self._home, self._base, about, notice._replace(body=""), sent)
             return sent.delivered
 
@@ -229,12 +237,12 @@ class PushService:
     async def remove_notification(self, sequence: str) -> bool:
         """Remove a notification from the phone, if the rate limit allows. Return False if this should be retried."""
         return await self._push_thread.run(
-            lambda: self.budget.try_acquire(need=False) and self.sender.remove_push_from_phones(sequence)
+            lambda: self.budget.try_take_push_token(need=False) and self.sender.remove_push_from_phones(sequence)
         )
 
     # -- engine events, and the end of quiet hours ---------------------------------------------------------------------
 
-    async def push_engine_events(self, changed: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
+    async def send_pushes_for_engine_events(self, changed: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
         """Until cancelled, send phone notifications for new engine events, and a summary when quiet hours end.
 
         Checks at a regular interval, and at once when `changed` is set.
@@ -247,12 +255,12 @@ class PushService:
             for message in await self._push_thread.run(self._load_push_queue_state):
                 self._log_push(message, False)
             await self._push_thread.run(partial(self._queue_new_pushes, self._fleet()))
-            while (warning := await self._send_without_cancellation(self._send_next_push)) is not None:
+            while (warning := await self._send_push_shielded_from_cancel(self._send_next_push)) is not None:
                 if warning:
                     self._log_push(warning, False)
             if self._home.clock.monotonic() >= self._release_at:
                 self._release_at = self._home.clock.monotonic() + quiet_queue.RELEASE_SECS
-                await self._send_without_cancellation(self._send_quiet_hours_digest)
+                await self._send_push_shielded_from_cancel(self._send_quiet_hours_digest)
             pause, now = await self._push_thread.run(self.sender.current_rate_limit_pause), self._home.clock.now()
             if pause.refusals and pause.until != self._paused_until:
                 self._paused_until = pause.until
@@ -270,7 +278,7 @@ class PushService:
             self.sender.switch_push_topic(self._home, self._base, target)
         return switch.read_phone_answer_settings(self._home, self._environ, self.sender.target)
 
-    async def _send_without_cancellation(self, work: Callable[[], str | None]) -> str | None:
+    async def _send_push_shielded_from_cancel(self, work: Callable[[], str | None]) -> str | None:
         """Run `work`, which sends a push notification, in the worker thread and return its result.
 
         If cancelled, wait up to `DRAIN_SECS` first, so that the notification still gets one attempt at shutdown.
@@ -289,7 +297,7 @@ class PushService:
         """Load the file of queued and sent pushes, once. Return warnings to log about interrupted pushes."""
         if self._record is not None:
             return []
-        stored = self._read_push_queue_file().get(self._get_comm_home_key())
+        stored = self._read_push_queue_file().get(self._get_comm_home_real_path())
         try:
             self._record, lost = engine_pushes.drop_interrupted_pushes(
                 engine_pushes.decode_push_queue_state(stored) if stored is not None else engine_pushes.PushQueueState()
@@ -308,27 +316,29 @@ class PushService:
         if counted and (handle, mail) != self._seen:
             new, marks = self._find_new_inbox_lines(record, handle, mail.total)
             new = [
-                line for line in new if not (self._are_buttons_enabled and questions.parse_question(line.line, handle))
+                line
+                for line in new
+                if not (self._are_answer_buttons_enabled and questions.parse_question(line.line, handle))
             ]
             record = engine_pushes.queue_mail_pushes(record, handle, new, marks, self.host, now)
-        record = engine_pushes.queue_stuck_lock_push(record, fleet.lock, self.host, now, self._wedged_s)
-        read_marks = cache(MarksFile(self._home, self._environ).read)
+        record = engine_pushes.queue_push_if_registry_lock_stuck(record, fleet.lock, self.host, now, self._wedged_s)
+        read_marks = cache(UserPreferencesFile(self._home, self._environ).read)
         needs = unhooked_needs.build_pushes_for_waiting_agents(
             fleet,
             self.host,
             now,
-            cache(self._is_pushed_by_hooks),
-            dialogs=not self._are_buttons_enabled,
+            cache(self._do_agent_hooks_push_event),
+            dialogs=not self._are_answer_buttons_enabled,
             read_marks=read_marks,
             started=self._started,
         )
         dialogs = list(unhooked_needs.iter_codex_dialog_dedup_keys(fleet, now))
-        record = engine_pushes.record_pushed_dialogs(record, dialogs, has_buttons=self._are_buttons_enabled)
+        record = engine_pushes.record_pushed_dialogs(record, dialogs, has_buttons=self._are_answer_buttons_enabled)
         record = engine_pushes.queue_pushes_for_waiting_agents(
             record, needs, unhooked_needs.find_dedup_keys_of_closed_dialogs(fleet)
         )
         record = engine_pushes.record_pushed_dialogs(
-            record, dialogs, has_buttons=self._are_buttons_enabled
+            record, dialogs, has_buttons=self._are_answer_buttons_enabled
         )  # again, for the needs just added
         for key, _, title, body in state_changes.find_unreported_usage_limits(fleet, now, record.needs):
             push = engine_pushes.QueuedPush(key, engine_pushes.NEED, f"{title} · {self.host}", body, now)
@@ -338,7 +348,7 @@ class PushService:
         if counted:
             self._seen = (handle, mail)
 
-    def _is_pushed_by_hooks(self, event: str) -> bool:
+    def _do_agent_hooks_push_event(self, event: str) -> bool:
         """Return whether Claude Code's hooks send a push for this event, in any account."""
         for _, folder in launch.list_accounts(self._environ):
             with suppress(RefusedError, UnreadableError):  # the agent cannot use such a file either
@@ -368,7 +378,7 @@ class PushService:
         newest = min(newest, MAX_INBOX_LINES)
         if not total or newest <= 0:
             return []
-        peeked = inbox_pages.peek_inbox(self._home, handle, newest, total + 1)
+        peeked = inbox_pages.read_inbox_page_without_marking_read(self._home, handle, newest, total + 1)
         if isinstance(peeked, inbox.InboxReadFailed):
             raise UnreadableError(f"the inbox of @{handle} could not be read: {peeked.why}")
         return [
@@ -387,12 +397,12 @@ class PushService:
         if push is None or self._stopped:
             return None
         self._save_push_queue_state(engine_pushes.mark_push_as_sending(record, push))
-        if (sent := self._send(push.push_notification)).delivered or sent.postponed:
+        if (sent := self._send(push.as_push_notification)).delivered or sent.postponed:
             after = engine_pushes.remove_push(self._require_push_queue_state(), push)
         else:
             after = engine_pushes.schedule_retry(self._require_push_queue_state(), push, self._home.clock.now())
         logged = decision_log.log_engine_push_result(
-            self._home, self._base, push.about, push.push_notification, sent, push.key
+            self._home, self._base, push.about, push.as_push_notification, sent, push.key
         )
         self._record = after  # even if saving fails, so that a sent push is not sent again
         if not self._stopped:
@@ -421,13 +431,13 @@ class PushService:
     def _get_push_queue_path(self) -> str:
         return f"{paths.tui_state_folder(self._environ)}/{RECORD_FILE}"
 
-    def _get_comm_home_key(self) -> str:
+    def _get_comm_home_real_path(self) -> str:
         return self._home.disk.real_path(self._home.path)
 
     def _read_push_queue_file(self) -> dict[str, object]:
         path = self._get_push_queue_path()
         try:
-            return JsonFile(self._home.disk, path, RECORD_BYTES).load(dict, {})
+            return JsonFile(self._home.disk, path, RECORD_BYTES).read_or_default_only_if_missing(dict, {})
         except UnreadableError as error:
             if isinstance(error.__cause__, DamagedFileError):
                 raise UnreadableError(f"{path} cannot be used (it is damaged); move it aside") from error
@@ -439,6 +449,6 @@ class PushService:
         The file has one record per mail folder; the others are kept.
         """
         path, by_home = self._get_push_queue_path(), self._read_push_queue_file()
-        by_home[self._get_comm_home_key()] = engine_pushes.encode_push_queue_state(record)
-        JsonFile(self._home.disk, path).save(by_home)
+        by_home[self._get_comm_home_real_path()] = engine_pushes.encode_push_queue_state(record)
+        JsonFile(self._home.disk, path).write_or_raise_user_error(by_home)
         self._record = record

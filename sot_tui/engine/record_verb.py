@@ -81,10 +81,10 @@ def main(argv: list[str]) -> int:
         sys.stderr.write(f"sot-tui record: {error}\n{USAGE}")
         return ExitCode.USAGE
     home = get_current_comm_home()
-    file = user_input.parse_path(arguments[-1], os.environ)
+    file = user_input.resolve_typed_path(arguments[-1], os.environ)
     if os.path.lexists(file):
         raise RecordingFailed(f"{file} is there already; nothing was recorded")
-    cast = _read_agent_terminal_recording(home, arguments[0]) if is_row else _record_program(program)
+    cast = _read_agent_terminal_recording(home, arguments[0]) if is_row else _run_and_record_program(program)
     write_recording(
         file,
         cast.columns,
@@ -175,7 +175,7 @@ def _seconds_since_modified(path: str) -> float:
     return 0.0
 
 
-def _record_program(argv: list[str]) -> _TerminalRecording:
+def _run_and_record_program(argv: list[str]) -> _TerminalRecording:
     """Run a program in a terminal of the same size as this one, forward keys to it, and record its input and output."""
     import pexpect  # noqa: PLC0415  (only needed here)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.event_log import EventDescription, describe_command_origin
+from sot_tui.engine.event_log import EventLogLineContent, describe_command_origin
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import CommandOrigin
@@ -14,7 +14,7 @@ BURST, REFILL_SECS = 20, 600.0
 """`BURST` refusals are logged in a row, and after that one every `REFILL_SECS`."""
 
 
-class RefusalLog:
+class RefusalLogRateLimiter:
     """Builds the log lines for refused callers, with a rate limit (a token bucket).
 
     Lines over the limit are dropped, and the next logged line says how many.
@@ -25,7 +25,7 @@ class RefusalLog:
 
     def build_refusal_log_line(
         self, action: str, origin: CommandOrigin, reason: str, now: float
-    ) -> EventDescription | None:
+    ) -> EventLogLineContent | None:
         """Return the log line for a refused request, or None if the rate limit is reached.
 
         Skipped refusals are counted, and the next line reports the count. `now` is a time on the monotonic clock.
@@ -40,4 +40,4 @@ class RefusalLog:
             notes.append("further refusals are only counted for a while")
         self._omitted = 0
         text = "; ".join((f"{describe_command_origin(origin)}: refused {action}: {reason}", *notes))
-        return EventDescription(EventTopic.WIRE, text, good=False)
+        return EventLogLineContent(EventTopic.WIRE, text, good=False)

@@ -11,24 +11,24 @@ from typing import TYPE_CHECKING
 
 from sot_tui.comm import lock_inspection, registry as registry_file, registry_lock
 from sot_tui.comm.lock_files import LockFileState
-from sot_tui.engine.client import ANOTHER_WRITER, AllLockStates, LockRecoveryResult, LockRecoveryStatus
-from sot_tui.engine.fleet_events import LockInspected, RegistryLoaded, RegistryLoadFailed
+from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryResult, LockRecoveryStatus, RegistryAndInboxLockStates
+from sot_tui.engine.fleet_events import RegistryLoaded, RegistryLoadFailed, RegistryLockInspected
 from sot_tui.fleet import from_registry, proc_locks, scan as fleet_scan
-from sot_tui.fleet.values import LockCleared
+from sot_tui.fleet.values import RegistryLockRemoval
 
 if TYPE_CHECKING:
     from sot_tui.base.process_proof import ProcessRecord
     from sot_tui.comm.home import CommHome
 
 
-class RegistryObserver:
+class RegistryAndLockReader:
     """Reads the agent registry, and inspects the registry and inbox locks."""
 
     def __init__(self, home: CommHome) -> None:
         self._home = home
         self._last_read: tuple[bytes, RegistryLoaded] | None = None
-        self._named = from_registry.ParsedAgents()
-        self._inboxes = proc_locks.InboxLocks()
+        self._named = from_registry.ParsedRegistryAgents()
+        self._inboxes = proc_locks.InboxLockScan()
         self._dead_holder: ProcessRecord | None = None
         self._recovering = ""
 
@@ -45,28 +45,32 @@ class RegistryObserver:
         if contents is None:
             return RegistryLoadFailed(missing=False, reason="it is not one JSON document with an object .agents")
         self._named = from_registry.parse_registry_agents(contents, self._named)
-        event = RegistryLoaded(self._named.agents, contents.version, now)
+        event = RegistryLoaded(self._named.agents, contents.protocol_version, now)
         self._last_read = (data, event)
         return event
 
     def _check_home_exists(self) -> str:
         """Return an error message if the registry's folder (comm home) is missing or not a folder; otherwise ""."""
         try:
-            mode = self._home.disk.target_stat(self._home.path).st_mode
+            mode = self._home.disk.stat_following_links(self._home.path).st_mode
         except FileNotFoundError:
             return f"there is no message folder at {self._home.path}"
         except OSError:
             return ""  # the registry's own error explains it
         return "" if stat.S_ISDIR(mode) else f"{self._home.path} is no folder, and has to be moved aside first"
 
-    def inspect_all_locks(self) -> AllLockStates:
+    def inspect_all_locks(self) -> RegistryAndInboxLockStates:
         """Inspect the registry lock, the marker files left by clearing it, and the inbox locks."""
         inspection = lock_inspection.inspect_lock(self._home)
-        self._inboxes = proc_locks.carry_over_first_seen_times(self._inboxes, proc_locks.scan_inbox_locks(self._home))
+        self._inboxes = proc_locks.carry_over_lock_first_seen_times(
+            self._inboxes, proc_locks.scan_inbox_locks(self._home)
+        )
         markers = lock_inspection.inspect_reclaim_markers(self._home, inspection.record)
-        return AllLockStates(fleet_scan.inspection_to_lock_state(self._home, inspection), markers, self._inboxes)
+        return RegistryAndInboxLockStates(
+            fleet_scan.convert_inspection_to_lock_state(self._home, inspection), markers, self._inboxes
+        )
 
-    def inspect_registry_lock(self) -> LockInspected:
+    def inspect_registry_lock(self) -> RegistryLockInspected:
         inspection, cleared = lock_inspection.inspect_lock(self._home), None
         if (
             self._dead_holder
@@ -76,11 +80,11 @@ class RegistryObserver:
             cleared, self._dead_holder = self._find_who_cleared_lock(self._dead_holder), None
         if inspection.provable:
             self._dead_holder = inspection.record
-        return LockInspected(
-            fleet_scan.inspection_to_lock_state(self._home, inspection), self._home.clock.monotonic(), cleared
+        return RegistryLockInspected(
+            fleet_scan.convert_inspection_to_lock_state(self._home, inspection), self._home.clock.monotonic(), cleared
         )
 
-    def _find_who_cleared_lock(self, dead: ProcessRecord) -> LockCleared:
+    def _find_who_cleared_lock(self, dead: ProcessRecord) -> RegistryLockRemoval:
         """Work out who cleared a dead process's registry lock.
 
         A process that clears a lock leaves a marker file, and the newest one names it (RCL-06). Without a marker file,
@@ -88,7 +92,7 @@ class RegistryObserver:
         """
         chain, record = (
             lock_inspection.inspect_reclaim_markers(self._home, dead).chain,
-            dead.lock_file_line.rstrip("\n"),
+            dead.serialized_lock_file_line.rstrip("\n"),
         )
         if not chain:
             by = "hand"
@@ -98,9 +102,9 @@ class RegistryObserver:
             by = "you" if record == self._recovering else "sot-tui"
         else:
             by = f"another process ({who.name} pid {who.pid})"
-        return LockCleared(record, by, self._home.clock.now())
+        return RegistryLockRemoval(record, by, self._home.clock.now())
 
-    def recover_lock(self, record: str) -> LockRecoveryResult:
+    def clear_lock_of_dead_holder(self, record: str) -> LockRecoveryResult:
         """Remove a registry lock that a dead process left behind, and return the outcome.
 
         The lock is removed only if its file still contains `record` and its holder is confirmed dead again.
@@ -108,7 +112,7 @@ class RegistryObserver:
         inspection = lock_inspection.inspect_lock(self._home)
         if inspection.state is LockFileState.FREE:
             return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: the registry lock is free")
-        state = fleet_scan.inspection_to_lock_state(self._home, inspection)
+        state = fleet_scan.convert_inspection_to_lock_state(self._home, inspection)
         if state.record != record:
             holder = state.holder or "someone else"
             return LockRecoveryResult(LockRecoveryStatus.ANOTHER, f"{ANOTHER_WRITER}: it is held by {holder} now")
@@ -116,7 +120,7 @@ class RegistryObserver:
             return LockRecoveryResult(LockRecoveryStatus.REFUSED, inspection.message)
         self._recovering = record
         outcome = registry_lock.clear_stale_lock(self._home)
-        if isinstance(outcome, registry_lock.LockNotCleared):
+        if isinstance(outcome, registry_lock.RegistryLockNotCleared):
             self._recovering = ""
             return LockRecoveryResult(LockRecoveryStatus.REFUSED, outcome.message)
         if isinstance(outcome, registry_lock.LockAlreadyFree) or outcome.by_another:

@@ -10,12 +10,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.client import CommandOutcome, RemoteScreen
+from sot_tui.engine.client import CommandOutcome, RemoteAgentScreen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wire import client as wire, endpoints
-from sot_tui.wire.topology import NoRoute
+from sot_tui.wire.topology import NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -42,20 +42,20 @@ class RemoteScreenClient:
         """Let the worker threads exit once their current work is done."""
         self._work.close()
 
-    async def fetch_screen(self, fleet: Fleet, handle: str, *, viewed: bool) -> RemoteScreen:
+    async def fetch_screen(self, fleet: Fleet, handle: str, *, viewed: bool) -> RemoteAgentScreen:
         """Fetch the screen of an agent on another machine.
 
         Pass `viewed` if the user has opened the screen. The agent's finished turn is then marked as seen.
         """
         agent = fleet.agents.get(handle)
         if agent is None:
-            return RemoteScreen(fault=f"@{handle} is not in the registry any more")
+            return RemoteAgentScreen(fault=f"@{handle} is not in the registry any more")
         answer = await self._request_in_thread(fleet, agent, "pty.screen", {})
         if isinstance(answer, str):
-            return RemoteScreen(fault=answer)
+            return RemoteAgentScreen(fault=answer)
         lines = answer.payload.get("lines")
         if not isinstance(lines, list) or not all(isinstance(line, str) for line in lines):
-            return RemoteScreen(
+            return RemoteAgentScreen(
                 fault=(
                     f"{_format_machine_name(agent)} sent something other than a screen: "
                     f"{sanitize_line(wire.format_payload_for_error(answer.payload))}"
@@ -63,7 +63,7 @@ class RemoteScreenClient:
             )
         if viewed and agent.done and fleet.stance is EngineRole.HOST:
             await self.mark_turn_seen(fleet, handle)  # the result shows up in the registry
-        return RemoteScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
+        return RemoteAgentScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
 
     async def mark_turn_seen(self, fleet: Fleet, handle: str) -> CommandOutcome:
         """Ask a remote agent's machine to mark the agent's finished turn as seen, which clears its `done` flag."""
@@ -80,17 +80,19 @@ class RemoteScreenClient:
     async def _request_in_thread(
         self, fleet: Fleet, agent: Agent, op: str, payload: dict[str, object]
     ) -> wire.DaemonResponse | str:
-        return await self._work.run(lambda: _send_request(self._home, self._environ, fleet.host, agent, op, payload))
+        return await self._work.run(
+            lambda: _send_request_to_agent_machine(self._home, self._environ, fleet.host, agent, op, payload)
+        )
 
 
-def _send_request(
+def _send_request_to_agent_machine(
     home: CommHome, environ: Mapping[str, str], host: str, agent: Agent, op: str, payload: dict[str, object]
 ) -> wire.DaemonResponse | str:
     """Send a request about an agent's terminal to the daemon on its machine. Return the reply, or an error message."""
     if not agent.workspace_id:
         return f"it was not started from a dashboard, so {_format_machine_name(agent)} has nothing to show of it"
     endpoint = endpoints.read_route_to_machine(home, environ, host, agent.host)
-    if isinstance(endpoint, NoRoute):
+    if isinstance(endpoint, NoRouteToMachine):
         return f"{_format_machine_name(agent)} cannot be reached: {sanitize_line(endpoint.reason)}"
     caller = wire.ClientIdentity(host, f"sotd-{host}", "cli", home.path)
     request = {"workspace_id": agent.workspace_id, **payload}
@@ -105,7 +107,7 @@ def _send_request(
     )
     if isinstance(answer, wire.NoResponse):
         return sanitize_line(answer.reason)
-    return sanitize_line(f"{_format_machine_name(agent)}: {answer.error}") if answer.error else answer
+    return sanitize_line(f"{_format_machine_name(agent)}: {answer.error_message}") if answer.error_message else answer
 
 
 def _format_machine_name(agent: Agent) -> str:

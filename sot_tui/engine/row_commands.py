@@ -11,14 +11,21 @@ from typing import TYPE_CHECKING
 from sot_tui.base import processes
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names
-from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, PauseQueue, SendPrompt, StartRowResult
+from sot_tui.engine.client import (
+    CommandOutcome,
+    CreateRow,
+    EventTopic,
+    SendPrompt,
+    SetPromptQueuePaused,
+    StartRowResult,
+)
 from sot_tui.engine.command_types import rows as command_types
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import find_agent, get_agent_work_folder, terminal_list_key
+from sot_tui.fleet.state import find_agent, get_agent_work_folder, make_agent_key_for_terminal
 from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
@@ -32,11 +39,11 @@ async def _create_terminal(context: CommandContext, command: CreateRow) -> Start
     result = await _prepare_and_start_terminal(context, context.require_row_supervisor(), command)
     if result.good:
         context.running.forget_turn(result.row)
-        key = rules.terminal_list_key(result.row)
+        key = rules.make_agent_key_for_terminal(result.row)
         if (
             command.instead_of and key in context.core.fleet.queues
         ):  # the queued prompts were written for another conversation
-            await context.run_command(PauseQueue(key))
+            await context.run_command(SetPromptQueuePaused(key))
         if command.task.strip():
             await context.run_command(SendPrompt(key, command.task, first_task=True))
     return result
@@ -47,7 +54,7 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
     home, environ = context.home, context.environ
     if command.past:
         complete = partial(
-            past_conversation.validate_and_fill_resume_request,
+            past_conversation.complete_resume_request,
             home,
             environ,
             rows.engine_info,
@@ -72,14 +79,16 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
 
 async def _start_terminal(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
     home, environ = context.home, context.environ
-    command, program = await context.in_thread(partial(new_row.detect_agent_command, home, environ, command))
+    command, program = await context.in_thread(
+        partial(new_row.convert_command_to_agent_request, home, environ, command)
+    )
     tries = len(names.TIERS)  # a concurrent spawn may take the planned handle first
     while True:
         tries -= 1
         plan = await context.in_thread(partial(new_row.plan_new_terminal, home, environ, command, rows.list_rows()))
         if isinstance(plan, TerminalRequestRefused):
             return _build_refusal_result(plan)
-        row = await rows.create(replace(new_row.build_terminal_spec(plan, command), program=program))
+        row = await rows.create_terminal(replace(new_row.build_terminal_spec(plan, command), program=program))
         if not tries or not isinstance(row, TerminalRequestRefused) or row.code != "handle_in_use":
             break
     if isinstance(row, TerminalRequestRefused):
@@ -90,7 +99,7 @@ async def _start_terminal(context: CommandContext, rows: RowManager, command: Cr
     if not command.past:
         try:
             await context.in_thread(
-                partial(start_defaults.save_defaults, home, environ, row.root, row.agent, row.arguments)
+                partial(start_defaults.save_start_defaults, home, environ, row.root, row.agent, row.arguments)
             )
         except SotError as error:
             _log_warnings(context, [error.message])
@@ -104,15 +113,15 @@ def _build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
 
 def _log_warnings(context: CommandContext, warnings: Iterable[str]) -> None:
     for warning in warnings:
-        context.core.apply_event(LogEvent(EventTopic.ROW, warning, good=False))
+        context.core.apply_event(LogOnlyEvent(EventTopic.ROW, warning, good=False))
 
 
 @command_handler(command_types.OpenShell, log=EventTopic.ROW)
 async def _open_shell(context: CommandContext, command: command_types.OpenShell) -> StartRowResult:
     rows = context.require_row_supervisor()
     async with context.opening_shell:
-        if row := rows.find(command.beside):
-            agent = find_agent(context.core.fleet, terminal_list_key(row.id))
+        if row := rows.find_terminal(command.beside):
+            agent = find_agent(context.core.fleet, make_agent_key_for_terminal(row.id))
             entered = get_agent_work_folder(context.core.fleet, agent) if agent else ""
             folder = entered if entered.startswith(f"{row.root}/") else row.folder
             wanted = NewTerminalSpec(row.label, row.root, folder=folder, beside=row.beside or row.id)
@@ -126,19 +135,23 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
         for existing in rows.list_rows():
             if existing.beside == wanted.beside and existing.phase not in {*FINAL_PHASES, TerminalPhase.ENDING}:
                 return StartRowResult(good=True, sentence="", row=existing.id)
-        shell = await rows.create(replace(wanted, asker=command.asker, size=command.size))
+        shell = await rows.create_terminal(replace(wanted, asker=command.asker, size=command.size))
     if isinstance(shell, TerminalRequestRefused):
         return _build_refusal_result(shell)
     return StartRowResult(good=True, sentence=f"opened a shell in {shell.cwd}", row=shell.id)
 
 
-@command_handler(command_types.EndRow, log=EventTopic.ROW)
-async def _end_terminal(context: CommandContext, command: command_types.EndRow) -> CommandOutcome:
+@command_handler(command_types.StopAgentTerminal, log=EventTopic.ROW)
+async def _stop_agent_or_remove_terminal(
+    context: CommandContext, command: command_types.StopAgentTerminal
+) -> CommandOutcome:
     rows = context.require_row_supervisor()
-    row = rows.find(command.row)
+    row = rows.find_terminal(command.row)
     if row is None:
         return CommandOutcome.failure(f"there is no agent {command.row}; nothing was ended")
-    ended = await (rows.destroy(row.id) if command.remove else rows.stop_agent(row.id, "ended at the dashboard"))
+    ended = await (
+        rows.stop_and_remove_terminal(row.id) if command.remove else rows.stop_agent(row.id, "ended at the dashboard")
+    )
     if isinstance(ended, TerminalRequestRefused):
         return CommandOutcome.failure(ended.sentence)
     context.running.forget_turn(command.row)
@@ -148,7 +161,7 @@ async def _end_terminal(context: CommandContext, command: command_types.EndRow) 
 
 @command_handler(command_types.ResumeRow, log=EventTopic.ROW)
 async def _resume_terminal(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
-    row = await context.require_row_supervisor().resume(command.row, command.asker, command.size)
+    row = await context.require_row_supervisor().restart_agent(command.row, command.asker, command.size)
     if isinstance(row, TerminalRequestRefused):
         return CommandOutcome.failure(row.sentence)
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' is running again")
@@ -166,7 +179,7 @@ async def _get_resume_command(
 @command_handler(command_types.ReadRemoteScreen)
 async def _read_remote_screen(
     context: CommandContext, command: command_types.ReadRemoteScreen
-) -> command_types.RemoteScreen:
+) -> command_types.RemoteAgentScreen:
     return await context.remote.fetch_screen(context.core.fleet, command.handle, viewed=command.viewed)
 
 
@@ -178,7 +191,9 @@ async def _list_branches(
 
 
 @command_handler(command_types.ListFolders, rescan=False)
-async def _list_folders(context: CommandContext, command: command_types.ListFolders) -> command_types.FolderSuggestions:
+async def _suggest_folders_for_new_agent(
+    context: CommandContext, command: command_types.ListFolders
+) -> command_types.FolderSuggestions:
     home, environ, fleet = context.home, context.environ, context.core.fleet
     login = await context.callers.get_environment(context.origin, command.asker) if context.origin.machine else None
 
@@ -187,7 +202,7 @@ async def _list_folders(context: CommandContext, command: command_types.ListFold
         callers_path = (login or processes.read_selected_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
-        return new_row.add_project_to_suggestions(home, environ, fleet, folders, command.prefix)
+        return new_row.add_project_and_free_worktrees(home, environ, fleet, folders, command.prefix)
 
     try:
         async with asyncio.timeout(new_row.LIST_SECS):

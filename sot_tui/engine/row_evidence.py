@@ -21,7 +21,7 @@ from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, Termin
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.unfinished_turns import UnfinishedTurns
+from sot_tui.engine.unfinished_turns import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.wake import dialog, prompt
 from sot_tui.wake.dialog import RECHECK_SECS, DialogDebouncer
@@ -72,10 +72,10 @@ class TerminalStateTracker:
     ) -> None:
         self._home, self._environ, self._rows = home, environ, rows
         self._blocking, self._changed = blocking, changed
-        self._tables = custom_agents.LoadedAgents().tables
+        self._tables = custom_agents.LoadedAgentDefinitions().tables
         self._runs: dict[str, _TrackedAgentProcess] = {}
         self._tasks: set[asyncio.Task[None]] = set()
-        self.turns = UnfinishedTurns(home, environ, blocking)
+        self.turns = UnfinishedTurnStore(home, environ, blocking)
         rows.on_connected = self._start_tracking_terminal
 
     async def close(self) -> None:
@@ -88,7 +88,7 @@ class TerminalStateTracker:
         rows = self._rows.list_rows()
         for row_id in self._runs.keys() - {row.id for row in rows if not row.ended}:
             del self._runs[row_id]
-        if self._rows.has_started:
+        if self._rows.has_finished_startup_checks:
             self.turns.forget_all_terminals_except({row.id for row in rows})
         return tuple(
             self._build_terminal_state(row)._replace(
@@ -99,7 +99,7 @@ class TerminalStateTracker:
 
     def _build_terminal_state(self, row: Row) -> RowSnapshot:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
-        identity = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.row_handle(row))
+        identity = (row.id, row.slug, row.label, row.root, agent, row.phase.value, self._rows.get_mail_address(row))
         ending = (row.ended, row.activation_error, row.crashed)
         run, is_agent = self._runs.get(row.id), row.agent != catalog.SHELL.key
         if run is None or (row.phase not in RUNNING_PHASES and row.phase is not TerminalPhase.ENDING):
@@ -113,7 +113,7 @@ class TerminalStateTracker:
         return state._replace(is_agent=is_agent, runs=runs)
 
     def _start_tracking_terminal(self, row_id: str, capsule: CapsuleClient) -> None:
-        row = self._rows.find(row_id)
+        row = self._rows.find_terminal(row_id)
         run = self._runs[row_id] = _TrackedAgentProcess(row.run if row else "")
         task = asyncio.create_task(self._track_agent_process(row_id, capsule, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
@@ -124,7 +124,7 @@ class TerminalStateTracker:
         self._tables = (
             await self._blocking(partial(custom_agents.load_agent_definitions, self._home.disk, self._environ))
         ).tables
-        row = self._rows.find(row_id)
+        row = self._rows.find_terminal(row_id)
         if row is None:
             return
         with suppress(CapsuleUnreachable):
@@ -136,7 +136,7 @@ class TerminalStateTracker:
                 run.urgent.clear()
                 if sends_signals and not _needs_screen_read(row, run):
                     continue
-                snapshot = await capsule.snapshot()
+                snapshot = await capsule.fetch_screen_snapshot()
                 # An older capsule does not report the foreground program. In a shell, the sender may have exited long
                 # ago.
                 if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
@@ -155,11 +155,13 @@ class TerminalStateTracker:
         """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
         table = self._tables.get(row.agent) if is_agent else catalog.find_agent_by_program(signs.program, self._tables)
-        report = terminal_status.derive_report_from_terminal_status(signs, table or ANY_AGENT)
+        report = terminal_status.terminal_status_to_status_report(signs, table or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
             report = report._replace(since=run.report.since)
         running = "" if signs.at_prompt else None if is_agent or table else signs.program or "a program"
-        is_new_state = signs.program != run.signs.program or _get_dialog_key(report) != _get_dialog_key(run.report)
+        is_new_state = signs.program != run.signs.program or _get_open_dialog_fingerprint(
+            report
+        ) != _get_open_dialog_fingerprint(run.report)
         if is_new_state:
             run.screen, run.dialog_reads = NO_REPORT, DialogDebouncer()
         if is_new_state or report.state != run.report.state:
@@ -183,7 +185,9 @@ class TerminalStateTracker:
             )
             if run.dialog_reads.last == run.dialog_reads.settled:
                 hints = (
-                    terminal_status.read_state_from_screen(prompt.read_screen_lines(snapshot.screen), run.table, now)
+                    terminal_status.infer_agent_status_from_screen(
+                        prompt.read_screen_lines(snapshot.screen), run.table, now
+                    )
                     if run.table.screen
                     else NO_REPORT
                 )
@@ -196,7 +200,7 @@ class TerminalStateTracker:
         return bool(run.dialog_reads.last or run.dialog_reads.settled)
 
 
-def _get_dialog_key(report: StatusReport) -> tuple[object, ...]:
+def _get_open_dialog_fingerprint(report: StatusReport) -> tuple[object, ...]:
     """Return a value that tells one dialog in an agent's status report from another; empty if none is open."""
     return (report.says, *(part.id for part in report.parts if part.state == "blocked")) if report.is_blocked else ()
 

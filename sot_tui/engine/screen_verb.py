@@ -47,14 +47,14 @@ def main(argv: list[str]) -> int:
         return _report_usage_error(parsed.error or "one recording is needed")
     as_json, every = parsed.has_option("--json"), parsed.has_option("--every")
     try:
-        at = float(parsed.values["--at"].removesuffix("s")) if parsed.has_option("--at") else None
+        at = float(parsed.values_by_option_name["--at"].removesuffix("s")) if parsed.has_option("--at") else None
     except ValueError:
         at = math.nan
     if not math.isfinite(at or 0):
         return _report_usage_error("--at wants a number of seconds, like 4.2")
     if every and at is not None:
         return _report_usage_error("--at and --every exclude each other")
-    columns, lines, events = read_recording(user_input.parse_path(parsed.positionals[0], os.environ))
+    columns, lines, events = read_recording(user_input.resolve_typed_path(parsed.positionals[0], os.environ))
     if every:
         last = None
         for last in replay.iter_recording_snapshots(columns, lines, events):

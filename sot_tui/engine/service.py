@@ -18,10 +18,10 @@ from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, row_commands
 from sot_tui.engine.answers import away, commands as door_commands
 from sot_tui.engine.answers.requests import PendingRequests
-from sot_tui.engine.client import IN_PROCESS, Command, CommandChannel, CommandOrigin, EventTopic
+from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, CommandOriginChannel, EventTopic
 from sot_tui.engine.commands import CommandContext, RunningServices
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.fleet_events import LogEvent, ServiceFailed, ServiceRecovered
+from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed, ServiceRecovered
 from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
@@ -32,7 +32,7 @@ from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import MailService
 from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory, machine_setup, stay_awake
 from sot_tui.engine.maintenance.comm_home import CommHomeInitializer
-from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
+from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.maintenance.home_scan import MessageFolderScanner
 from sot_tui.engine.maintenance.notifications import NotificationServices
 from sot_tui.engine.maintenance.terminal_services import TerminalServices
@@ -40,9 +40,9 @@ from sot_tui.engine.merges import commands as merge_commands
 from sot_tui.engine.prompts import commands as prompt_commands
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.pulls.polling import PullRequestPoller
-from sot_tui.engine.refusal_log import RefusalLog
-from sot_tui.engine.registry_observer import RegistryObserver
-from sot_tui.engine.rows.dialogs import TerminalDialogs
+from sot_tui.engine.refusal_log import RefusalLogRateLimiter
+from sot_tui.engine.registry_observer import RegistryAndLockReader
+from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.session_watch import SessionWatcher
 from sot_tui.engine.window_state_store import WindowStateStore
@@ -154,11 +154,11 @@ class Engine:
         self._services = ServiceSupervisor(self._group, home.clock, self.core.apply_event)
         self._home_ready = asyncio.Event()
         self._hosting = hosting or EngineWriteLock(home, environ, read_only_reason)
-        self._observer = RegistryObserver(home)
+        self._observer = RegistryAndLockReader(home)
         self._store = WindowStateStore(home, paths.tui_state_folder(environ))
         self._mailroom = MailService(home, environ, self._store)
         self._keeper = CommHomeInitializer(self.core, self._store, self._home_ready, tick_s)
-        self._stamps = RegistryHeartbeats(self.core, self.config, self._mailroom, self._home_ready, stamp_s)
+        self._stamps = RegistryHeartbeatSender(self.core, self.config, self._mailroom, self._home_ready, stamp_s)
         self._scanner = MessageFolderScanner(
             self.core, self._observer, self._mailroom, self._home_ready, tick_s, self._check_settings_and_user_address
         )
@@ -166,7 +166,7 @@ class Engine:
             self.core, self._scanner, self._stamps, self._hosting, self._give_terminals_to_server
         )
         self._requests = PendingRequests(self.core)
-        dialogs = TerminalDialogs(home.clock)
+        dialogs = TerminalDialogController(home.clock)
         self._sessions = SessionWatcher(
             self.core, self._requests, self.config.get_str("agent_folders"), tick_s, dialogs, lambda: self.rows
         )
@@ -189,10 +189,10 @@ class Engine:
         self._commands = CommandContext(
             self.core, self._observer, self._mailroom, self._store, running, self._terminals.pool.run
         )
-        self._refusals = RefusalLog()
-        from_phone = partial(self.run_command, origin=CommandOrigin(CommandChannel.PHONE))
+        self._refusals = RefusalLogRateLimiter()
+        from_phone = partial(self.run_command, origin=CommandOrigin(CommandOriginChannel.PHONE))
         self._notifying = NotificationServices(
-            self.core, self._scanner.first_scan_done, from_phone, self._stamps.set_phone_enabled, window=window
+            self.core, self._scanner.first_scan_done, from_phone, self._stamps.set_phone_answers_enabled, window=window
         )
         self.decisions = self._notifying.following_decisions
 
@@ -201,15 +201,15 @@ class Engine:
     async def __aenter__(self) -> Self:
         """Start all services, in dependency order."""
         await self._group.__aenter__()
-        registry_lock.pop_reclaimed_dead_holders()  # discard those from before this engine started
+        registry_lock.pop_holders_of_removed_stale_locks()  # discard those from before this engine started
         self._report_settings_warnings()
         marks = await self.core.run_in_thread("desk", lambda: snoozes.read_snoozes(self._home, self._environ))
         self.core.update_fleet(aside=marks.by_handle)
         if marks.error:
             self.core.apply_event(ServiceFailed("aside", marks.error, self._home.clock.now()))
-        await self._try_to_become_host()
+        await self._try_to_become_main_engine()
         if self.fleet.stance is EngineRole.VIEWER:
-            self._services.start("host", self._wait_to_become_host)
+            self._services.start("host", self._wait_to_become_main_engine)
         self._services.start("look", self._scanner.poll_registry)
         self._services.start("mail", self._scanner.count_unread_mail)
         self._services.start("watch", self._scanner.watch_for_file_changes)
@@ -231,7 +231,7 @@ class Engine:
             self._services.stop_all()
             await self._group.__aexit__(None, None, None)
             if self.fleet.stance is EngineRole.HOST:
-                self.core.apply_event(LogEvent(EventTopic.ENGINE, "stopped"))
+                self.core.apply_event(LogOnlyEvent(EventTopic.ENGINE, "stopped"))
                 with suppress(SotError):  # there is nowhere left to report it
                     await self._write_event_log()
             await self._reviews.close()
@@ -261,12 +261,12 @@ class Engine:
 
     async def run_command(self, command: Command[T], origin: CommandOrigin = IN_PROCESS) -> T:
         """Run a command. The caller's permission to send it must already have been checked."""
-        return await self._commands.with_origin(origin).run_command(command)
+        return await self._commands.copy_for_caller(origin).run_command(command)
 
-    def log_refusal(self, action: str, origin: CommandOrigin, reason: str) -> None:
+    def log_refused_caller(self, action: str, origin: CommandOrigin, reason: str) -> None:
         """Log that a caller was refused. `action` is a command name, or describes what the caller tried."""
         if line := self._refusals.build_refusal_log_line(action, origin, reason, self._home.clock.monotonic()):
-            self.core.apply_event(LogEvent(*line))
+            self.core.apply_event(LogOnlyEvent(*line))
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent terminal (row). It connects to the terminal's process, bypassing the engine."""
@@ -276,7 +276,7 @@ class Engine:
 
     # -- hosting -----------------------------------------------------------------------------------------------------
 
-    async def _try_to_become_host(self) -> None:
+    async def _try_to_become_main_engine(self) -> None:
         """Try to take the daemon lock. If that succeeds, start the services that write; otherwise run read-only."""
         await away.load_away_mode(self.core)
         role = await self.core.run_in_thread("registry", self._hosting.try_lock_and_decide_role)
@@ -287,7 +287,7 @@ class Engine:
         hosts = self.fleet.stance is EngineRole.HOST
         self._mailroom.read_only = self._store.read_only = not hosts
         if hosts:
-            self._services.start("home", self._keeper.keep_initialized)
+            self._services.start("home", self._keeper.keep_comm_home_initialized)
             self._services.start("log", self._write_event_log_forever)
             self._services.start("rows", self._terminals.supervise)
             self._services.start("wake", self._terminals.wake_agents_with_mail)
@@ -303,14 +303,14 @@ class Engine:
             self._services.start("socket", self._serve_control_socket)
             self._services.start("link", self._maintain_hub_link)
             self._services.start("notify", self._notifying.receive_agent_hook_events)
-            self._services.start("push", self._notifying.push_engine_events)
+            self._services.start("push", self._notifying.send_pushes_for_engine_events)
             self._services.start("answers", self._notifying.receive_phone_answers)
             if self._reads_git:
                 self._services.start("reviews", self._reviews.end_reviews_of_removed_worktrees)
             self._set_open_dashboard_count(0)
             self._services.start("operator", self._stamps.send_user_heartbeats)
         if not (hosts and self._window):
-            self._stamps.publish_unregistered_user_address()
+            self._stamps.publish_configured_user_address()
         if not hosts:
             self._home_ready.set()
         if not hosts and not self._polls_daemon_rows:
@@ -320,17 +320,17 @@ class Engine:
     def _set_open_dashboard_count(self, count: int) -> None:
         """Record how many dashboards other processes have open. The user is present while any dashboard is open."""
         self.windows = count
-        self._stamps.set_window_open(bool(self._window or count))
+        self._stamps.set_dashboard_open(bool(self._window or count))
         self.git.set_dashboard_open(watched=bool(self._window or count))
 
-    async def _wait_to_become_host(self, mark_healthy: Callable[[], None]) -> None:
+    async def _wait_to_become_main_engine(self, mark_healthy: Callable[[], None]) -> None:
         """While this engine is read-only, keep trying to take the daemon lock from the process that holds it.
 
         Once that succeeds, the services that write are started in this process.
         """
         while self.fleet.stance is EngineRole.VIEWER:
             await asyncio.sleep(HOST_TRY_SECS)
-            await self._try_to_become_host()
+            await self._try_to_become_main_engine()
             mark_healthy()
         await asyncio.Event().wait()
 
@@ -437,7 +437,7 @@ class Engine:
 
         Merging starts only after it is known which agents are working, so that it does not disturb them.
         """
-        await self._commands.merges.load()
+        await self._commands.merges.load_and_requeue_interrupted()
         await self._terminals.checked.wait()
         if count_pending_merges(self.fleet.merges):
             await self._sessions.rescan_and_wait()
@@ -458,17 +458,19 @@ class Engine:
         rows = await self._terminals.wait_for_rows()
         from sot_tui.engine.control.server import ControlServer, ControlServerConfig  # noqa: PLC0415  (as above; no client connects earlier)
 
-        site = ControlServerConfig(self._home, self._environ, self.fleet.host, self._hosting.path, about.version())
+        site = ControlServerConfig(
+            self._home, self._environ, self.fleet.host, self._hosting.path, about.get_package_version()
+        )
         server = ControlServer(
             site,
             rows,
             self,
-            lambda message, good: self.core.apply_event(LogEvent(EventTopic.WIRE, message, good)),
+            lambda message, good: self.core.apply_event(LogOnlyEvent(EventTopic.WIRE, message, good)),
             why_not_user=self._why_not_user,
             on_window_count=self._set_open_dashboard_count,
             link=lambda: LinkStatus() if self._link is None else self._link.status(),
             own_window=about.format_dashboard_client_name(self._home.procs.pid()) if self._window else "",
-            show_notice=lambda message: self.core.apply_event(LogEvent(EventTopic.NOTICE, message)),
+            show_notice=lambda message: self.core.apply_event(LogOnlyEvent(EventTopic.NOTICE, message)),
         )
         self.server = server
 
@@ -497,7 +499,7 @@ class Engine:
                 self._home,
                 self._environ,
                 self.fleet.host,
-                lambda message, good: self.core.apply_event(LogEvent(EventTopic.WIRE, message, good)),
+                lambda message, good: self.core.apply_event(LogOnlyEvent(EventTopic.WIRE, message, good)),
                 lambda message: self.core.apply_event(ServiceFailed("link", message, self._home.clock.now())),
             )
         await self._link.maintain_link(mark_healthy)

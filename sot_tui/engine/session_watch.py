@@ -15,17 +15,17 @@ from typing import TYPE_CHECKING, TypeVar
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.report import IDLE
 from sot_tui.agents.sessions import handle_links, inferred_sessions
-from sot_tui.agents.sessions.codex_plans import PlanFinder
+from sot_tui.agents.sessions.codex_plans import CodexPendingPlanFinder
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import paths, processes
 from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
-from sot_tui.engine.answers.plan_requests import CodexPlanRequests
-from sot_tui.engine.answers.server_requests import CodexServerRequests
+from sot_tui.engine.answers.plan_requests import CodexPlanApprovalTracker
+from sot_tui.engine.answers.server_requests import CodexServerRequestTracker
 from sot_tui.engine.answers.subagent_dialogs import SubagentDialogCloser
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.maintenance.process_exits import ProcessExitWatcher
-from sot_tui.engine.maintenance.watched_turns import FocusedTurnMarker
+from sot_tui.engine.maintenance.watched_turns import FocusedPaneTurnTracker
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.state_changes import SESSION_FILES_SERVICE
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.answers.requests import PendingRequests
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.dialogs import TerminalDialogs
+    from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Fleet
 
@@ -67,7 +67,7 @@ class SessionWatcher:
         requests: PendingRequests,
         more_folders: str,
         tick_s: float,
-        dialogs: TerminalDialogs,
+        dialogs: TerminalDialogController,
         rows: Callable[[], RowManager | None],
     ) -> None:
         self._core, self._tick_s = core, tick_s
@@ -79,15 +79,15 @@ class SessionWatcher:
         self._row_conversations: dict[str, tuple[int, str]] = {}
         """The pid and conversation id last seen in each row."""
         self._fleet_summary: tuple[int, list[tuple[str, str]]] = (0, [])
-        self._turns = FocusedTurnMarker(core.home, core.environ)
+        self._turns = FocusedPaneTurnTracker(core.home, core.environ)
         self._watched: list[Session] = []
         """The sessions whose turn, according to the last scan, ended while the user was watching."""
-        self._server_channel = CodexServerRequests(
+        self._server_channel = CodexServerRequestTracker(
             requests, self.run_in_codex_server_thread, SubagentDialogCloser(core, dialogs, rows)
         )
         self._plan_channel, self._plan_finder = (
-            CodexPlanRequests(requests, dialogs, rows),
-            PlanFinder(core.home.disk, core.environ),
+            CodexPlanApprovalTracker(requests, dialogs, rows),
+            CodexPendingPlanFinder(core.home.disk, core.environ),
         )
         self._next_scan = asyncio.Event()
 
@@ -134,12 +134,12 @@ class SessionWatcher:
                 if has_changed or linked != core.fleet.links:
                     core.update_fleet(sessions=by_line, links=linked)
                 self._server_channel.sync_with_open_requests(requests)
-                await self._sync_codex_plans_awaiting_approval(sessions)
+                await self._sync_pending_codex_plans(sessions)
                 if self._machine.error:
                     core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._machine.error, core.home.clock.now()))
                 elif core.fleet.faults:
                     core.apply_event(ServiceRecovered(SESSION_FILES_SERVICE))
-                await self._mark_watched_turns_seen()
+                await self._mark_turns_seen_if_user_watched()
                 mark_healthy()
                 folders = set(self._machine.watched_folders)
                 if folders != watched or (watcher and watcher.done() and watcher.result()):
@@ -154,7 +154,7 @@ class SessionWatcher:
             await _cancel_folder_watcher(watcher)
             self._machine.close()
 
-    async def _sync_codex_plans_awaiting_approval(self, sessions: list[Session]) -> None:
+    async def _sync_pending_codex_plans(self, sessions: list[Session]) -> None:
         core = self._core
         may_have_one = core.fleet.stance is EngineRole.HOST and any(session.finished for session in sessions)
         plans = (
@@ -164,13 +164,13 @@ class SessionWatcher:
         )
         await self._plan_channel.sync_with_proposed_plans(plans, core.fleet)
 
-    async def _mark_watched_turns_seen(self) -> None:
+    async def _mark_turns_seen_if_user_watched(self) -> None:
         """Clear the registry's `done` flag for turns that ended while the user was watching."""
         core, ids = self._core, {session.id for session in self._watched}
         for handle, session in core.fleet.sessions.items():
             if session.id in ids and handle in core.fleet.agents:
                 clear = partial(registry.clear_done_flag, core.home, handle, core.fleet.host)
-                await core.write_registry("our own write (clear done)", clear)
+                await core.run_registry_write("our own write (clear done)", clear)
                 core.rescan_requested.set()
 
     def _rescan_if_fleet_changed(self) -> None:
@@ -190,7 +190,9 @@ class SessionWatcher:
             missing_steps.annotate_with_missing_setup_step(home, environ, item)
             for item in self._machine.scan_sessions()
         ]
-        self._watched = self._turns.mark_seen(sessions, away=fleet.away) if fleet.stance is EngineRole.HOST else []
+        self._watched = (
+            self._turns.mark_focused_turns_seen(sessions, away=fleet.away) if fleet.stance is EngineRole.HOST else []
+        )
         sessions = [item._replace(unseen=False) if item in self._watched else item for item in sessions]
         if fleet.stance is EngineRole.HOST:
             by_row = {
@@ -206,9 +208,9 @@ class SessionWatcher:
                     )
             self._row_conversations = {row: (item.pid, item.id) for row, item in by_row.items()}
         requests = [(server, item) for server in self.list_codex_servers() for item in server.requests.values()]
-        links = handle_links.read_handle_links(home, environ, fleet.agents)
+        links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
         # One missing folder would make the watch of all of them fail.
-        if links and os.path.isdir(links_folder := handle_links.handle_links_folder(environ)):
+        if links and os.path.isdir(links_folder := handle_links.handle_session_links_folder(environ)):
             self._machine.watched_folders.add(links_folder)
         return sessions, links, requests
 

@@ -45,9 +45,9 @@ LATE_SECS = 5.0
 
 
 @cache
-def _get_startup_version() -> str:
+def _get_app_version_at_startup() -> str:
     """Return the sot-tui version that this dashboard started with. Cached, since an upgrade changes the one on disk."""
-    return about.version()
+    return about.get_package_version()
 
 
 class EngineConnectFailure(NamedTuple):
@@ -66,7 +66,7 @@ class _NoResponse(Exception):
         self.unsent = unsent
 
 
-async def connect(
+async def connect_to_engine(
     home: CommHome, environ: Mapping[str, str], path: str, blocking: ThreadRunner
 ) -> EngineSocketClient | EngineConnectFailure:
     """Connect to the engine that listens at `path` on this machine, and fetch its current state."""
@@ -136,7 +136,9 @@ class EngineSocketClient:
             return command.build_refusal(f"the engine cannot answer: {stopped}")
         fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         try:
-            result = json.loads(await self._request_json_text("tui.do", {"command": command.spec.name, "json": fields}))
+            result = json.loads(
+                await self._request_and_collect_json_reply("tui.do", {"command": command.spec.name, "json": fields})
+            )
             return cast("T", json_values.decode_value(command.spec.result, result, lenient=True))
         except _NoResponse as error:
             return command.build_refusal(str(error)) if error.unsent else command.build_failure(str(error))
@@ -160,7 +162,7 @@ class EngineSocketClient:
             "instance": str(self._home.procs.pid()),
             "last_seen_revision": 0,
             "protocol": wire.PROTOCOL,
-            "app_version": _get_startup_version(),
+            "app_version": _get_app_version_at_startup(),
             "lenient": True,
             "host": host,
             "os_user": f"uid:{os.geteuid()}",
@@ -169,18 +171,18 @@ class EngineSocketClient:
             "comm_home": self._home.path,
         }
         welcome = await self._send_request("hello", hello)
-        if refusal := wire.DaemonResponse(welcome).error:
+        if refusal := wire.DaemonResponse(welcome).error_message:
             return refusal
         if not isinstance(comm_home := welcome.get("comm_home"), str):
             return "it is another daemon, which serves no window"
         if comm_home != self._home.path:
             return f"it serves the message folder {comm_home}"
-        if refusal := wire.DaemonResponse(await self._send_request("tui.window", {})).error:
+        if refusal := wire.DaemonResponse(await self._send_request("tui.window", {})).error_message:
             return refusal
         advice = await self._blocking(lambda: versions.format_upgrade_advice(self._home, self._environ))
-        if (version := welcome.get("app_version")) != _get_startup_version():
+        if (version := welcome.get("app_version")) != _get_app_version_at_startup():
             self._version_warning = sanitize_line(
-                f"versions {version} and {_get_startup_version()} are both running: {advice}"
+                f"versions {version} and {_get_app_version_at_startup()} are both running: {advice}"
             )
             self._own_warnings = (ServiceFailure("upgrade", self._version_warning, self._home.clock.now()),)
         try:
@@ -213,12 +215,12 @@ class EngineSocketClient:
         finally:
             self._pending.pop(request_id, None)
 
-    async def _request_json_text(self, op: str, payload: Mapping[str, Any]) -> str:
+    async def _request_and_collect_json_reply(self, op: str, payload: Mapping[str, Any]) -> str:
         """Send a request and return its reply's JSON text, fetching all parts of a long one. Raises _NoResponse."""
         parts: list[str] = []
         while True:
             response = await self._send_request(op, payload)
-            error, part = wire.DaemonResponse(response).error, response.get("json")
+            error, part = wire.DaemonResponse(response).error_message, response.get("json")
             if str(response.get("code")) in versions.UNKNOWN_COMMAND_CODES:
                 raise _NoResponse(self._version_warning or error, unsent=True)
             if error or not isinstance(part, str):
@@ -267,8 +269,8 @@ class EngineSocketClient:
                 self._publish_fleet(f"{late}: what is shown may be old, and nothing is written")
 
     async def _fetch_fleet(self) -> None:
-        delta = json.loads(await self._request_json_text("tui.state", {}))
-        self._received = fleet_deltas.apply_delta(self._received, delta)
+        delta = json.loads(await self._request_and_collect_json_reply("tui.state", {}))
+        self._received = fleet_deltas.apply_fleet_delta(self._received, delta)
 
     def _disconnect(self, reason: str) -> None:
         """End the connection, and fail every pending request."""

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 
-class UnfinishedTurns:
+class UnfinishedTurnStore:
     """Records in `tui/turns.json` which agents are in the middle of a turn, and when each turn started."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], blocking: ThreadRunner) -> None:

@@ -26,11 +26,24 @@ from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.fleet import wake_reasons
-from sot_tui.fleet.values import WakeFailure
+from sot_tui.fleet.values import MailNoticeFailure
 from sot_tui.session import announced_mail as marks
 from sot_tui.wake import policy, prompt
-from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeAttemptGoal
-from sot_tui.wake.policy import UNSEEN, LastWakeRecord, ScheduledWakeAction, TerminalObservation, TerminalWakeContext
+from sot_tui.wake.attempt import (
+    EndWakeAttemptStep,
+    PressEnterStep,
+    TypeNewMailNoticeStep,
+    WaitAndRecheckStep,
+    WakeAttempt,
+    WakeAttemptMode,
+)
+from sot_tui.wake.policy import (
+    UNSEEN,
+    AgentStateForWakeDecision,
+    LastWakeRecord,
+    ScheduledWakeAction,
+    TerminalObservation,
+)
 from sot_tui.wake.prompt import WAKE_LINE
 
 if TYPE_CHECKING:
@@ -88,7 +101,7 @@ class WakeService:
         *,
         blocking: ThreadRunner,
         log: Callable[[str, bool], None],
-        on_reasons: Callable[[Mapping[str, WakeFailure]], None],
+        on_reasons: Callable[[Mapping[str, MailNoticeFailure]], None],
         get_notifiable: Callable[[], Mapping[str, Session]] = dict,
     ) -> None:
         """Set up the service without starting it.
@@ -108,11 +121,11 @@ class WakeService:
         """For each run, the deadline until which this daemon's first check is still pending."""
         self._vim: set[str] = set()
         """The runs whose screen has shown a vim mode."""
-        self._reasons: dict[str, WakeFailure] = {}
+        self._reasons: dict[str, MailNoticeFailure] = {}
         self._empty: dict[str, tuple[object, ...]] = {}
         """File signatures of the mailboxes that had no unread mail. They are counted again only after they change."""
         self._logged: set[str] = set()
-        self._last_saved: tuple[dict[str, WakeFailure], float] = ({}, float("-inf"))
+        self._last_saved: tuple[dict[str, MailNoticeFailure], float] = ({}, float("-inf"))
         self._settings: dict[str, tuple[object, bool]] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._slots = asyncio.Semaphore(MAX_CONCURRENT)
@@ -150,7 +163,7 @@ class WakeService:
         """
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
-            handle = self._rows.row_handle(row)
+            handle = self._rows.get_mail_address(row)
             if handle and row.phase not in FINAL_PHASES:
                 claimed.setdefault(handle, []).append(row)
         for stale_handle in self._reasons.keys() - claimed.keys():
@@ -160,7 +173,7 @@ class WakeService:
             if task is not None and not task.done():
                 continue
             still_empty = handle in self._empty and signatures.get(handle) == self._empty[handle]
-            if still_empty and handle not in self._last_wakes and not self._is_newly_seen_run(claimants[0]):
+            if still_empty and handle not in self._last_wakes and not self._is_recently_discovered_agent(claimants[0]):
                 self._set_reason_for_not_waking(handle, "")
             else:
                 self._tasks[handle] = asyncio.create_task(
@@ -193,14 +206,14 @@ class WakeService:
             message = error.strerror if isinstance(error, OSError) else f"{type(error).__name__}: {error}"
             self._set_reason_for_not_waking(handle, f"its wake failed: {message}")
 
-    def _is_newly_seen_run(self, row: Row) -> bool:
+    def _is_recently_discovered_agent(self, row: Row) -> bool:
         return self._monotonic_now() < self._first_check_deadlines.setdefault(
             row.run, self._monotonic_now() + FIRST_CHECK_SECS
         )
 
     async def _wake_agent_if_mail_unread(self, handle: str, claimants: list[Row]) -> None:
         row = claimants[0]
-        is_first = self._is_newly_seen_run(row)
+        is_first = self._is_recently_discovered_agent(row)
         # Read the signature first, so that a line that arrives in between is counted at the next tick.
         signature = await self._blocking(partial(inbox.read_inbox_and_cursor_fingerprint, self._home, handle))
         counted = await self._blocking(partial(inbox.count_unread, self._home, handle))
@@ -221,14 +234,14 @@ class WakeService:
         ):
             self._set_reason_for_not_waking(handle, blocker)
             return
-        session = self._find_notifiable_session(handle, counted)
+        session = self._find_session_to_notify_of_mail(handle, counted)
         if session and not await self._blocking(
             partial(marks.has_mail_since_last_notice, self._home, session, counted)
         ):
             self._last_wakes[handle] = LastWakeRecord(
                 counted.newest, self._monotonic_now()
             )  # already notified: only the reminder is left
-        due = policy.next_wake_action(
+        due = policy.choose_next_wake_action(
             counted.unread, counted.newest, self._last_wakes.get(handle), self._monotonic_now()
         )
         if due is ScheduledWakeAction.FORGET:
@@ -239,14 +252,14 @@ class WakeService:
                 handle, ENTER_PENDING if counted.unread and last_wake is not None and last_wake.enter_pending else ""
             )
             return
-        goal = WakeAttemptGoal.WAKE if due is ScheduledWakeAction.WAKE else WakeAttemptGoal.COMPLETE
+        goal = WakeAttemptMode.WAKE if due is ScheduledWakeAction.WAKE else WakeAttemptMode.COMPLETE
         async with self._slots:
             reason = await self._attempt_wake(row, handle, counted, goal)
         if not reason:
             self._first_check_deadlines[row.run] = self._monotonic_now()
         self._set_reason_for_not_waking(handle, reason if counted.unread else "")
 
-    def _find_notifiable_session(self, handle: str, counted: UnreadCount) -> str:
+    def _find_session_to_notify_of_mail(self, handle: str, counted: UnreadCount) -> str:
         """Return the session id of an agent that has new mail and can be notified without typing.
 
         Returns "" if it has no mail that is new since it was last woken, or can only be woken through its terminal.
@@ -264,10 +277,12 @@ class WakeService:
             return HANDLE_CONFLICT
         row = claimants[0]
         if not catalog.get_agent_definition(row.agent).woken:
-            return policy.why_typing_is_forbidden(TerminalWakeContext("shell" if row.agent == "none" else row.agent))
+            return policy.why_typing_is_forbidden(
+                AgentStateForWakeDecision("shell" if row.agent == "none" else row.agent)
+            )
         return "" if row.phase is TerminalPhase.READY else f"{NOT_READY} ({row.phase.value})"
 
-    async def _attempt_wake(self, row: Row, handle: str, counted: UnreadCount, goal: WakeAttemptGoal) -> str:
+    async def _attempt_wake(self, row: Row, handle: str, counted: UnreadCount, goal: WakeAttemptMode) -> str:
         """Try once to wake an agent: watch its screen, type the wake-up line, check it, and press Enter.
 
         Returns why the attempt stopped early, or "" if everything was sent.
@@ -282,15 +297,15 @@ class WakeService:
                 return self._finish_wake_attempt(handle, typist, snapshot.sentence)
             if prompt.read_claude_input_box_state(snapshot.screen).vim:
                 self._vim.add(row.run)
-            match typist.next_step(_snapshot_to_observation(snapshot), self._monotonic_now()):
-                case WaitStep():
+            match typist.choose_next_step(_build_terminal_observation(snapshot), self._monotonic_now()):
+                case WaitAndRecheckStep():
                     await asyncio.sleep(SCREEN_POLL_SECS)
-                case TypeWakeLineStep():
+                case TypeNewMailNoticeStep():
                     if await self._type_wake_up_prompt(row, handle, typist, snapshot, counted) is None:
                         return READ_MEANWHILE
                 case PressEnterStep():
                     await self._press_enter(row, handle, typist, snapshot, counted)
-                case StopStep(reason):
+                case EndWakeAttemptStep(reason):
                     return self._finish_wake_attempt(handle, typist, reason)
 
     async def _type_wake_up_prompt(
@@ -306,9 +321,9 @@ class WakeService:
             return None
         if policy.why_typing_is_forbidden(facts):
             return None
-        session = self._find_notifiable_session(handle, recounted)
+        session = self._find_session_to_notify_of_mail(handle, recounted)
         if session and not await self._blocking(
-            partial(marks.claim_right_to_send_notice, self._home, session, recounted)
+            partial(marks.try_claim_unread_mail_notice, self._home, session, recounted)
         ):
             return None
         span = AnnouncedInboxRange(recounted.newest - recounted.unread + 1, max(recounted.newest, counted.newest))
@@ -360,7 +375,7 @@ class WakeService:
 
     # -- facts about a row ---------------------------------------------------------------------------------------------
 
-    def _read_wake_policy_inputs(self, row: Row, handle: str) -> TerminalWakeContext | str:
+    def _read_wake_policy_inputs(self, row: Row, handle: str) -> AgentStateForWakeDecision | str:
         """Read the registry data and settings that decide whether an agent may be woken, or return an error message."""
         contents = registry.read_registry(self._home)
         if not isinstance(contents, Registry):
@@ -371,7 +386,7 @@ class WakeService:
         now = self._home.clock.now()
         stop_at, status_at = parse_timestamp(entry.get("stop_at")), parse_timestamp(entry.get("status_at"))
         floor = entry.get("floor") and status_at is not None
-        return TerminalWakeContext(
+        return AgentStateForWakeDecision(
             agent=row.agent,
             vim=row.run in self._vim or self._is_vim_configured(row),
             stop_age=None if stop_at is None else now - stop_at,
@@ -382,7 +397,7 @@ class WakeService:
     def _is_vim_configured(self, row: Row) -> bool:
         """Return whether any settings file that the agent reads enables vim mode."""
         home = self._environ.get("HOME", "")
-        config_dir = launch.account_folder(self._environ, row.account) if row.account else ""
+        config_dir = launch.get_account_config_folder(self._environ, row.account) if row.account else ""
         config_dir = config_dir or self._environ.get("CLAUDE_CONFIG_DIR", "")
         settings_dir = config_dir or f"{home}/.claude"
         global_file = f"{config_dir or home}/.claude.json"
@@ -395,14 +410,16 @@ class WakeService:
         )
         row_dir = ""  # the row's environment may name a different folder from the engine's
         with suppress(OSError):
-            row_dir = conversations.read_config_folder(self._home, paths.row_folder(self._environ, row.id), row.agent)
+            row_dir = conversations.read_stored_agent_config_folder(
+                self._home, paths.row_folder(self._environ, row.id), row.agent
+            )
         row_files = (f"{row_dir}/.claude.json", f"{row_dir}/settings.json", f"{row_dir}.json") if row_dir else ()
         return any(self._is_vim_enabled_in_file_cached(name) for name in (*files, *row_files))
 
     def _is_vim_enabled_in_file_cached(self, path: str) -> bool:
         disk = self._home.disk
         try:
-            file_stat = disk.target_stat(path)
+            file_stat = disk.stat_following_links(path)
         except OSError:
             return False
         signature = (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino)
@@ -417,7 +434,7 @@ class WakeService:
         An unreadable file gives False. That is safe, because the screen is checked after typing and before Enter.
         """
         try:
-            return _SETS_VIM.search(self._home.disk.read_up_to(path, SETTINGS_LIMIT)) is not None
+            return _SETS_VIM.search(self._home.disk.read_with_size_limit(path, SETTINGS_LIMIT)) is not None
         except OSError:
             return False
 
@@ -434,7 +451,7 @@ class WakeService:
                 self._on_reasons(dict(self._reasons))
             return
         if previous is None or previous.reason != reason:
-            self._reasons[handle] = WakeFailure(reason, now)
+            self._reasons[handle] = MailNoticeFailure(reason, now)
             self._logged.discard(handle)
             self._on_reasons(dict(self._reasons))
         elif now - previous.since >= LOG_AFTER_SECS and handle not in self._logged:
@@ -449,7 +466,7 @@ class WakeService:
         self._last_saved = (dict(self._reasons), now)
         try:
             await self._blocking(
-                partial(wake_reasons.write_wake_failures, self._home, self._environ, self._last_saved[0])
+                partial(wake_reasons.write_mail_notice_failures, self._home, self._environ, self._last_saved[0])
             )
         except UnreadableError as error:
             self._log(error.message, False)
@@ -458,12 +475,12 @@ class WakeService:
         return self._home.clock.monotonic()
 
 
-def _snapshot_to_observation(snapshot: TerminalSnapshot) -> TerminalObservation:
+def _build_terminal_observation(snapshot: TerminalSnapshot) -> TerminalObservation:
     return TerminalObservation(
         snapshot.screen,
         snapshot.lag,
         snapshot.synchronizing,
         snapshot.queued,
         snapshot.person_s,
-        terminal_status.derive_report_from_terminal_status(snapshot.signs),
+        terminal_status.terminal_status_to_status_report(snapshot.signs),
     )

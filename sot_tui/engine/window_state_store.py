@@ -22,7 +22,7 @@ from sot_tui.base import stored_format
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile, expect_type
-from sot_tui.engine.client import EditorFile, MessageBody, MessageKind, SavedDraft, SavedDraftList
+from sot_tui.engine.client import EditorTempFile, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.fleet import former_names, unopened_mail
 from sot_tui.fleet.unopened_mail import UnopenedMessage
 
@@ -69,8 +69,8 @@ class WindowStateStore:
 
         Raises OSError, in which case the remaining files stay where they are.
         """
-        for folder, old in former_names.find_window_state_folders(self._home, self._base).items():
-            if folder == self.folder or not former_names.is_path_to_current_comm_home(self._home, self._base, old):
+        for folder, old in former_names.find_dashboard_state_folders(self._home, self._base).items():
+            if folder == self.folder or not former_names.resolves_to_current_mail_folder(self._home, self._base, old):
                 continue
             self._make_folder(f"{self.folder}/drafts")
             for name in self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else ():
@@ -168,19 +168,19 @@ class WindowStateStore:
         except UnreadableError as error:
             return f"which messages you have not opened could not be kept: {error.message}"
         finally:
-            self._unopened_signature = self._get_file_signature(f"{self._base}/{unopened_mail.FILE}")
+            self._unopened_signature = self._read_file_inode_size_and_mtime(f"{self._base}/{unopened_mail.FILE}")
         return ""
 
     def _load_unopened_messages(self) -> dict[str, dict[tuple[int, str], UnopenedMessage]]:
         """Return the unopened messages, reloading the file if another dashboard has changed it."""
-        signature = self._get_file_signature(f"{self._base}/{unopened_mail.FILE}")
+        signature = self._read_file_inode_size_and_mtime(f"{self._base}/{unopened_mail.FILE}")
         if self._unopened is None or signature != self._unopened_signature:
             stored = unopened_mail.read_unopened_messages(self._home, self._base)
             self._unopened = {name: {(row.line, row.mark): row for row in rows} for name, rows in stored.items()}
             self._unopened_signature = signature
         return self._unopened
 
-    def _get_file_signature(self, path: str) -> tuple[int, ...]:
+    def _read_file_inode_size_and_mtime(self, path: str) -> tuple[int, ...]:
         try:
             file_stat = self._disk.stat(path)
         except OSError:
@@ -269,7 +269,7 @@ class WindowStateStore:
 
     # -- editor files --------------------------------------------------------------------------------------------------
 
-    def create_editor_file(self, data: bytes) -> EditorFile:
+    def create_editor_file(self, data: bytes) -> EditorTempFile:
         """Write text to a private file, for the user to edit in an external editor.
 
         The file gets its own folder, so that the editor's swap and backup files are removed with it.
@@ -282,10 +282,10 @@ class WindowStateStore:
             self._disk.mkdir(folder)
             self._disk.write_new_file(f"{folder}/{_EDITOR_FILE_NAME}", data)
         except OSError as error:
-            return EditorFile(fault=f"there is no file to open an editor with: {error.strerror}")
-        return EditorFile(f"{folder}/{_EDITOR_FILE_NAME}")
+            return EditorTempFile(fault=f"there is no file to open an editor with: {error.strerror}")
+        return EditorTempFile(f"{folder}/{_EDITOR_FILE_NAME}")
 
-    def read_and_remove_editor_file(self, editor_file: EditorFile) -> MessageBody:
+    def read_and_remove_editor_file(self, editor_file: EditorTempFile) -> MessageBody:
         """Return the text that an editor saved, and remove the file. A file that cannot be read back is kept."""
         path = os.path.normpath(editor_file.path)
         if path != editor_file.path or os.path.dirname(os.path.dirname(path)) != os.path.normpath(
@@ -312,7 +312,7 @@ class WindowStateStore:
         self._swept = True
         for name in self._disk.listdir(editor_folder):
             pid = name.partition("-")[0]
-            if pid.isdecimal() and self._home.procs.start_time(int(pid)) is None:
+            if pid.isdecimal() and self._home.procs.read_process_start_time(int(pid)) is None:
                 self._remove_folder(f"{editor_folder}/{name}")
 
     def _remove_folder(self, folder: str) -> None:

@@ -13,12 +13,12 @@ from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.status.attention import (
     collect_attention_items,
     compute_fleet_counts,
-    get_attention_item,
+    get_reason_agent_needs_user,
     is_snoozed,
     sorted_agent_keys,
 )
-from sot_tui.fleet.status.display import display_status
-from sot_tui.fleet.values import LockPhase, MailCountStatus
+from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.values import MailCountStatus, RegistryLockPhase
 
 if TYPE_CHECKING:
     from typing import Any
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Agent, Fleet, LockState, Mail, RowSnapshot
+    from sot_tui.fleet.values import Agent, Fleet, InboxSummary, RegistryLockState, RowSnapshot
 
 _VERSION_LIMIT = 1 << 53
 """Larger integers lose precision in many JSON parsers, and are not valid protocol versions."""
@@ -54,14 +54,16 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
             "working?": counts.doubted,
         },
         "needs_you": [serialize_attention_item(fleet, need) for need in collect_attention_items(fleet, now)],
-        "registry_lock": _serialize_lock(fleet.lock, now),
+        "registry_lock": _serialize_registry_lock(fleet.lock, now),
         "agents": [
-            serialize_agent(fleet, agent, now, marks) for agent in agents if not rules.is_standalone_session(agent)
+            serialize_agent(fleet, agent, now, marks)
+            for agent in agents
+            if not rules.is_unregistered_external_session(agent)
         ],
         "sessions": [
             {**serialize_agent(fleet, agent, now, marks), **_serialize_session(fleet.sessions[agent.handle])}
             for agent in agents
-            if rules.is_standalone_session(agent)
+            if rules.is_unregistered_external_session(agent)
         ],
     }
 
@@ -70,12 +72,12 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
     """Serialize one agent. Its address (`handle`) is null if it is not in the agent registry."""
     row = rules.find_terminal(fleet, agent)
     status, verdict, session = (
-        display_status(fleet, agent, now),
+        build_display_status(fleet, agent, now),
         rules.get_state_with_source(fleet, agent, now),
         rules.find_session(fleet, agent),
     )
-    need, queue = get_attention_item(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
-    label = labels.build_label(fleet, agent, marks)
+    need, queue = get_reason_agent_needs_user(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
+    label = labels.build_agent_label(fleet, agent, marks)
     return {
         "handle": None if agent.label else agent.handle,
         "listed_as": label.name,
@@ -93,7 +95,7 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
         "age_s": _age_seconds(status.since, now),
         "needs_you": need.why.name.lower() if need else None,
         "set_aside": is_snoozed(fleet, agent),
-        "live": rules.is_live(fleet, agent, now),
+        "live": rules.has_recent_heartbeat(fleet, agent, now),
         "last_seen": agent.last_seen or None,
         "done": agent.done,
         "fact": verdict.fact or (agent.fact if agent.state is verdict.state else "") or None,
@@ -101,7 +103,7 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
         "mail": _serialize_mail(fleet.get_mail(agent.handle)),
         "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
         "row": agent.workspace_id or (row.id if row else None),
-        "run": _serialize_run(row),
+        "run": _serialize_terminal_process(row),
         "session": session and _serialize_session(session),
         "usage": session and usage.serialize_usage(session.usage, now),
         "limited_until": _format_timestamp(verdict.until or None),
@@ -112,12 +114,12 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
     }
 
 
-def _serialize_run(row: RowSnapshot | None) -> dict[str, Any] | None:
+def _serialize_terminal_process(row: RowSnapshot | None) -> dict[str, Any] | None:
     if row is None:
         return None
     return {
         "label": row.label,
-        "program": rules.program_name(row),
+        "program": rules.get_terminal_program_name(row),
         "phase": row.phase,
         "ended": row.ended or None,
         "error": row.error or None,
@@ -154,7 +156,7 @@ def serialize_attention_item(fleet: Fleet, need: AttentionItem) -> dict[str, Any
     }
 
 
-def _serialize_mail(mail: Mail) -> dict[str, Any]:
+def _serialize_mail(mail: InboxSummary) -> dict[str, Any]:
     return {
         "counted": mail.trust is MailCountStatus.COUNTED,
         "unread": mail.unread if mail.trust is MailCountStatus.COUNTED else None,
@@ -164,8 +166,8 @@ def _serialize_mail(mail: Mail) -> dict[str, Any]:
     }
 
 
-def _serialize_lock(lock: LockState, now: float) -> dict[str, Any]:
-    held = lock.phase is not LockPhase.FREE
+def _serialize_registry_lock(lock: RegistryLockState, now: float) -> dict[str, Any]:
+    held = lock.phase is not RegistryLockPhase.FREE
     return {
         "state": lock.phase.value,
         "record": lock.record or None,

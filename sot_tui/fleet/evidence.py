@@ -34,7 +34,7 @@ NO_LINK, NO_SESSION = HandleSessionLink(), Session("", "")
 _DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a question"}
 
 
-class StateInputs(NamedTuple):
+class AgentStateInputs(NamedTuple):
     """All inputs from which one agent's state is derived."""
 
     entry: Agent = Agent("")
@@ -69,11 +69,11 @@ class StateInputs(NamedTuple):
         In order of preference: what the agent reported to its terminal, its session file, what its screen shows.
         """
         if self.report.state or self.report.parts:
-            return _copy_listening_ports(self.report, self.session_report)
+            return _with_background_task_ports(self.report, self.session_report)
         return self.session_report if self.session_report.state else self.screen
 
 
-class DerivedState(NamedTuple):
+class DerivedAgentState(NamedTuple):
     """An agent's derived state, with its summary and the source of the evidence."""
 
     state: State
@@ -93,16 +93,16 @@ class DerivedState(NamedTuple):
         return 0 < self.until <= now
 
 
-def derive_agent_state(evidence: StateInputs, now: float) -> DerivedState:
+def derive_agent_state(evidence: AgentStateInputs, now: float) -> DerivedAgentState:
     """Derive an agent's state from the evidence, including whether it has hit a usage limit."""
-    verdict, session_report = _derive_state_ignoring_limits(evidence, now), evidence.session_report
+    verdict, session_report = _derive_state_ignoring_usage_limit(evidence, now), evidence.session_report
     if (
         verdict.state is State.BLOCKED
         and evidence.best_status_report.vague
         and session_report.state == ERROR
         and evidence.usage.refused_until
     ):
-        verdict = DerivedState(
+        verdict = DerivedAgentState(
             State.ERROR, session_report.says, session_report.source, session_report.since
         )  # the limit caused the dialog
     if verdict.state is State.ERROR or verdict.fact == "question":  # a hook can only record a failure as a question
@@ -120,23 +120,23 @@ def derive_agent_state(evidence: StateInputs, now: float) -> DerivedState:
         (window.resets for window in evidence.usage.windows if window.used >= 100 and window.resets > since),
         default=0.0,
     )
-    until = evidence.usage.refused_until or spent or limit_messages.parse_reset_time(verdict.summary, since)
+    until = evidence.usage.refused_until or spent or limit_messages.parse_usage_limit_reset_time(verdict.summary, since)
     return verdict._replace(state=State.LIMITED, until=until, fact="")
 
 
-def _derive_state_ignoring_limits(evidence: StateInputs, now: float) -> DerivedState:
+def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, now: float) -> DerivedAgentState:
     entry, report = evidence.entry, evidence.best_status_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
-        return DerivedState(State.ENDED, summary, PROCESS, evidence.since or None)
+        return DerivedAgentState(State.ENDED, summary, PROCESS, evidence.since or None)
     if report.is_blocked or evidence.screen.is_blocked:
         return _derive_blocked_state(report, evidence.screen, entry)
     if report.state == IDLE and report.source != REPORT and evidence.session_report.state == ERROR:
         report = evidence.session_report  # a window title or progress bar does not show how a turn ended
     if report.state == ERROR:
-        return DerivedState(
+        return DerivedAgentState(
             State.ERROR,
-            report.says or _failure_reason(evidence.session_report),
+            report.says or _get_turn_failure_reason(evidence.session_report),
             report.source,
             report.since or None,
             report.says,
@@ -146,24 +146,24 @@ def _derive_state_ignoring_limits(evidence: StateInputs, now: float) -> DerivedS
     if (report.state == WORKING and not (report.unsure and entry.fact == "dialog")) or busy:
         return _derive_working_state(evidence, report, busy)
     if evidence.interrupted:
-        return DerivedState(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
+        return DerivedAgentState(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
     if report.state and report.state != WORKING:
-        return _derive_state_after_turn(evidence, report)
+        return _derive_state_after_turn_end(evidence, report)
     if evidence.link.gone:
         return _derive_state_after_exit(evidence)
     if entry.state is not None:
-        return DerivedState(
+        return DerivedAgentState(
             entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), "", entry.fact, False
         )
-    return _derive_state_without_status(evidence)
+    return _derive_state_if_none_reported(evidence)
 
 
-def derive_main_turn_state(report: StatusReport) -> State:
+def derive_state_ignoring_background_tasks(report: StatusReport) -> State:
     """Return the state of the agent's own turn, ignoring any background tasks that it has started.
 
     This decides when to notify the agent of mail, which need not wait for those tasks.
     """
-    return _derive_state_ignoring_limits(StateInputs(report=report._replace(parts=())), report.since).state
+    return _derive_state_ignoring_usage_limit(AgentStateInputs(report=report._replace(parts=())), report.since).state
 
 
 def active_background_tasks(report: StatusReport, now: float) -> list[BackgroundTask]:
@@ -171,7 +171,7 @@ def active_background_tasks(report: StatusReport, now: float) -> list[Background
     return [part for part in report.parts if not part.command or (not part.port and now - part.since < COMMAND_SECS)]
 
 
-def _copy_listening_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
+def _with_background_task_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
     """Return `report` with the listening ports of its background commands filled in from `session_report`.
 
     `report` has no process ids, so it is not known which command owns which port. The ports are assigned to the
@@ -185,21 +185,23 @@ def _copy_listening_ports(report: StatusReport, session_report: StatusReport) ->
     return report._replace(parts=tuple(part._replace(port=port_by_id.get(part.id, 0)) for part in report.parts))
 
 
-def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: Agent) -> DerivedState:
+def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: Agent) -> DerivedAgentState:
     if not report.is_blocked:
         report = screen
     asker = report if report.state == BLOCKED else next(part for part in report.parts if part.state == BLOCKED)
     fallback = screen.says if screen.is_blocked else entry.summary if entry.state is State.BLOCKED else ""
     summary = (fallback or asker.says) if asker is report and report.vague else (asker.says or fallback)
     summary = summary or _DIALOG_SUMMARIES.get(report.kind, "waits for your answer")
-    return DerivedState(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
+    return DerivedAgentState(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
 
 
-def _failure_reason(session_report: StatusReport) -> str:
+def _get_turn_failure_reason(session_report: StatusReport) -> str:
     return (session_report.says if session_report.state == ERROR else "") or NO_REASON
 
 
-def _derive_working_state(evidence: StateInputs, report: StatusReport, busy: list[BackgroundTask]) -> DerivedState:
+def _derive_working_state(
+    evidence: AgentStateInputs, report: StatusReport, busy: list[BackgroundTask]
+) -> DerivedAgentState:
     if report.unsure:
         summary = f"running, or asking to run: {report.says}"
     elif report.state == WORKING:
@@ -207,20 +209,24 @@ def _derive_working_state(evidence: StateInputs, report: StatusReport, busy: lis
     else:
         summary = ": ".join(filter(None, (report.says, _describe_background_tasks(busy))))
     since = report.since if report.state == WORKING else min(part.since for part in busy)
-    return DerivedState(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
+    return DerivedAgentState(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
 
 
-def _derive_state_after_turn(evidence: StateInputs, report: StatusReport) -> DerivedState:
+def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusReport) -> DerivedAgentState:
     """Derive an agent's state after its turn has ended.
 
     A state in its registry entry, such as an open question, takes precedence. Otherwise the state is IDLE, with one
     exception: a turn that no hook recorded is DONE if the agent reports so, or if the user has not seen its answer.
     """
     session = evidence.session
-    state = State.DONE if (report.state == DONE or session.unseen) and not _is_turn_recorded(evidence) else State.IDLE
+    state = (
+        State.DONE
+        if (report.state == DONE or session.unseen) and not _is_last_turn_in_registry(evidence)
+        else State.IDLE
+    )
     summary = session.answer or ("" if report.parts else report.says) or evidence.status_note
     since = session.finished if session.unseen else report.since
-    verdict = _derive_state_from_registry(evidence, report.source) or DerivedState(
+    verdict = _derive_state_from_registry(evidence, report.source) or DerivedAgentState(
         state, summary, report.source, since or None, report.says
     )
     servers = [f"serving on port {part.port}" for part in report.parts if part.port]
@@ -229,7 +235,7 @@ def _derive_state_after_turn(evidence: StateInputs, report: StatusReport) -> Der
     return verdict._replace(summary=" · ".join(filter(None, (verdict.summary, *servers, *rest))))
 
 
-def _is_turn_recorded(evidence: StateInputs) -> bool:
+def _is_last_turn_in_registry(evidence: AgentStateInputs) -> bool:
     """Return whether the agent's hooks have recorded its latest turn in its registry entry."""
     entry = evidence.entry
     if entry.state is not State.IDLE:
@@ -238,7 +244,7 @@ def _is_turn_recorded(evidence: StateInputs) -> bool:
     return written is None or written >= int(evidence.session.turn_started)  # timestamps have whole seconds
 
 
-def _derive_state_from_registry(evidence: StateInputs, source: str) -> DerivedState | None:
+def _derive_state_from_registry(evidence: AgentStateInputs, source: str) -> DerivedAgentState | None:
     """Return the state given by the `question`, `waiting` or `done` field of an agent's registry entry, or None.
 
     A question that was asked in a dialog is ignored once the dialog has closed, whether or not it was answered.
@@ -247,33 +253,33 @@ def _derive_state_from_registry(evidence: StateInputs, source: str) -> DerivedSt
     if entry.question is not None and (
         not evidence.link.asked or entry.question[:QUESTION_CHARS] != evidence.link.asked
     ):
-        return DerivedState(State.BLOCKED, entry.question, source, since, fact="question")
+        return DerivedAgentState(State.BLOCKED, entry.question, source, since, fact="question")
     if entry.waiting is not None:
-        return DerivedState(State.WAITING, entry.waiting, source, since, fact="waiting")
+        return DerivedAgentState(State.WAITING, entry.waiting, source, since, fact="waiting")
     return (
-        DerivedState(State.DONE, evidence.session.answer or evidence.status_note, source, since, fact="done")
+        DerivedAgentState(State.DONE, evidence.session.answer or evidence.status_note, source, since, fact="done")
         if entry.done
         else None
     )
 
 
-def _derive_state_after_exit(evidence: StateInputs) -> DerivedState:
+def _derive_state_after_exit(evidence: AgentStateInputs) -> DerivedAgentState:
     """Derive the state of a registered agent whose process has exited.
 
     A state in its registry entry, such as an open question, takes precedence. Otherwise, if the agent ran in a sot-tui
     terminal that is still open, that terminal's state is used. Otherwise the state is ENDED.
     """
-    ended = DerivedState(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
+    ended = DerivedAgentState(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
     return _derive_state_from_registry(evidence, REGISTRY) or (
-        _derive_state_without_status(evidence) if evidence.in_row else ended
+        _derive_state_if_none_reported(evidence) if evidence.in_row else ended
     )
 
 
-def _derive_state_without_status(evidence: StateInputs) -> DerivedState:
+def _derive_state_if_none_reported(evidence: AgentStateInputs) -> DerivedAgentState:
     if evidence.running is None:
-        return DerivedState(State.SILENT, NO_STATUS, NONE, parse_timestamp(evidence.entry.joined))
+        return DerivedAgentState(State.SILENT, NO_STATUS, NONE, parse_timestamp(evidence.entry.joined))
     summary = f"running {evidence.running}" if evidence.running else "at its prompt"
-    return DerivedState(State.SHELL, summary, PROCESS, evidence.since or None)
+    return DerivedAgentState(State.SHELL, summary, PROCESS, evidence.since or None)
 
 
 def _describe_background_tasks(parts: list[BackgroundTask] | tuple[BackgroundTask, ...]) -> str:

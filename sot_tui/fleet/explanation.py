@@ -9,22 +9,22 @@ from sot_tui.base.clock import CLOCK_SLACK_SECS, format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
 from sot_tui.fleet import notice_policy, usage
-from sot_tui.fleet.evidence import NONE, PROCESS, DerivedState
+from sot_tui.fleet.evidence import NONE, PROCESS, DerivedAgentState
 from sot_tui.fleet.state import (
     describe_how_program_ended,
     find_session,
     find_terminal,
     get_state,
     get_state_with_source,
-    is_live,
+    get_terminal_program_name,
+    has_recent_heartbeat,
     is_local,
     is_starting,
     is_working_state_uncertain,
-    program_name,
 )
 from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze, is_snoozed
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
-from sot_tui.fleet.values import MAIL, Agent, Fleet, Mail, MailCountStatus, State, WakeFailure
+from sot_tui.fleet.values import MAIL, Agent, Fleet, InboxSummary, MailCountStatus, MailNoticeFailure, State
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
@@ -64,45 +64,45 @@ _DISPLAY_LABELS = {
 }
 
 
-class ExplanationLine(NamedTuple):
+class StateExplanationLine(NamedTuple):
     """One labelled line in the explanation of an agent's state."""
 
     label: str
     text: str
 
 
-def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[ExplanationLine, ...]:
+def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[StateExplanationLine, ...]:
     """Explain an agent's state, followed by details such as its liveness, mail, usage and location."""
-    reasons = [ExplanationLine("why", _explain_state(fleet, agent, now))]
+    reasons = [StateExplanationLine("why", _explain_state(fleet, agent, now))]
     need = get_attention_item_ignoring_snooze(fleet, agent, now)
     if need is not None and is_snoozed(fleet, agent):
-        reasons.append(ExplanationLine("set aside", f"by you, until something changes: {need.why.value}"))
+        reasons.append(StateExplanationLine("set aside", f"by you, until something changes: {need.why.value}"))
     elif need is not None:
-        reasons.append(ExplanationLine("needs you", need.why.value))
+        reasons.append(StateExplanationLine("needs you", need.why.value))
     if not agent.label:
-        reasons.append(ExplanationLine("live", _describe_liveness(fleet, agent, now)))
+        reasons.append(StateExplanationLine("live", _describe_liveness(fleet, agent, now)))
         reasons.append(
-            ExplanationLine(
+            StateExplanationLine(
                 "mail", _describe_mail(fleet.get_mail(agent.handle), ended=has_session_ended(fleet, agent.handle, now))
             )
         )
     session = find_session(fleet, agent)
-    reasons += map(ExplanationLine._make, usage.describe_usage(session.usage, now) if session else ())
+    reasons += map(StateExplanationLine._make, usage.describe_usage(session.usage, now) if session else ())
     if agent.handle in fleet.unwoken and (
         notice_policy.is_notified_by_typed_prompt(fleet, agent) or not (session and session.door)
     ):
-        reasons.append(ExplanationLine("wake", _describe_wake_failure(fleet.unwoken[agent.handle], now)))
+        reasons.append(StateExplanationLine("wake", _describe_mail_notice_failure(fleet.unwoken[agent.handle], now)))
     if agent.workspace_id or find_terminal(fleet, agent) is not None:
-        reasons.append(ExplanationLine("row", _describe_agent_terminal(fleet, agent)))
+        reasons.append(StateExplanationLine("row", _describe_agent_terminal(fleet, agent)))
     elif session is not None:
-        reasons.append(ExplanationLine("runs", describe_where_session_runs(session)))
-    reasons.append(ExplanationLine("root", agent.root or "unknown"))
+        reasons.append(StateExplanationLine("runs", describe_where_session_runs(session)))
+    reasons.append(StateExplanationLine("root", agent.root or "unknown"))
     if (
         not agent.label
         and not has_session_ended(fleet, agent.handle, now)
         and (way := notice_policy.describe_notification_method(fleet, agent))
     ):
-        reasons.append(ExplanationLine("alerted by", way))
+        reasons.append(StateExplanationLine("alerted by", way))
     return tuple(reasons)
 
 
@@ -133,7 +133,7 @@ def describe_where_session_runs(session: Session) -> str:
     return f"{name} {place} (pid {session.pid})"
 
 
-def _describe_wake_failure(unwoken: WakeFailure, now: float) -> str:
+def _describe_mail_notice_failure(unwoken: MailNoticeFailure, now: float) -> str:
     return f"not told of its messages: {unwoken.reason}, for {format_age(max(0.0, now - unwoken.since))}"
 
 
@@ -167,7 +167,7 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     return f"{evidence}, {when}{caveat}"
 
 
-def _describe_reason_for_state(agent: Agent, derived: DerivedState) -> str:
+def _describe_reason_for_state(agent: Agent, derived: DerivedAgentState) -> str:
     if derived.source == PROCESS:
         return "its process is gone" if derived.state is State.ENDED else "no agent runs in its terminal"
     if derived.source in _SOURCE_PHRASES and not derived.fact:
@@ -189,7 +189,7 @@ def _describe_agent_terminal(fleet: Fleet, agent: Agent) -> str:
     status = (
         () if describe_how_program_ended(row) else (row.phase, row.ended, row.error)
     )  # the summary already describes an ended row
-    parts = (row.id, f"'{row.label or row.slug}'", program_name(row), *status, handle)
+    parts = (row.id, f"'{row.label or row.slug}'", get_terminal_program_name(row), *status, handle)
     return " · ".join(part for part in parts if part)
 
 
@@ -199,7 +199,7 @@ def _format_local_time(at: float) -> str:
 
 def _describe_liveness(fleet: Fleet, agent: Agent, now: float) -> str:
     last_seen = parse_timestamp(agent.last_seen)
-    if not is_live(fleet, agent, now) and is_starting(fleet, agent, now):
+    if not has_recent_heartbeat(fleet, agent, now) and is_starting(fleet, agent, now):
         return "not yet: it is starting"
     if last_seen is None:
         return "no: it has never been seen, so messages to it fail"
@@ -207,14 +207,14 @@ def _describe_liveness(fleet: Fleet, agent: Agent, now: float) -> str:
         skew = format_age(last_seen - now)
         return f"probably: it was last seen {skew} in the future, so its clock or this machine's is wrong"
     ago = f"{format_age(now - last_seen)} ago"
-    if is_live(fleet, agent, now):
+    if has_recent_heartbeat(fleet, agent, now):
         if has_session_ended(fleet, agent.handle, now):
             return f"it has ended; messages are accepted until ten minutes after it was last seen ({ago})"
         return f"yes, seen {ago}"
     return f"no: last seen {ago}, so messages to it fail"
 
 
-def _describe_mail(mail: Mail, *, ended: bool) -> str:
+def _describe_mail(mail: InboxSummary, *, ended: bool) -> str:
     if mail.trust is MailCountStatus.COUNTED:
         text = f"{mail.unread} {READER_ENDED if ended else 'unread'}" if mail.unread else "nothing unread"
         return f"{text} · {mail.waiting} listed, not opened yet" if mail.waiting else text

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.status.display import DisplayStatus, display_status
+from sot_tui.fleet.status.display import AgentDisplayStatus, build_display_status
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -54,15 +54,15 @@ def filter_agent_list(fleet: Fleet, entries: Iterable[AgentListEntry], text: str
     return [
         entry
         for entry in entries
-        if not filter_terms or _matches_all_terms(filter_terms, entry, display_status(fleet, entry.agent, now))
+        if not filter_terms or _matches_all_terms(filter_terms, entry, build_display_status(fleet, entry.agent, now))
     ]
 
 
-def _matches_all_terms(filter_terms: tuple[FilterTerm, ...], entry: AgentListEntry, status: DisplayStatus) -> bool:
+def _matches_all_terms(filter_terms: tuple[FilterTerm, ...], entry: AgentListEntry, status: AgentDisplayStatus) -> bool:
     return all(_matches_term(term, entry, status) is not term.negated for term in filter_terms)
 
 
-def _matches_term(term: FilterTerm, entry: AgentListEntry, status: DisplayStatus) -> bool:
+def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayStatus) -> bool:
     agent = entry.agent
     if term.field == "host":
         return any(name.casefold().startswith(term.text) for name in (agent.host, entry.machine))

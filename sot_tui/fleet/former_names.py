@@ -47,21 +47,21 @@ def find_data_left_under_old_names(home: CommHome, environ: Mapping[str, str], h
     state = paths.tui_state_folder(environ)
     marked = [
         old
-        for path in _map_state_files_to_comm_home_key(home, environ)
-        for old in _read_entries_by_comm_home(home, path)
+        for path in _map_state_files_to_mail_folder_key(home, environ)
+        for old in _read_entries_by_mail_folder(home, path)
     ]
-    for old in sorted({*find_window_state_folders(home, state).values(), *marked}):
+    for old in sorted({*find_dashboard_state_folders(home, state).values(), *marked}):
         if any(old.startswith(f"{old_home}/") for old_home in homes):
             continue  # `sotd moved` recovers these too
-        if _is_missing_path(home, _redirect_path_if_home_moved(home, state, old)) and not is_path_to_current_comm_home(
-            home, state, old
-        ):
+        if _is_missing_path(
+            home, _use_symlink_path_if_home_moved(home, state, old)
+        ) and not resolves_to_current_mail_folder(home, state, old):
             problem = f"drafts or marks are kept for {old}, which is gone"
-            command = f"ln -sfn {shell_quote(home.path)} {shell_quote(moved_home_symlink_path(state, old))}"
+            command = f"ln -sfn {shell_quote(home.path)} {shell_quote(get_mail_folder_redirect_path(state, old))}"
             yield f"{problem}; to have them here, run this, then reopen the dashboard or run `sotd restart`", command
 
 
-def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
+def find_dashboard_state_folders(home: CommHome, state: str) -> dict[str, str]:
     """Find the folders that hold the user's drafts or record of opened messages.
 
     Returns each folder's path, mapped to the mail folder (comm home) whose messages it is about.
@@ -70,19 +70,19 @@ def find_window_state_folders(home: CommHome, state: str) -> dict[str, str]:
     for folder in _list_folder(home, state):
         with suppress(OSError):
             if _list_folder(home, f"{folder}/drafts") or home.disk.exists(f"{folder}/opened"):
-                path = home.disk.read_up_to(f"{folder}/{HOME_FILE}", _PATH_BYTES)
+                path = home.disk.read_with_size_limit(f"{folder}/{HOME_FILE}", _PATH_BYTES)
                 home_by_folder[folder] = path.decode(errors="surrogateescape").removesuffix("\n")
     return home_by_folder
 
 
-def is_path_to_current_comm_home(home: CommHome, state: str, old: str) -> bool:
+def resolves_to_current_mail_folder(home: CommHome, state: str, old: str) -> bool:
     """Return whether the path `old` resolves to the current mail folder (comm home).
 
-    If a symlink at `moved_home_symlink_path` records that the folder has moved, that link is followed too.
+    If a symlink at `get_mail_folder_redirect_path` records that the folder has moved, that link is followed too.
     """
     with suppress(OSError, ValueError):
         return old.startswith("/") and home.disk.real_path(
-            _redirect_path_if_home_moved(home, state, old)
+            _use_symlink_path_if_home_moved(home, state, old)
         ) == home.disk.real_path(home.path)
     return False
 
@@ -93,12 +93,12 @@ def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]
     Both are stored by the path of the mail folder (comm home). Returns whether anything changed. Raises OSError.
     """
     migrated = False
-    for path, current_key in _map_state_files_to_comm_home_key(home, environ).items():
-        by_home = _read_entries_by_comm_home(home, path)
+    for path, current_key in _map_state_files_to_mail_folder_key(home, environ).items():
+        by_home = _read_entries_by_mail_folder(home, path)
         earlier = [
             old
             for old in by_home
-            if old != current_key and is_path_to_current_comm_home(home, paths.tui_state_folder(environ), old)
+            if old != current_key and resolves_to_current_mail_folder(home, paths.tui_state_folder(environ), old)
         ]
         for old in earlier:
             for handle, old_mark in by_home.pop(old).items():
@@ -142,7 +142,7 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
     entries = (
         []
         if isinstance(snapshot, registry.RegistryReadFailed)
-        else [snapshot.entry(handle) or {} for handle in snapshot.agents]
+        else [snapshot.entry(handle) or {} for handle in snapshot.entries_by_handle]
     )
     joined = {jsonline.get_str(entry, "root") for entry in entries if registry.entry_belongs_to_host(entry, host)}
     for root in rows | joined:
@@ -162,16 +162,16 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
                     break
 
 
-def _map_state_files_to_comm_home_key(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
+def _map_state_files_to_mail_folder_key(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
     """Return {file path: key} for the two files that store snoozes and unopened mail.
 
     Each file holds data for several mail folders (comm homes). The key is the one that it uses for the current folder.
     """
     unopened = f"{paths.tui_state_folder(environ)}/{unopened_mail.FILE}"
-    return {paths.snooze_file(environ): home.path, unopened: home.disk.real_path(home.path)}
+    return {paths.snoozed_agents_file_path(environ): home.path, unopened: home.disk.real_path(home.path)}
 
 
-def _read_entries_by_comm_home(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
+def _read_entries_by_mail_folder(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
     """Read a snooze or unopened-mail file, keyed by mail folder (comm home).
 
     A damaged file yields nothing, so migration never overwrites it.
@@ -180,11 +180,11 @@ def _read_entries_by_comm_home(home: CommHome, path: str) -> dict[str, dict[str,
     return file.read_or_default(lambda fields: {key: expect_type(dict, marks) for key, marks in fields.items()}, {})
 
 
-def _redirect_path_if_home_moved(home: CommHome, state: str, old: str) -> str:
-    return moved_home_symlink_path(state, old) if old != home.path and _is_missing_path(home, old) else old
+def _use_symlink_path_if_home_moved(home: CommHome, state: str, old: str) -> str:
+    return get_mail_folder_redirect_path(state, old) if old != home.path and _is_missing_path(home, old) else old
 
 
-def moved_home_symlink_path(state: str, old: str) -> str:
+def get_mail_folder_redirect_path(state: str, old: str) -> str:
     """Return the path of the symlink that records where a mail folder (comm home) has moved."""
     from hashlib import sha256  # noqa: PLC0415  (only after a move)
 

@@ -11,7 +11,7 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.fleet import registry_entry, snoozes
-from sot_tui.fleet.values import Agent, Fleet, RegistryReadStatus, RegistryState
+from sot_tui.fleet.values import Agent, Fleet, RegistryReadResult, RegistryReadStatus
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
 
 
-class ParsedAgents(NamedTuple):
+class ParsedRegistryAgents(NamedTuple):
     """The agents parsed from the registry, with each entry's raw text for detecting changes."""
 
     agents: Mapping[str, Agent] = MappingProxyType({})
@@ -30,30 +30,32 @@ class ParsedAgents(NamedTuple):
     texts: Mapping[str, str] = MappingProxyType({})
 
 
-_NO_AGENTS = ParsedAgents()
+_NO_AGENTS = ParsedRegistryAgents()
 
 
-def parse_registry_agents(snapshot: Registry, previous: ParsedAgents = _NO_AGENTS) -> ParsedAgents:
+def parse_registry_agents(snapshot: Registry, previous: ParsedRegistryAgents = _NO_AGENTS) -> ParsedRegistryAgents:
     """Parse the registry's entries into agents. An entry that is unchanged since `previous` is not parsed again."""
-    texts, previous_texts = snapshot.unparsed_entries(), previous.texts
+    texts, previous_texts = snapshot.get_raw_json_of_unparsed_entries(), previous.texts
     agents = {
         handle: previous.agents[handle]
         if handle in texts and previous_texts.get(handle) == texts[handle]
-        else registry_entry.parse_agent(handle, snapshot.agents[handle])
-        for handle in sorted(snapshot.agents)
+        else registry_entry.parse_agent(handle, snapshot.entries_by_handle[handle])
+        for handle in sorted(snapshot.entries_by_handle)
     }
-    return ParsedAgents(MappingProxyType(agents), texts)
+    return ParsedRegistryAgents(MappingProxyType(agents), texts)
 
 
-def operator_handle(host: str, settings: Config) -> str:
+def get_user_mail_address(host: str, settings: Config) -> str:
     """Return the user's own mail address (handle) on this machine, or "" if the configured one is invalid."""
     try:
-        return names.resolve_operator_handle(host, settings.get_str("operator"))
+        return names.resolve_users_own_handle(host, settings.get_str("operator"))
     except RefusedError:
         return ""
 
 
-def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
+def build_fleet_from_registry(
+    home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry
+) -> Fleet:
     """Build a snapshot of all agents from the agent registry.
 
     Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
@@ -62,10 +64,10 @@ def build_fleet(home: CommHome, environ: Mapping[str, str], settings: Config, sn
     return Fleet(
         home=home.path,
         host=host,
-        operator=operator_handle(host, settings),
+        operator=get_user_mail_address(host, settings),
         agents=parse_registry_agents(snapshot).agents,
-        registry=RegistryState(RegistryReadStatus.PRESENT, home.clock.now(), version=snapshot.version),
-        live_secs=registry.liveness_timeout(),
+        registry=RegistryReadResult(RegistryReadStatus.PRESENT, home.clock.now(), version=snapshot.protocol_version),
+        live_secs=registry.read_agent_liveness_timeout(),
         doubt_secs=settings.get_seconds("doubt_secs"),
         address_host=names.get_case_preserved_host_name(environ, home.procs),
     )
@@ -82,7 +84,7 @@ def build_startup_fleet(home: CommHome, environ: Mapping[str, str], settings: Co
         snapshot = registry.read_registry(home)
         if isinstance(snapshot, registry.RegistryReadFailed):
             return None
-        initial = build_fleet(home, environ, settings, snapshot)
+        initial = build_fleet_from_registry(home, environ, settings, snapshot)
     except (SotError, OSError):
         return None
     others = {handle: agent for handle, agent in initial.agents.items() if handle != initial.operator}  # not joined yet

@@ -65,12 +65,12 @@ class AgentLabel(NamedTuple):
         return " ".join(filter(None, (self.agent, place, self.machine and f"on {self.machine}")))
 
 
-def build_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> AgentLabel:
+def build_agent_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> AgentLabel:
     """Build the name, title, kind and location shown for an agent.
 
     A name that the user assigned is only used if `marks` is given.
     """
-    own_name = marks.for_agent(find_user_marks_key(fleet, agent, marks)).name if marks else ""
+    own_name = marks.get_agent_annotations(find_user_marks_key(fleet, agent, marks)).name if marks else ""
     return build_label_with_name(fleet, agent, display_name(fleet, agent), own_name)
 
 
@@ -90,7 +90,7 @@ def build_label_with_name(fleet: Fleet, agent: Agent, name: str, title_from_user
 def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
     """Return a key for the agent that stays the same when it gains or loses a mail address in its terminal."""
     row = rules.find_terminal(fleet, agent) if fleet.rows else None
-    return rules.terminal_list_key(row.id) if row else agent.handle
+    return rules.make_agent_key_for_terminal(row.id) if row else agent.handle
 
 
 def find_user_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = "") -> str:
@@ -102,7 +102,7 @@ def find_user_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: s
     """
     own_key = prefix_key_with_machine(machine, stable_agent_key(fleet, agent))
     conversation = (
-        prefix_key_with_machine(machine, rules.get_external_conversation_key(fleet, agent)) if marks.by_key else ""
+        prefix_key_with_machine(machine, rules.get_key_for_external_session(fleet, agent)) if marks.by_key else ""
     )
     if not conversation:
         return own_key
@@ -114,26 +114,26 @@ def find_user_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: s
 
 def display_name(fleet: Fleet, agent: Agent) -> str:
     """Return the unique name under which an agent is listed."""
-    return display_names(fleet).get(agent.handle) or project_name(fleet, agent)
+    return get_display_names_by_key(fleet).get(agent.handle) or get_name_before_disambiguation(fleet, agent)
 
 
 _cached: list[tuple[Fleet, Mapping[str, str]]] = []
 
 
-def display_names(fleet: Fleet) -> Mapping[str, str]:
+def get_display_names_by_key(fleet: Fleet) -> Mapping[str, str]:
     """Return every agent's unique name by key. The last result is cached, because this is called once per agent."""
     for cached_fleet, unique_names in _cached:
         if cached_fleet is fleet:
             return unique_names
     unique_names = assign_unique_names(
-        fleet, ((agent, project_name(fleet, agent)) for agent in rules.list_agents(fleet))
+        fleet, ((agent, get_name_before_disambiguation(fleet, agent)) for agent in rules.list_agents(fleet))
     )
     _cached[:] = [(fleet, unique_names)]
     return unique_names
 
 
 def assign_unique_names(fleet: Fleet, projects: Iterable[tuple[Agent, str]]) -> dict[str, str]:
-    """Return every agent's unique name by key, given each agent with its `project_name`."""
+    """Return every agent's unique name by key, given each agent with its `get_name_before_disambiguation`."""
     groups: dict[str, list[Agent]] = {}
     for agent, project in projects:
         groups.setdefault(project, []).append(agent)
@@ -145,7 +145,7 @@ def assign_unique_names(fleet: Fleet, projects: Iterable[tuple[Agent, str]]) -> 
     return {key: name if uses[name] == 1 or key == fleet.operator else key for key, name in unique_names.items()}
 
 
-def project_name(fleet: Fleet, agent: Agent) -> str:
+def get_name_before_disambiguation(fleet: Fleet, agent: Agent) -> str:
     """Return an agent's project name, before any suffix is added to make it unique.
 
     For a worktree this is `repository/name`.
@@ -154,8 +154,8 @@ def project_name(fleet: Fleet, agent: Agent) -> str:
         return YOU
     row = rules.find_terminal(fleet, agent) if fleet.rows else None
     if row and row.beside:
-        owner = rules.find_agent(fleet, rules.terminal_list_key(row.beside))
-        return f"{project_name(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
+        owner = rules.find_agent(fleet, rules.make_agent_key_for_terminal(row.beside))
+        return f"{get_name_before_disambiguation(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
     hosts = (agent.host, fleet.address_host if rules.is_local(fleet, agent) else "")
     if row:
         handle = row.handle if agent.label else agent.handle
@@ -230,14 +230,14 @@ def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) ->
         by_name.setdefault(name, []).append(agent)
     unique_names: dict[str, str] = {}
     for name, alike in by_name.items():
-        first, *others = sorted(alike, key=lambda agent: _rank_agent_for_shared_name(fleet, agent, name))
-        if not others or _rank_agent_for_shared_name(fleet, first, name) < _rank_agent_for_shared_name(
+        first, *others = sorted(alike, key=lambda agent: _rank_agent_for_name_conflict(fleet, agent, name))
+        if not others or _rank_agent_for_name_conflict(fleet, first, name) < _rank_agent_for_name_conflict(
             fleet, others[0], name
         ):
             unique_names[first.handle] = name
         else:
             others.append(first)
-        unique_names |= _add_unique_suffixes(fleet, name, others)
+        unique_names |= _make_names_unique_with_suffixes(fleet, name, others)
     return unique_names
 
 
@@ -251,7 +251,7 @@ def _get_folder_agent_is_named_after(fleet: Fleet, agent: Agent) -> str:
     return (session.folder if session else "") or agent.root
 
 
-def _rank_agent_for_shared_name(fleet: Fleet, agent: Agent, name: str) -> int:
+def _rank_agent_for_name_conflict(fleet: Fleet, agent: Agent, name: str) -> int:
     """Rank agents that share a name, to decide which keeps it without a suffix. The lowest rank wins.
 
     The order is: an agent whose address (handle) matches the name, an agent in a sot-tui terminal, a session running
@@ -266,7 +266,7 @@ def _rank_agent_for_shared_name(fleet: Fleet, agent: Agent, name: str) -> int:
     return next(rank for rank, claim in enumerate(claims) if claim)
 
 
-def _add_unique_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
+def _make_names_unique_with_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
     """Give each agent that shares `name` a unique name, by appending a suffix.
 
     The suffixes are tried in this order: the agent's kind, its terminal, the end of its id, its whole id. If none is

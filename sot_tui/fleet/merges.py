@@ -23,7 +23,7 @@ class MergeState(Enum):
     UNDONE = "undone"
 
 
-class MergeProgress(NamedTuple):
+class MergeQueueEntry(NamedTuple):
     """One entry of the merge queue. Its names and text are untrusted."""
 
     id: str
@@ -56,10 +56,10 @@ class MergeProgress(NamedTuple):
         return self.is_pending or self.state is MergeState.FAILED
 
 
-def count_pending_merges(merges: Mapping[str, MergeProgress]) -> int:
+def count_pending_merges(merges: Mapping[str, MergeQueueEntry]) -> int:
     return sum(merge.is_pending for merge in merges.values())
 
 
-def find_unresolved_merge(merges: Mapping[str, MergeProgress], agent: str) -> MergeProgress | None:
+def find_unresolved_merge(merges: Mapping[str, MergeQueueEntry], agent: str) -> MergeQueueEntry | None:
     """Return an agent's merge if it is waiting, running, or has failed and not been dealt with."""
     return next((merge for merge in merges.values() if merge.agent == agent and merge.is_unresolved), None)

@@ -8,15 +8,15 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.doors.effects import CHOICE, classify_effect_by_label
+from sot_tui.agents.doors.effects import CHOICE, classify_option_effect_by_label
 from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.fleet import explanation, labels, state as rules
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
-from sot_tui.fleet.status.display import display_status
-from sot_tui.fleet.values import MAIL, Agent, Request
+from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.values import MAIL, Agent, PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -50,7 +50,9 @@ def dialog_contains_text(lines: Sequence[str], subject: str) -> bool:
     return re.sub(r"[\s│]", "", subject) in re.sub(r"[\s│]", "", "".join(lines))
 
 
-def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: float) -> list[dict[str, Any]]:
+def list_items_needing_user(
+    fleet: Fleet, by_keys: Mapping[str, PendingAgentRequest], now: float
+) -> list[dict[str, Any]]:
     """Return a JSON object for each request, question or agent that is waiting for the user.
 
     Those that can be answered come first. `by_keys` maps agent keys to the dialogs on their screens.
@@ -59,18 +61,20 @@ def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: f
     for need in collect_attention_items(fleet, now):
         agent = rules.find_agent(fleet, need.handle)
         requests = (
-            _replace_request_with_dialog(rules.all_pending_requests(fleet, agent), by_keys.get(need.handle))
+            _merge_dialog_into_matching_request(rules.all_pending_requests(fleet, agent), by_keys.get(need.handle))
             if agent
             else []
         )
         if not requests and not (agent and rules.get_state_with_source(fleet, agent, now).source == MAIL):
-            summary = (display_status(fleet, agent, now).summary if agent else "") or need.why.value
+            summary = (build_display_status(fleet, agent, now).summary if agent else "") or need.why.value
             need_id = make_attention_item_id(need.handle, need.why.name, agent and need.since)
-            plain = Request(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ())
+            plain = PendingAgentRequest(
+                need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ()
+            )
             requests = [by_keys.get(need.handle, plain)]
         requests += rules.list_questions_mailed_to_user(fleet, agent) if agent else []
         needs += [
-            _serialize_request(fleet, agent, request, is_blocked=need.why is AttentionReason.BLOCKED)
+            _serialize_pending_request(fleet, agent, request, is_blocked=need.why is AttentionReason.BLOCKED)
             for request in requests
         ]
     if operator := fleet.agents.get(fleet.operator):
@@ -81,14 +85,16 @@ def list_items_needing_user(fleet: Fleet, by_keys: Mapping[str, Request], now: f
             if now - question.since < UNLISTED_SECS
         )
         needs += [
-            _serialize_request(fleet, operator, question, is_blocked=False)
+            _serialize_pending_request(fleet, operator, question, is_blocked=False)
             for question in recent
             if question.id not in listed_ids
         ]
     return sorted(needs, key=lambda need: not need["door"])
 
 
-def _replace_request_with_dialog(requests: list[Request], dialog: Request | None) -> list[Request]:
+def _merge_dialog_into_matching_request(
+    requests: list[PendingAgentRequest], dialog: PendingAgentRequest | None
+) -> list[PendingAgentRequest]:
     """Return `requests` with the one that `dialog` shows replaced by `dialog`, so that it is not listed twice.
 
     `dialog` is the request as read from the agent's screen. If no request matches its text, the first one is replaced.
@@ -108,7 +114,9 @@ def _replace_request_with_dialog(requests: list[Request], dialog: Request | None
     return [dialog._replace(asker=same.asker), *(request for request in requests if request is not same)]
 
 
-def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, is_blocked: bool) -> dict[str, Any]:
+def _serialize_pending_request(
+    fleet: Fleet, agent: Agent | None, request: PendingAgentRequest, *, is_blocked: bool
+) -> dict[str, Any]:
     if request.door == MAIL:
         agent = fleet.agents.get(request.session, Agent(request.session))
     row, session = (rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
@@ -125,7 +133,7 @@ def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, i
         "name": labels.display_name(fleet, agent) if agent else REGISTRY_NAME,
         "handle": agent.handle if agent and not agent.label else None,
         "row": row.id if row else None,
-        "agent": session.agent if session else rules.program_name(row) or None,
+        "agent": session.agent if session else rules.get_terminal_program_name(row) or None,
         "session": session.id if session else None,
         "folder": (session.folder if session else agent and agent.root) or None,
         "subagent": request.asker or None,
@@ -140,9 +148,9 @@ def _serialize_request(fleet: Fleet, agent: Agent | None, request: Request, *, i
     }
 
 
-def _serialize_answers(request: Request) -> list[dict[str, Any]]:
+def _serialize_answers(request: PendingAgentRequest) -> list[dict[str, Any]]:
     effects = request.effects or [
-        CHOICE if request.kind == QUESTION else classify_effect_by_label(option) for option in request.options
+        CHOICE if request.kind == QUESTION else classify_option_effect_by_label(option) for option in request.options
     ]
     numbered = enumerate(zip(request.options, effects, strict=False), 1)
     return [{"number": number, "label": label, "effect": effect} for number, (label, effect) in numbered]

@@ -28,7 +28,7 @@ def is_notified_by_typed_prompt(fleet: Fleet, agent: Agent) -> bool:
     return catalog.get_agent_definition(row.agent).woken if row else False
 
 
-def find_notifiable_sessions(fleet: Fleet) -> dict[str, Session]:
+def find_sessions_notifiable_without_typing(fleet: Fleet) -> dict[str, Session]:
     """Return the sessions that can be told of new mail without typing into their terminal, keyed by mail address."""
     pairs = ((agent, rules.find_session(fleet, agent)) for agent in (fleet.agents.values() if fleet.sessions else ()))
     return {agent.handle: session for agent, session in pairs if session and session.door}

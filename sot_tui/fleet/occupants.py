@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.occupant import FolderOccupant
+from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _AT_REST = frozenset({State.DONE, State.IDLE, State.ERROR, State.ENDED, State.STALE})
 
 
-def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[FolderOccupant]:
+def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[AgentOrShellInFolder]:
     """Return every agent's folder and activity. Remote agents are included, because they may share the folder."""
     occupants = []
     for agent in rules.list_agents(fleet):
@@ -25,7 +25,7 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
         folder = rules.get_agent_work_folder(fleet, agent)
         if state is not State.YOU:
             occupants.append(
-                FolderOccupant(
+                AgentOrShellInFolder(
                     names.get(agent.handle) or rules.format_agent_name(agent),
                     folder if row is None or folder != agent.root else row.root,
                     agent.handle,

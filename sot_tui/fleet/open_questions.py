@@ -1,4 +1,4 @@
-"""Adds the unanswered questions that agents have mailed to the user to the summary of the user's inbox (`Mail`).
+"""Adds the unanswered questions that agents have mailed to the user to the summary of the user's inbox.
 
 A question does not also count as a new message, because the agent list already shows its sender as waiting for the
 user.
@@ -10,19 +10,23 @@ from sot_tui.agents.doors.request_form import OWN_WORDS, QUESTION
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
-from sot_tui.fleet.values import MAIL, MailCountStatus, Request
+from sot_tui.fleet.values import MAIL, MailCountStatus, PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.unopened_mail import UnopenedMessage
-    from sot_tui.fleet.values import Mail
+    from sot_tui.fleet.values import InboxSummary
 
 
-def add_open_questions(
-    home: CommHome, operator: str, mail: Mail, unopened_messages: Sequence[UnopenedMessage], listed: Container[str]
-) -> Mail:
+def with_unanswered_mail_questions(
+    home: CommHome,
+    operator: str,
+    mail: InboxSummary,
+    unopened_messages: Sequence[UnopenedMessage],
+    listed: Container[str],
+) -> InboxSummary:
     """Return `mail` with the unanswered questions that agents have mailed to the user added to it.
 
     `listed` has the addresses in the agent list. A question from any other sender also counts as a new message.
@@ -37,16 +41,24 @@ def add_open_questions(
     unopened = {item.line for item in unopened_messages}
     new = (item for item in asked if item.line in unopened or (not item.read and item.line <= mail.total))
     return mail._replace(
-        questions=tuple(question_to_request(item) for item in asked if item.id not in answered),
+        questions=tuple(convert_mailed_question_to_request(item) for item in asked if item.id not in answered),
         not_news=sum(item.id in answered or item.asker in listed for item in new),
     )
 
 
-def question_to_request(question: questions.MailQuestion) -> Request:
-    """Convert a question that an agent mailed to the user to a `Request`, the type that also represents dialogs."""
+def convert_mailed_question_to_request(question: questions.AgentToAgentQuestion) -> PendingAgentRequest:
+    """Convert a question that an agent mailed to the user to the type that also represents dialogs."""
     lines = tuple(question.text.split("\n"))
-    return Request(
-        question.id, question.asker, MAIL, question.since, QUESTION, question.title, lines, question.choices, OWN_WORDS
+    return PendingAgentRequest(
+        question.id,
+        question.asker,
+        MAIL,
+        question.since,
+        QUESTION,
+        question.one_line_title,
+        lines,
+        question.choices,
+        OWN_WORDS,
     )
 
 

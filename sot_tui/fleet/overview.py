@@ -12,14 +12,14 @@ from operator import attrgetter
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
-from sot_tui.fleet.status.attention import AttentionReason, get_attention_item, is_snoozed
+from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
 from sot_tui.fleet.values import RegistryReadStatus, State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.fleet.labels import AgentLabel
-    from sot_tui.fleet.user_marks import AgentMarks, UserMarks
+    from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
     from sot_tui.fleet.values import Agent, Fleet
 
 STATE_LABELS = {
@@ -58,7 +58,7 @@ _URGENCY = {
 _BUSY = (State.WORKING, State.WAITING)
 
 
-class ListSection(IntEnum):
+class AgentListSection(IntEnum):
     """A section of the agent list: agents that need the user, working agents, or inactive ones.
 
     The `is:` filter accepts both a section's label and its member name.
@@ -71,10 +71,10 @@ class ListSection(IntEnum):
     @property
     def label(self) -> str:
         """The section's name as shown to the user."""
-        return "inactive" if self is ListSection.QUIET else self.name.lower()
+        return "inactive" if self is AgentListSection.QUIET else self.name.lower()
 
 
-SortKey = tuple[ListSection, int, float, str, str]
+SortKey = tuple[AgentListSection, int, float, str, str]
 
 
 class AgentListEntry(NamedTuple):
@@ -83,7 +83,7 @@ class AgentListEntry(NamedTuple):
     state: State
     why: AttentionReason | None
     """Why the agent needs the user, if it does."""
-    mark: AgentMarks
+    mark: AgentAnnotations
     sort_key: SortKey
     machine: str = ""
     """The name under which the user added the agent's machine; empty for the dashboard's own."""
@@ -98,7 +98,7 @@ class AgentListEntry(NamedTuple):
         return "Starting" if self.is_starting else STATE_LABELS[self.state]
 
     @property
-    def key(self) -> str:
+    def key_with_machine_prefix(self) -> str:
         """The key that identifies the agent across machines: `KEY` on this one, `@machine/KEY` on another."""
         return prefix_key_with_machine(self.machine, self.agent.handle)
 
@@ -112,12 +112,12 @@ class AgentListEntry(NamedTuple):
         """The machine and project name that a repository's agent shares with those in its worktrees."""
         return self.machine, self.label.machine, self.sort_key[3].partition("\0")[0]
 
-    def is_listed_under(self, parent: AgentListEntry) -> bool:
+    def is_worktree_or_shell_of(self, parent: AgentListEntry) -> bool:
         """Return whether this is a worktree or shell of the project that `parent` works in."""
         return self.repository == parent.repository and self.name.startswith(f"{parent.name}/")
 
 
-class Overview(NamedTuple):
+class AgentListSnapshot(NamedTuple):
     """The dashboard's agent list: its entries in display order, and how many of them need the user."""
 
     entries: Mapping[str, AgentListEntry]
@@ -128,13 +128,13 @@ class Overview(NamedTuple):
 identity = labels.stable_agent_key
 
 
-def build_overview(fleet: Fleet, marks: UserMarks, now: float, machine: str = "") -> Overview:
+def build_agent_list_snapshot(fleet: Fleet, marks: UserMarks, now: float, machine: str = "") -> AgentListSnapshot:
     """Build the sorted agent list of one machine.
 
     For a remote machine, pass its name as `machine`. It is appended to each agent's name, as in `shop@atlas`. The keys
     of the returned entries never have a machine prefix.
     """
-    names = labels.display_names(fleet)
+    names = labels.get_display_names_by_key(fleet)
     return sort_into_overview(
         build_entry(fleet, agent, names[agent.handle], marks, now, machine) for agent in rules.list_agents(fleet)
     )
@@ -146,38 +146,46 @@ def build_entry(fleet: Fleet, agent: Agent, name: str, marks: UserMarks, now: fl
     The dashboard reuses the result while the inputs that `screens/list/overview_cache.py` lists are unchanged.
     """
     stable_key = prefix_key_with_machine(machine, identity(fleet, agent))
-    mark = marks.for_agent(labels.find_user_marks_key(fleet, agent, marks, machine))
-    state, need = rules.get_state(fleet, agent, now), get_attention_item(fleet, agent, now)
+    mark = marks.get_agent_annotations(labels.find_user_marks_key(fleet, agent, marks, machine))
+    state, need = rules.get_state(fleet, agent, now), get_reason_agent_needs_user(fleet, agent, now)
     why = need.why if need else None
     if mark.unseen and why is None and state not in _BUSY and not is_snoozed(fleet, agent):
         state, why = State.DONE, AttentionReason.DONE
     label = labels.build_label_with_name(fleet, agent, f"{name}@{machine}" if machine else name, mark.name)
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
     # key changes when a session gets an address.
-    project = labels.project_name(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
+    project = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
     if why is not None:
-        sort_key = (ListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.handle)
+        sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.handle)
     else:
         rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
-        sort_key = (ListSection.WORKING if state in _BUSY else ListSection.QUIET, rank, 0.0, project, agent.handle)
+        sort_key = (
+            AgentListSection.WORKING if state in _BUSY else AgentListSection.QUIET,
+            rank,
+            0.0,
+            project,
+            agent.handle,
+        )
     is_starting = state is State.SILENT and rules.is_starting(fleet, agent, now)
     return AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key, is_starting)
 
 
-def sort_into_overview(entries: Iterable[AgentListEntry]) -> Overview:
+def sort_into_overview(entries: Iterable[AgentListEntry]) -> AgentListSnapshot:
     """Sort one machine's entries into display order, and count those that need the user."""
     ordered = sorted(entries, key=attrgetter("sort_key"))
-    return Overview({entry.agent.handle: entry for entry in ordered}, count_agents_needing_user(ordered))
+    return AgentListSnapshot({entry.agent.handle: entry for entry in ordered}, count_agents_needing_user(ordered))
 
 
-def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, float]]) -> Overview:
+def combine_agent_lists(
+    local: AgentListSnapshot, remote: Iterable[tuple[Fleet, AgentListSnapshot, float]]
+) -> AgentListSnapshot:
     """Merge the agent lists of several machines into one sorted list.
 
     Each item of `remote` is (the machine's snapshot, its agent list, seconds that its clock is behind the local one).
     From each list only the agents that run on that machine are taken, so a shared registry causes no duplicates. The
     user's own inbox on another machine is listed only while it has new messages.
     """
-    entries = {entry.key: entry for entry in local.entries.values()}
+    entries = {entry.key_with_machine_prefix: entry for entry in local.entries.values()}
     for fleet, listed, clock_offset in remote:
         for handle, entry in listed.entries.items():
             if not rules.is_local(fleet, entry.agent) or (entry.state is State.YOU and not entry.why):
@@ -186,10 +194,12 @@ def combine_overviews(local: Overview, remote: Iterable[tuple[Fleet, Overview, f
             if shared and shared.label.machine and rules.is_local(fleet, shared.agent):
                 entries.pop(handle, None)
             section, rank, since, project, _ = entry.sort_key
-            sort_key = (section, rank, since and since + clock_offset, project, entry.key)
-            entries[entry.key] = entry._replace(sort_key=sort_key)
+            sort_key = (section, rank, since and since + clock_offset, project, entry.key_with_machine_prefix)
+            entries[entry.key_with_machine_prefix] = entry._replace(sort_key=sort_key)
     ordered = sorted(entries.values(), key=lambda entry: entry.sort_key)
-    return Overview({entry.key: entry for entry in ordered}, count_agents_needing_user(ordered))
+    return AgentListSnapshot(
+        {entry.key_with_machine_prefix: entry for entry in ordered}, count_agents_needing_user(ordered)
+    )
 
 
 def count_agents_needing_user(entries: Iterable[AgentListEntry]) -> int:
@@ -206,7 +216,7 @@ def format_need_you_count(count: int) -> str:
 
 
 def format_window_title(
-    fleet: Fleet, overview: Overview, unseen_machines: Sequence[str] = (), messages: int = 0
+    fleet: Fleet, overview: AgentListSnapshot, unseen_machines: Sequence[str] = (), messages: int = 0
 ) -> str:
     """Return the terminal window's title, such as `sot atlas: 2 need you, 1 message, 3 working`.
 
@@ -219,6 +229,6 @@ def format_window_title(
         counts.insert(0, format_need_you_count(overview.needs).lower())
     if messages:
         counts.append(f"{messages} message{'s' * (messages > 1)}")
-    if working := sum(entry.sort_key[0] is ListSection.WORKING for entry in overview.entries.values()):
+    if working := sum(entry.sort_key[0] is AgentListSection.WORKING for entry in overview.entries.values()):
         counts.append(f"{working} working")
     return ": ".join(filter(None, (f"sot {fleet.host}".rstrip(), ", ".join(counts))))

@@ -27,7 +27,7 @@ FIRST_PID_NAMESPACE = "4026531836"
 _LOCK_SUFFIX = ".lock"
 
 
-class LockProcess(NamedTuple):
+class ProcessUsingInboxLock(NamedTuple):
     """A process that holds or waits for an inbox lock."""
 
     pid: int
@@ -43,14 +43,14 @@ class LockProcess(NamedTuple):
 
 class InboxLockHolders(NamedTuple):
     handle: str
-    holders: tuple[LockProcess, ...]
+    holders: tuple[ProcessUsingInboxLock, ...]
     """One writer, or any number of readers; empty when only a waiter was seen."""
-    waiters: tuple[LockProcess, ...] = ()
+    waiters: tuple[ProcessUsingInboxLock, ...] = ()
     first_mono: float = 0.0
     """The monotonic time at which these holders were first seen. They may have held the lock for longer."""
 
 
-class InboxLocks(NamedTuple):
+class InboxLockScan(NamedTuple):
     """The result of one scan of the inbox locks."""
 
     held: tuple[InboxLockHolders, ...] = ()
@@ -67,21 +67,21 @@ class InboxLocks(NamedTuple):
         return max(0.0, self.mono - lock.first_mono)
 
 
-def scan_inbox_locks(home: CommHome) -> InboxLocks:
+def scan_inbox_locks(home: CommHome) -> InboxLockScan:
     """Find the processes that hold or wait for the inbox locks in a mail folder (comm home)."""
     mono = home.clock.monotonic()
     if sys.platform != "linux":
-        return InboxLocks(unknown="this system does not tell who holds a file lock", mono=mono)
+        return InboxLockScan(unknown="this system does not tell who holds a file lock", mono=mono)
     try:
         table = [line for line in parse_proc_locks(home.disk.read(PROC_LOCKS)) if line.kind == "FLOCK"]
         mount = find_mount_for_path_cached(home, home.inbox_folder)
         held = _find_held_locks(home, table, mount, mono) if table else ()
     except OSError as error:
-        return InboxLocks(unknown=f"the kernel's list could not be read: {error.strerror}", mono=mono)
-    return InboxLocks(held, unseen=_describe_undetectable_locks(home, mount), mono=mono)
+        return InboxLockScan(unknown=f"the kernel's list could not be read: {error.strerror}", mono=mono)
+    return InboxLockScan(held, unseen=_describe_undetectable_locks(home, mount), mono=mono)
 
 
-def carry_over_first_seen_times(previous: InboxLocks, current: InboxLocks) -> InboxLocks:
+def carry_over_lock_first_seen_times(previous: InboxLockScan, current: InboxLockScan) -> InboxLockScan:
     """Carry over the time at which each inbox lock was first seen, if the same processes still hold it."""
     previous_by_handle = {lock.handle: lock for lock in previous.held}
     locks = []
@@ -92,7 +92,7 @@ def carry_over_first_seen_times(previous: InboxLocks, current: InboxLocks) -> In
     return current._replace(held=tuple(locks))
 
 
-def describe_process(process: LockProcess) -> str:
+def describe_process(process: ProcessUsingInboxLock) -> str:
     if process.pid <= 0:
         return "a process that the kernel does not name"
     name = f" {process.name}" if process.name else ""
@@ -155,15 +155,15 @@ def _locks_on_file(
     return [line for device in devices for line in by_file.get((device, status.st_ino), [])]
 
 
-def _inspect_lock_process(home: CommHome, line: KernelLockEntry) -> LockProcess:
+def _inspect_lock_process(home: CommHome, line: KernelLockEntry) -> ProcessUsingInboxLock:
     if line.pid <= 0:
-        return LockProcess(line.pid, line.exclusive)
-    start = home.procs.start_time(line.pid)
+        return ProcessUsingInboxLock(line.pid, line.exclusive)
+    start = home.procs.read_process_start_time(line.pid)
     if start is None:
-        return LockProcess(line.pid, line.exclusive, gone=True)
-    status = home.procs.status(line.pid)
+        return ProcessUsingInboxLock(line.pid, line.exclusive, gone=True)
+    status = home.procs.read_process_status(line.pid)
     name = status.name if status else ""
-    return LockProcess(line.pid, line.exclusive, "" if start == UNREADABLE_FIELD else start, name)
+    return ProcessUsingInboxLock(line.pid, line.exclusive, "" if start == UNREADABLE_FIELD else start, name)
 
 
 def _describe_undetectable_locks(home: CommHome, mount: Mount | None) -> str:

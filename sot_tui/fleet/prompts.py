@@ -27,8 +27,8 @@ def get_prompt_queue_key(fleet: Fleet, agent: Agent) -> str:
     row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
     if row is not None:
         can_type = agent_kind_in_terminal(row) in catalog.BUILT_IN or row.runs in catalog.BUILT_IN
-        return rules.terminal_list_key(row.id) if session or can_type else ""
-    return session_queue_key(session) if session else ""
+        return rules.make_agent_key_for_terminal(row.id) if session or can_type else ""
+    return get_prompt_queue_key_for_session(session) if session else ""
 
 
 def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
@@ -39,7 +39,7 @@ def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
     return row.agent if row.is_agent else row.runs or (reporting.key if reporting else "")
 
 
-def session_queue_key(session: Session) -> str:
+def get_prompt_queue_key_for_session(session: Session) -> str:
     """Return the key of the prompt queue for a session that runs outside sot-tui's terminals.
 
     Returns "" if there is no way to send prompts to the session.

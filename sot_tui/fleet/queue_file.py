@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 BY_USER, AGENT_ENDED, UNDELIVERED = "user", "ended", "undelivered"
-"""The values of `StoredQueue.hold`."""
+"""The values of `StoredPromptQueue.hold`."""
 
 _FILE_BYTES = 1 << 25
 
@@ -30,7 +30,7 @@ class StoredPrompt(NamedTuple):
     first_task: bool = False
 
 
-class StoredQueue(NamedTuple):
+class StoredPromptQueue(NamedTuple):
     """One agent's prompt queue, as stored on disk."""
 
     prompts: tuple[StoredPrompt, ...] = ()
@@ -56,7 +56,7 @@ class StoredQueue(NamedTuple):
 class QueueFileContents(NamedTuple):
     """The contents of `tui/prompts.json`."""
 
-    queues: Mapping[str, StoredQueue]
+    queues: Mapping[str, StoredPromptQueue]
     delivered: tuple[str, ...] = ()
     """The ids of the latest delivered prompts, so that a repeated command is recognised."""
 
@@ -89,14 +89,20 @@ def _parse_queue_file(fields: dict[str, Any]) -> QueueFileContents:
     )
 
 
-def _parse_queue(fields: dict[str, Any]) -> StoredQueue:
-    prompts = tuple(StoredPrompt(**_validate_fields(prompt, StoredPrompt("", ""))) for prompt in fields["prompts"])
+def _parse_queue(fields: dict[str, Any]) -> StoredPromptQueue:
+    prompts = tuple(
+        StoredPrompt(**_validate_and_filter_queue_fields(prompt, StoredPrompt("", ""))) for prompt in fields["prompts"]
+    )
     acknowledged = fields.get("acknowledged")
-    queue = StoredQueue(**_validate_fields({**fields, "prompts": prompts, "acknowledged": None}, StoredQueue()))
+    queue = StoredPromptQueue(
+        **_validate_and_filter_queue_fields({**fields, "prompts": prompts, "acknowledged": None}, StoredPromptQueue())
+    )
     return queue._replace(acknowledged=None if acknowledged is None else str(acknowledged))
 
 
-def _validate_fields(fields: dict[str, Any], example: StoredPrompt | StoredQueue) -> dict[str, Any]:
+def _validate_and_filter_queue_fields(
+    fields: dict[str, Any], example: StoredPrompt | StoredPromptQueue
+) -> dict[str, Any]:
     """Drop unknown fields. Raises TypeError if a field's type differs from its type in `example`."""
     known = {name: fields[name] for name in example._fields if name in fields}
     for name, value in known.items():

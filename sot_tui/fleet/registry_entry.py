@@ -24,11 +24,11 @@ def parse_agent(handle: str, entry: object) -> Agent:
     """Parse a registry entry. Fields of the wrong type are treated as missing."""
     if not isinstance(entry, dict):
         return Agent(handle, malformed=True)
-    recorded = _STATES_BY_NAME.get(_get_string(entry, "state"))
+    recorded = _STATES_BY_NAME.get(_get_string_field(entry, "state"))
     set_facts = [
         name for name in facts.FACTS if name != "note" and entry.get(name) is not None and entry[name] is not False
     ]
-    summary = _get_string(entry, "summary")
+    summary = _get_string_field(entry, "summary")
     if recorded is None and (
         set_facts or entry.get("status_at") == ""
     ):  # the reference implementation shows this as idle
@@ -36,32 +36,32 @@ def parse_agent(handle: str, entry: object) -> Agent:
         recorded, summary = _STATES_BY_NAME[derived.state], derived.summary
     return Agent(
         handle,
-        host=_get_string(entry, "host"),
-        workspace_id=_get_string(entry, "workspace_id"),
-        repo=_get_string(entry, "repo"),
-        root=_get_string(entry, "root"),
-        expertise=_get_strings(entry, "expertise"),
-        status=_get_string(entry, "status"),
+        host=_get_string_field(entry, "host"),
+        workspace_id=_get_string_field(entry, "workspace_id"),
+        repo=_get_string_field(entry, "repo"),
+        root=_get_string_field(entry, "root"),
+        expertise=_get_string_list_field(entry, "expertise"),
+        status=_get_string_field(entry, "status"),
         state=recorded,
         summary=summary,
         fact=_find_field_that_set_state(recorded, set_facts),
-        by=_get_string(entry, "floor"),
+        by=_get_string_field(entry, "floor"),
         done="done" in set_facts,
-        joined=_get_string(entry, "joined"),
-        last_seen=_get_string(entry, "last_seen"),
-        status_at=_get_string(entry, "status_at"),
-        question=_get_string(entry, "question") if "question" in set_facts else None,
-        waiting=_get_string(entry, "waiting") if "waiting" in set_facts else None,
-        note=_get_string(entry, "note"),
+        joined=_get_string_field(entry, "joined"),
+        last_seen=_get_string_field(entry, "last_seen"),
+        status_at=_get_string_field(entry, "status_at"),
+        question=_get_string_field(entry, "question") if "question" in set_facts else None,
+        waiting=_get_string_field(entry, "waiting") if "waiting" in set_facts else None,
+        note=_get_string_field(entry, "note"),
     )
 
 
-def _get_string(entry: dict[str, Any], key: str) -> str:
+def _get_string_field(entry: dict[str, Any], key: str) -> str:
     value = entry.get(key)
     return value if isinstance(value, str) else ""
 
 
-def _get_strings(entry: dict[str, Any], key: str) -> tuple[str, ...]:
+def _get_string_list_field(entry: dict[str, Any], key: str) -> tuple[str, ...]:
     value = entry.get(key)
     return tuple(item for item in value if isinstance(item, str)) if isinstance(value, list) else ()
 

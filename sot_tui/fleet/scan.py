@@ -25,13 +25,13 @@ from sot_tui.fleet import from_registry, session_matching, snoozes, unopened_mai
 from sot_tui.fleet.values import (
     STUCK_LOCK_SECS,
     Fleet,
-    LockPhase,
-    LockState,
-    Mail,
+    InboxSummary,
     MailCountStatus,
+    RegistryLockPhase,
+    RegistryLockState,
     RowSnapshot,
     ServiceFailure,
-    merge_lock_inspection,
+    update_lock_state_from_inspection,
 )
 from sot_tui.wire import endpoints
 
@@ -55,24 +55,26 @@ _NO_DAEMON = (
 )
 
 _PHASES = {
-    LockFileState.FREE: LockPhase.FREE,
-    LockFileState.HELD: LockPhase.HELD,
-    LockFileState.OLDER_VERSION: LockPhase.OLDER_VERSION,
-    LockFileState.UNPARSABLE: LockPhase.UNPARSABLE,
-    LockFileState.UNREADABLE: LockPhase.UNREADABLE,
+    LockFileState.FREE: RegistryLockPhase.FREE,
+    LockFileState.HELD: RegistryLockPhase.HELD,
+    LockFileState.OLDER_VERSION: RegistryLockPhase.OLDER_VERSION,
+    LockFileState.UNPARSABLE: RegistryLockPhase.UNPARSABLE,
+    LockFileState.UNREADABLE: RegistryLockPhase.UNREADABLE,
 }
 
 
-def read_registry_lock(home: CommHome) -> LockState:
-    return inspection_to_lock_state(home, lock_inspection.inspect_lock(home))
+def read_registry_lock_state(home: CommHome) -> RegistryLockState:
+    return convert_inspection_to_lock_state(home, lock_inspection.inspect_lock(home))
 
 
-def inspection_to_lock_state(home: CommHome, inspection: lock_inspection.LockSnapshot) -> LockState:
-    """Convert the result of inspecting the registry lock to a `LockState`."""
+def convert_inspection_to_lock_state(
+    home: CommHome, inspection: lock_inspection.RegistryLockSnapshot
+) -> RegistryLockState:
+    """Convert the result of inspecting the registry lock to a `RegistryLockState`."""
     record = inspection.record
-    return LockState(
+    return RegistryLockState(
         _PHASES[inspection.state],
-        record=record.lock_file_line.rstrip("\n") if record else "",
+        record=record.serialized_lock_file_line.rstrip("\n") if record else "",
         holder=f"{record.name} pid {record.pid} start {record.start}" if record else "",
         age_s=inspection.age_s,
         dead=inspection.provable,
@@ -82,7 +84,7 @@ def inspection_to_lock_state(home: CommHome, inspection: lock_inspection.LockSna
     )
 
 
-def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> Mail:
+def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> InboxSummary:
     """Count the unread mail of an address (handle). If counting fails, the result's `trust` field says so.
 
     With `locked`, the inbox is locked while counting, which creates its lock file if needed. Without it, the count may
@@ -90,13 +92,15 @@ def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> Ma
     """
     result = inbox.count_unread(home, handle, None if locked else "", COUNT_WAIT_SECS)
     if isinstance(result, inbox.UnreadCount):
-        return Mail(MailCountStatus.COUNTED, result.unread, result.oldest, total=result.total)
+        return InboxSummary(MailCountStatus.COUNTED, result.unread, result.oldest, total=result.total)
     if isinstance(result, inbox.InboxBusy):
-        return Mail(MailCountStatus.BUSY, words=result.message)
-    return Mail(MailCountStatus.FAULT, words=result.why)
+        return InboxSummary(MailCountStatus.BUSY, words=result.message)
+    return InboxSummary(MailCountStatus.FAULT, words=result.why)
 
 
-def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> Fleet | RegistryReadFailed:
+def read_snapshot_of_all_agents(
+    home: CommHome, environ: Mapping[str, str], settings: Config
+) -> Fleet | RegistryReadFailed:
     """Read a snapshot of all agents, as the dashboard would show it, or return the error if the registry is unreadable.
 
     Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
@@ -113,37 +117,47 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> 
     )
     handles = filter(names.is_file_safe_handle, scanned.agents)
     counts = {
-        name: unopened_mail.add_unopened_count(count_unread_mail(home, name), unopened.get(name, ()))
+        name: unopened_mail.with_unopened_message_count(count_unread_mail(home, name), unopened.get(name, ()))
         for name in handles
     }
     if (operator := scanned.operator) in counts:
-        counts[operator] = open_questions.add_open_questions(
+        counts[operator] = open_questions.with_unanswered_mail_questions(
             home, operator, counts[operator], unopened.get(operator, ()), counts
         )
     return scanned._replace(
         mail=MappingProxyType(counts),
         lock=_read_lock_with_recheck(home),
-        pull_requests=MappingProxyType(PullRequestCache(home, environ).read().status_by_folder()),
+        pull_requests=MappingProxyType(PullRequestCache(home, environ).read().get_pull_request_status_by_folder()),
         aside=snoozes.read_snoozes(home, environ).by_handle,
-        unwoken=MappingProxyType(wake_reasons.read_wake_failures(home, environ)),
+        unwoken=MappingProxyType(wake_reasons.read_mail_notice_failures(home, environ)),
     )
 
 
 def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
-    """Read only what determines agents' states: registry entries, terminals and sessions. Raises like `read_fleet`."""
+    """Read only what determines agents' states: registry entries, terminals and sessions.
+
+    Raises like `read_snapshot_of_all_agents`.
+    """
     from sot_tui.fleet import open_questions, prompts, queue_file, state as rules  # noqa: PLC0415  (as above)
 
-    scanned = from_registry.build_fleet(home, environ, settings, snapshot)
+    scanned = from_registry.build_fleet_from_registry(home, environ, settings, snapshot)
     if scanned.operator in scanned.agents:
         scanned = scanned._replace(
-            mail={scanned.operator: open_questions.add_open_questions(home, scanned.operator, Mail(), (), ())}
+            mail={
+                scanned.operator: open_questions.with_unanswered_mail_questions(
+                    home, scanned.operator, InboxSummary(), (), ()
+                )
+            }
         )
     daemon_rows, machine = (
         fetch_terminals_from_daemon(home, environ, scanned.host),
         SessionScanner(home, environ, settings.get_str("agent_folders")),
     )
     try:
-        sessions, linked = machine.scan_sessions(), handle_links.read_handle_links(home, environ, scanned.agents)
+        sessions, linked = (
+            machine.scan_sessions(),
+            handle_links.read_address_to_session_links(home, environ, scanned.agents),
+        )
     finally:
         machine.close()
     try:
@@ -188,7 +202,7 @@ def add_sessions_to_startup_fleet(home: CommHome, environ: Mapping[str, str], fl
             sessions = [session for session in scanner.scan_sessions() if not session.row and not session.elsewhere]
         if not sessions:
             return None
-        links = handle_links.read_handle_links(home, environ, fleet.agents)
+        links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
     except (SotError, OSError):
         return None
     matched = session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now())
@@ -238,10 +252,12 @@ def _parse_legacy_terminal(payload: Any) -> RowSnapshot:
     return RowSnapshot._make(str(payload[key]) for key in keys)
 
 
-def _read_lock_with_recheck(home: CommHome) -> LockState:
+def _read_lock_with_recheck(home: CommHome) -> RegistryLockState:
     """Inspect the registry lock. If it looks stuck, look again, in case it was held only for a brief write."""
-    state = merge_lock_inspection(LockState(), read_registry_lock(home), home.clock.monotonic())
-    if state.phase is LockPhase.FREE or state.age_s < STUCK_LOCK_SECS:
+    state = update_lock_state_from_inspection(
+        RegistryLockState(), read_registry_lock_state(home), home.clock.monotonic()
+    )
+    if state.phase is RegistryLockPhase.FREE or state.age_s < STUCK_LOCK_SECS:
         return state
     home.clock.sleep(LOCK_RECHECK_SECS)
-    return merge_lock_inspection(state, read_registry_lock(home), home.clock.monotonic())
+    return update_lock_state_from_inspection(state, read_registry_lock_state(home), home.clock.monotonic())

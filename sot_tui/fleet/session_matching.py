@@ -48,7 +48,7 @@ def match_sessions_to_agents(
     unmatched: list[Session] = []
     for session in newest:
         handle = by_process.get((session.id, session.pid)) or linked.get(session.id, "")
-        key = rules.terminal_list_key(session.row) if session.row in rows else handle
+        key = rules.make_agent_key_for_terminal(session.row) if session.row in rows else handle
         if key and key not in matched and not session.elsewhere:
             matched[key] = session
         else:
@@ -58,9 +58,11 @@ def match_sessions_to_agents(
         for row, session in _match_container_sessions(fleet, matched, unmatched, conversations, now):
             unmatched.remove(session)
             if not rules.describe_how_program_ended(row):  # a killed container leaves its session file behind
-                matched[rules.terminal_list_key(row.id)] = session._replace(row=row.id)
+                matched[rules.make_agent_key_for_terminal(row.id)] = session._replace(row=row.id)
     available = [
-        item for item in rowless if item.handle not in matched and item.root and rules.is_live(fleet, item, now)
+        item
+        for item in rowless
+        if item.handle not in matched and item.root and rules.has_recent_heartbeat(fleet, item, now)
     ]
     available = [item for item in available if item.handle not in links or not links[item.handle].gone]
     for session in sorted(unmatched, key=lambda item: item.pid):
@@ -68,7 +70,7 @@ def match_sessions_to_agents(
         if session.door == BY_SERVER:  # on a shared server, a linked handle belongs to its thread only
             handles = [handle for handle in handles if handle not in links or not links[handle].session]
         alone = sum(other.folder == session.folder for other in unmatched) == 1 and not session.elsewhere
-        key = handles[0] if alone and len(handles) == 1 else rules.session_key(session)
+        key = handles[0] if alone and len(handles) == 1 else rules.make_agent_key_for_session(session)
         matched[f"{key}:{session.pid}" if key in matched else key] = session  # one conversation may be open twice
     return dict(sorted(matched.items()))
 
@@ -80,13 +82,13 @@ def _match_container_sessions(
 
     `conversations` maps row ids to conversation ids.
     """
-    rows = [row for row in fleet.rows.values() if rules.terminal_list_key(row.id) not in matched]
+    rows = [row for row in fleet.rows.values() if rules.make_agent_key_for_terminal(row.id) not in matched]
     candidates = [
         (session.id != conversations.get(row.id), abs(session.report.since - row.report.since), row, session)
         for session in unmatched
         if session.elsewhere
         for row in rows
-        if _could_run_in_terminal(fleet, row, session, conversations.get(row.id, ""), now)
+        if _could_session_run_in_terminal(fleet, row, session, conversations.get(row.id, ""), now)
     ]
     pairs: list[tuple[RowSnapshot, Session]] = []
     for *_, row, session in sorted(candidates, key=lambda candidate: candidate[:2]):
@@ -95,7 +97,9 @@ def _match_container_sessions(
     return pairs
 
 
-def _could_run_in_terminal(fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float) -> bool:
+def _could_session_run_in_terminal(
+    fleet: Fleet, row: RowSnapshot, session: Session, conversation: str, now: float
+) -> bool:
     """Return whether a session in a container could be the one running in the terminal `row`.
 
     Sharing a folder is not enough if the session waits for an answer while the terminal shows no dialog. The check is
@@ -110,7 +114,7 @@ def _could_run_in_terminal(fleet: Fleet, row: RowSnapshot, session: Session, con
         return False
     if report.is_blocked and not (row.report.is_blocked or row.screen.is_blocked) and now > report.since + _SKEW_SECS:
         return False
-    earlier = fleet.sessions.get(rules.terminal_list_key(row.id))
+    earlier = fleet.sessions.get(rules.make_agent_key_for_terminal(row.id))
     if earlier and not earlier.elsewhere:  # the agent runs locally and has just removed its file
         return False
     folders = {row.root, row.folder, earlier.folder if earlier else ""} - {""}

@@ -1,8 +1,8 @@
 """Stores which agents the user has snoozed, in a JSON file in sot-tui's state folder, outside the mail folder.
 
-The file has the form `{mail folder path: {agent address: snooze}}`. Each snooze (`fleet.values.Snooze`) is the agent's
-state when it was snoozed. The file is replaced atomically. If it is unreadable, nothing counts as snoozed, so no
-waiting agent stays hidden. An unreadable file is never overwritten, because it may hold the user's data.
+The file has the form `{mail folder path: {agent address: snooze}}`. Each snooze (`fleet.values.AgentStateWhenSnoozed`)
+is the agent's state when it was snoozed. The file is replaced atomically. If it is unreadable, nothing counts as
+snoozed, so no waiting agent stays hidden. An unreadable file is never overwritten, because it may hold the user's data.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.values import Snooze
+from sot_tui.fleet.values import AgentStateWhenSnoozed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -27,7 +27,7 @@ FILE_LIMIT = 1 << 22
 class StoredSnoozes(NamedTuple):
     """The agents that the user has snoozed, for one mail folder (comm home)."""
 
-    by_handle: Mapping[str, Snooze]
+    by_handle: Mapping[str, AgentStateWhenSnoozed]
     error: str = ""
     """Why the file could not be read; empty if it was read or does not exist."""
 
@@ -35,36 +35,36 @@ class StoredSnoozes(NamedTuple):
 def read_snoozes(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
     """Read which agents the user has snoozed."""
     try:
-        stored = _snooze_file(home, environ).load(lambda fields: fields.get(home.path), None)
+        stored = _snooze_file(home, environ).read_or_default_only_if_missing(lambda fields: fields.get(home.path), None)
     except UnreadableError as error:
         return StoredSnoozes(MappingProxyType({}), error.message)
     parsed = {handle: _parse_snooze(snooze) for handle, snooze in stored.items()} if isinstance(stored, dict) else {}
     return StoredSnoozes(MappingProxyType({handle: snooze for handle, snooze in parsed.items() if snooze is not None}))
 
 
-def write_snoozes(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, Snooze]) -> str:
+def write_snoozes(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, AgentStateWhenSnoozed]) -> str:
     """Store which agents the user has snoozed. Returns an error message, or "" on success.
 
     The snoozes stored for other mail folders (comm homes) are preserved.
     """
     file = _snooze_file(home, environ)
     try:
-        by_home: dict[str, object] = file.load(dict, {})
+        by_home: dict[str, object] = file.read_or_default_only_if_missing(dict, {})
         by_home[home.path] = {handle: snooze._asdict() for handle, snooze in by_handle.items()}
-        file.save({home_path: snoozes for home_path, snoozes in by_home.items() if snoozes})
+        file.write_or_raise_user_error({home_path: snoozes for home_path, snoozes in by_home.items() if snoozes})
     except UnreadableError as error:
         return error.message
     return ""
 
 
 def _snooze_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(home.disk, paths.snooze_file(environ), FILE_LIMIT)
+    return JsonFile(home.disk, paths.snoozed_agents_file_path(environ), FILE_LIMIT)
 
 
-def _parse_snooze(stored: object) -> Snooze | None:
+def _parse_snooze(stored: object) -> AgentStateWhenSnoozed | None:
     if not isinstance(stored, dict):
         return None
-    snooze = Snooze(
+    snooze = AgentStateWhenSnoozed(
         stored.get("state", ""), stored.get("status_at", ""), stored.get("unread", 0), stored.get("oldest", "")
     )
     texts = (snooze.state, snooze.status_at, snooze.oldest)

@@ -15,8 +15,16 @@ from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NO_REPORT, REPORT
 from sot_tui.agents.sessions.usage import NO_USAGE
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.evidence import NO_LINK, NO_SESSION, NONE, REGISTRY, DerivedState, StateInputs, derive_agent_state
-from sot_tui.fleet.values import MAIL, Agent, Fleet, Request, RowSnapshot, State
+from sot_tui.fleet.evidence import (
+    NO_LINK,
+    NO_SESSION,
+    NONE,
+    REGISTRY,
+    AgentStateInputs,
+    DerivedAgentState,
+    derive_agent_state,
+)
+from sot_tui.fleet.values import MAIL, Agent, Fleet, PendingAgentRequest, RowSnapshot, State
 from sot_tui.github import status_text
 from sot_tui.github.values import MERGED, NO_PULL_REQUEST
 
@@ -51,7 +59,7 @@ _ROW_KEY, _SESSION_KEY = "row:", "session:"
 """Key prefixes for list entries without a handle. Handles cannot contain a colon."""
 
 
-def label_or_address(agent: Agent) -> str:
+def get_agent_label_or_address(agent: Agent) -> str:
     """Return the agent's mail address or, if it has none, the display name of its terminal or session."""
     return agent.label or agent.handle
 
@@ -59,7 +67,7 @@ def label_or_address(agent: Agent) -> str:
 def format_agent_name(agent: Agent) -> str:
     """Format an agent's name for use in a message: `@handle`, `row 'label'` or `session 'label'`."""
     return (
-        f"{'session' if is_standalone_session(agent) else 'agent'} '{agent.label}'"
+        f"{'session' if is_unregistered_external_session(agent) else 'agent'} '{agent.label}'"
         if agent.label
         else f"@{agent.handle}"
     )
@@ -86,14 +94,14 @@ def find_agent(fleet: Fleet, key: str) -> Agent | None:
     agent = fleet.agents.get(key)
     if agent is None and key.startswith(_SESSION_KEY):
         if key in fleet.sessions:
-            return _agent_from_session(fleet, key)
-        holders = (listed for listed, session in fleet.sessions.items() if session_key(session) == key)
+            return _build_agent_from_session(fleet, key)
+        holders = (listed for listed, session in fleet.sessions.items() if make_agent_key_for_session(session) == key)
         return next((find_agent(fleet, listed) for listed in holders), None)
     if agent is not None or not key.startswith(_ROW_KEY):
         return agent
     row = fleet.rows.get(key.removeprefix(_ROW_KEY))
     if row is None or not _has_registry_entry(fleet, row, _registered_terminal_ids(fleet)):
-        return None if row is None else _agent_from_terminal(fleet, row)
+        return None if row is None else _build_agent_from_terminal(fleet, row)
     return next((agent for agent in fleet.agents.values() if find_terminal(fleet, agent) == row), None)
 
 
@@ -101,31 +109,31 @@ def list_agents(fleet: Fleet) -> tuple[Agent, ...]:
     """Return every entry of the agent list: registered agents, plus unregistered local terminals and sessions."""
     registered_rows = _registered_terminal_ids(fleet) if fleet.rows else set()
     rows = (row for row in fleet.rows.values() if not _has_registry_entry(fleet, row, registered_rows))
-    sessions = (_agent_from_session(fleet, key) for key in fleet.sessions if key.startswith(_SESSION_KEY))
-    return (*fleet.agents.values(), *(_agent_from_terminal(fleet, row) for row in rows), *sessions)
+    sessions = (_build_agent_from_session(fleet, key) for key in fleet.sessions if key.startswith(_SESSION_KEY))
+    return (*fleet.agents.values(), *(_build_agent_from_terminal(fleet, row) for row in rows), *sessions)
 
 
-def terminal_list_key(row: str) -> str:
+def make_agent_key_for_terminal(row: str) -> str:
     """Return the key in the agent list for a terminal (row) that has no registry entry."""
     return f"{_ROW_KEY}{row}"
 
 
-def session_key(session: Session) -> str:
+def make_agent_key_for_session(session: Session) -> str:
     """Return the key in the agent list for an unregistered session that runs outside sot-tui's terminals."""
     return f"{_SESSION_KEY}{session.agent}:{session.id}"
 
 
-def get_external_conversation_key(fleet: Fleet, agent: Agent) -> str:
+def get_key_for_external_session(fleet: Fleet, agent: Agent) -> str:
     """Return a `find_agent` key for a session outside sot-tui's terminals that still works after a resume.
 
     Empty if the agent has no known session. Also empty if it runs in a sot-tui terminal, where its usual key already
     survives a resume.
     """
     session = find_session(fleet, agent)
-    return session_key(session) if session and not find_terminal(fleet, agent) else ""
+    return make_agent_key_for_session(session) if session and not find_terminal(fleet, agent) else ""
 
 
-def is_standalone_session(agent: Agent) -> bool:
+def is_unregistered_external_session(agent: Agent) -> bool:
     """Return whether an entry of the agent list is an unregistered session that runs outside sot-tui's terminals."""
     return bool(agent.label) and agent.handle.startswith(_SESSION_KEY)
 
@@ -134,7 +142,7 @@ def find_session(fleet: Fleet, agent: Agent) -> Session | None:
     """Return the session that was discovered for a local agent, or None."""
     if not fleet.sessions or not is_local(fleet, agent):
         return None
-    return fleet.sessions.get(terminal_list_key(agent.workspace_id) if agent.workspace_id else agent.handle)
+    return fleet.sessions.get(make_agent_key_for_terminal(agent.workspace_id) if agent.workspace_id else agent.handle)
 
 
 def get_agent_work_folder(fleet: Fleet, agent: Agent) -> str:
@@ -159,7 +167,7 @@ def find_pull_request_status(fleet: Fleet, agent: Agent) -> PullRequestStatus:
     )
 
 
-def describe_pull_request_news(fleet: Fleet, agent: Agent, state: State) -> str:
+def describe_pull_request_updates(fleet: Fleet, agent: Agent, state: State) -> str:
     """Describe the news on an agent's pull request: new feedback, ready to merge, or merged. Empty if there is none."""
     status = find_pull_request_status(fleet, agent)
     if status.pull is None or state not in BETWEEN_TURNS:
@@ -171,7 +179,7 @@ def describe_pull_request_news(fleet: Fleet, agent: Agent, state: State) -> str:
     return f"PR #{status.pull.number} merged" if status.pull.state == MERGED else ""
 
 
-def list_pending_non_dialog_requests(fleet: Fleet, agent: Agent) -> list[Request]:
+def list_pending_non_dialog_requests(fleet: Fleet, agent: Agent) -> list[PendingAgentRequest]:
     """Return an agent's unanswered requests, oldest first.
 
     This omits the permission requests that sot-tui answers by pressing keys in the agent's terminal.
@@ -182,7 +190,7 @@ def list_pending_non_dialog_requests(fleet: Fleet, agent: Agent) -> list[Request
     return requests
 
 
-def all_pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
+def all_pending_requests(fleet: Fleet, agent: Agent) -> list[PendingAgentRequest]:
     """Return all pending requests that an agent has sent through a hook or a server, oldest first."""
     session = find_session(fleet, agent) if fleet.requests else None
     if session is None:
@@ -194,7 +202,7 @@ def all_pending_requests(fleet: Fleet, agent: Agent) -> list[Request]:
     ]
 
 
-def list_questions_mailed_to_user(fleet: Fleet, agent: Agent) -> list[Request]:
+def list_questions_mailed_to_user(fleet: Fleet, agent: Agent) -> list[PendingAgentRequest]:
     """Return the questions that an agent has mailed to the user.
 
     If `agent` is the user's own entry, return the questions from senders that are not in the agent list.
@@ -207,7 +215,7 @@ def list_questions_mailed_to_user(fleet: Fleet, agent: Agent) -> list[Request]:
     ]
 
 
-def list_answerable_requests(fleet: Fleet, agent: Agent, now: float) -> list[Request]:
+def list_answerable_requests(fleet: Fleet, agent: Agent, now: float) -> list[PendingAgentRequest]:
     """Return the agent's pending requests that the user can answer with a number key, next one first."""
     return (
         list_questions_mailed_to_user(fleet, agent)
@@ -216,7 +224,7 @@ def list_answerable_requests(fleet: Fleet, agent: Agent, now: float) -> list[Req
     )
 
 
-def _agent_from_session(fleet: Fleet, key: str) -> Agent:
+def _build_agent_from_session(fleet: Fleet, key: str) -> Agent:
     session = fleet.sessions[key]
     project = os.path.basename(session.folder)
     starts_with_project = session.name.casefold().startswith(project.casefold())
@@ -224,7 +232,7 @@ def _agent_from_session(fleet: Fleet, key: str) -> Agent:
     return Agent(key, fleet.host, repo=project, root=session.folder, label=label or session.agent)
 
 
-def find_live_address_in_terminal(fleet: Fleet, row: str, now: float) -> str:
+def find_address_of_agent_in_terminal(fleet: Fleet, row: str, now: float) -> str:
     """Return the address (handle) of the live agent registered in a terminal (row), or "" if there is none.
 
     An entry with status `spawning` does not count, even though the daemon keeps its heartbeat fresh.
@@ -234,7 +242,7 @@ def find_live_address_in_terminal(fleet: Fleet, row: str, now: float) -> str:
             agent.workspace_id == row
             and agent.status != "spawning"
             and is_local(fleet, agent)
-            and is_live(fleet, agent, now)
+            and has_recent_heartbeat(fleet, agent, now)
         ):
             return agent.handle
     return ""
@@ -254,24 +262,24 @@ def _has_registry_entry(fleet: Fleet, row: RowSnapshot, registered_rows: set[str
     return row.id in registered_rows or (own is not None and is_local(fleet, own) and not own.workspace_id)
 
 
-def _agent_from_terminal(fleet: Fleet, row: RowSnapshot) -> Agent:
+def _build_agent_from_terminal(fleet: Fleet, row: RowSnapshot) -> Agent:
     return _make_terminal_agent(row.id, fleet.host, row.root, row.label or row.slug)
 
 
 @lru_cache(_CACHED_AGENTS)
 def _make_terminal_agent(terminal_id: str, host: str, root: str, label: str) -> Agent:
     """Cached, because every pass over the agents asks for each terminal again."""
-    return Agent(terminal_list_key(terminal_id), host, terminal_id, root=root, label=label)
+    return Agent(make_agent_key_for_terminal(terminal_id), host, terminal_id, root=root, label=label)
 
 
-def program_name(row: RowSnapshot | None) -> str:
+def get_terminal_program_name(row: RowSnapshot | None) -> str:
     """Return the name of the program in a terminal: an agent kind such as `codex`, `shell`, or a command."""
     return "" if row is None else catalog.SHELL.name if row.agent == catalog.SHELL.key else row.agent
 
 
-def program_kind(row: RowSnapshot | None) -> str:
+def classify_terminal_program(row: RowSnapshot | None) -> str:
     """Return whether a terminal (row) runs an "agent", a "shell" or a "command"."""
-    program = program_name(row)
+    program = get_terminal_program_name(row)
     return "shell" if program == "shell" else "agent" if program in {"", *catalog.BUILT_IN} else "command"
 
 
@@ -285,7 +293,7 @@ def describe_how_program_ended(row: RowSnapshot | None) -> str:
     return f"{_ENDED_PHASES[row.phase]}: {why}" if why else _ENDED_PHASES[row.phase]
 
 
-def is_live(fleet: Fleet, agent: Agent, now: float) -> bool:
+def has_recent_heartbeat(fleet: Fleet, agent: Agent, now: float) -> bool:
     """Return whether the agent's heartbeat is recent enough to count as live under the protocol."""
     return is_last_seen_recent(agent.last_seen, now, fleet.live_secs)
 
@@ -309,7 +317,7 @@ def is_newly_registered(agent: Agent, now: float) -> bool:
 
 def is_offline(fleet: Fleet, agent: Agent, now: float) -> bool:
     """Return whether an agent has no recent heartbeat, and was not just started either."""
-    return not is_live(fleet, agent, now) and not is_starting(fleet, agent, now)
+    return not has_recent_heartbeat(fleet, agent, now) and not is_starting(fleet, agent, now)
 
 
 def is_local(fleet: Fleet, agent: Agent) -> bool:
@@ -334,7 +342,7 @@ def is_done_on_other_machine(fleet: Fleet, handle: str) -> bool:
     return agent is not None and agent.done and not is_local(fleet, agent)
 
 
-def collect_state_inputs(fleet: Fleet, agent: Agent) -> StateInputs:
+def collect_agent_state_inputs(fleet: Fleet, agent: Agent) -> AgentStateInputs:
     """Collect the evidence about an agent's state from its registry entry, terminal, session and pending requests."""
     row, session = find_terminal(fleet, agent), find_session(fleet, agent)
     link = fleet.links.get(agent.handle, NO_LINK) if is_local(fleet, agent) else NO_LINK
@@ -354,13 +362,13 @@ def collect_state_inputs(fleet: Fleet, agent: Agent) -> StateInputs:
         hidden = request.asker or (session and catalog.get_agent_definition(session.agent).hook_hides_dialog)
         report = NO_REPORT if hidden and not report.is_blocked else report
     if row is None:
-        return StateInputs(
+        return AgentStateInputs(
             agent, link, session_report, NO_REPORT, NO_REPORT, "", None, 0.0, False, usage, 0.0, session or NO_SESSION
         )
     if session and session.unseen and _can_report_finished_turns(row, session):
         session = session._replace(unseen=False)  # the terminal knows whether it was viewed
     run = (describe_how_program_ended(row), row.running, row.since)
-    return StateInputs(
+    return AgentStateInputs(
         agent, link, session_report, report, row.screen, *run, True, usage, row.interrupted, session or NO_SESSION
     )
 
@@ -375,7 +383,7 @@ def _can_report_finished_turns(row: RowSnapshot, session: Session) -> bool:
     return table.reports_done and (row.report.source == REPORT or not table.screen)
 
 
-def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> DerivedState:
+def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> DerivedAgentState:
     """Return an agent's state and where that information came from. The age of its heartbeat is ignored.
 
     An agent that has mailed the user a question that is still open counts as BLOCKED.
@@ -390,26 +398,30 @@ def get_state_with_source(fleet: Fleet, agent: Agent, now: float) -> DerivedStat
             and not in_dialog
             and not describe_how_program_ended(find_terminal(fleet, agent))
         ):
-            return DerivedState(State.BLOCKED, questions[0].title, MAIL, questions[0].since or None)
+            return DerivedAgentState(State.BLOCKED, questions[0].title, MAIL, questions[0].since or None)
     return derived
 
 
-def _derive_state_from_inputs(fleet: Fleet, agent: Agent, now: float) -> DerivedState:
+def _derive_state_from_inputs(fleet: Fleet, agent: Agent, now: float) -> DerivedAgentState:
     has_more = agent.handle in fleet.links or (fleet.sessions and find_session(fleet, agent))
     if not has_more and (not fleet.rows or find_terminal(fleet, agent) is None):
         return _derive_state_from_registry_entry(agent)
-    if is_standalone_session(agent) and (session := find_session(fleet, agent)) is not None and session.elsewhere:
+    if (
+        is_unregistered_external_session(agent)
+        and (session := find_session(fleet, agent)) is not None
+        and session.elsewhere
+    ):
         report = session.report
         if not (report.is_blocked or report.state == ERROR) or now - report.since >= UNPROVED_NEED_SECS:
             summary = f"last {report.state or 'seen'}, in a container or on another machine"
-            return DerivedState(State.ELSEWHERE, summary, FILE, report.since or None)
-    return derive_agent_state(collect_state_inputs(fleet, agent), now)
+            return DerivedAgentState(State.ELSEWHERE, summary, FILE, report.since or None)
+    return derive_agent_state(collect_agent_state_inputs(fleet, agent), now)
 
 
 @lru_cache(_CACHED_AGENTS)
-def _derive_state_from_registry_entry(agent: Agent) -> DerivedState:
+def _derive_state_from_registry_entry(agent: Agent) -> DerivedAgentState:
     """Derive a state from the registry entry alone. Cached, because each repaint asks several times per agent."""
-    return derive_agent_state(StateInputs(agent), 0.0)
+    return derive_agent_state(AgentStateInputs(agent), 0.0)
 
 
 def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
@@ -420,7 +432,7 @@ def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
     return choose_displayed_state(fleet, agent, get_state_with_source(fleet, agent, now), now)
 
 
-def choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedState, now: float) -> State:
+def choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedAgentState, now: float) -> State:
     """Return the same as `get_state`, for a caller that has already derived the agent's state."""
     if agent.handle == fleet.operator:
         return State.YOU
@@ -432,7 +444,7 @@ def choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedState, no
     return State.STALE if remembered and not agent.label and is_offline(fleet, agent, now) else derived.state
 
 
-def is_working_state_uncertain(fleet: Fleet, derived: DerivedState, now: float) -> bool:
+def is_working_state_uncertain(fleet: Fleet, derived: DerivedAgentState, now: float) -> bool:
     """Return whether an agent is shown as `working` on weak evidence: an ambiguous sign or an old registry entry."""
     old = derived.source == REGISTRY and (derived.since is None or now - derived.since >= fleet.doubt_secs)
     return derived.state is State.WORKING and (old or derived.unsure)

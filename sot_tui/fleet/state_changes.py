@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.evidence import DerivedState
+    from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.values import Agent, Fleet
 
 SESSION_FILES_SERVICE = "agents' files"
@@ -66,12 +66,12 @@ def find_unreported_usage_limits(
             yield UsageLimitNotice(
                 f"{prefix}:{end:.0f}",
                 agent,
-                f"{sanitize_line(plan.name, 64)} limit reached",
+                f"{sanitize_line(plan.display_name, 64)} limit reached",
                 sanitize_line(message, 300),
             )
 
 
-class StateChange(NamedTuple):
+class AgentStateChange(NamedTuple):
     """An agent's transition to a new state."""
 
     agent: Agent
@@ -81,7 +81,7 @@ class StateChange(NamedTuple):
     """For a session that has ended and left the list, the last fleet that contained it."""
 
 
-def _is_summary_pending(verdict: DerivedState, session: Session | None) -> bool:
+def _is_state_summary_still_missing(verdict: DerivedAgentState, session: Session | None) -> bool:
     """Return whether an agent's new state is known, but the text that describes it has not arrived yet."""
     if verdict.summary in _UNSETTLED:
         return True
@@ -101,7 +101,7 @@ class StateChangeTracker:
     def __init__(self, fleet: Fleet, now: float, rows: Collection[str]) -> None:
         self._started_at, self._unread_rows = now, set(rows)
         """Rows whose screens have not been read yet. A dialog found there may predate tracking."""
-        self._last: dict[str, DerivedState] = {}
+        self._last: dict[str, DerivedAgentState] = {}
         self._signatures: dict[str, dict[State, tuple[float | None, str]]] = {}
         self._limits: set[str] = set()
         self._fleet = fleet
@@ -109,7 +109,7 @@ class StateChangeTracker:
         """Handles whose session end was already reported. The registry may reflect it later."""
         self.detect_changes(fleet, now)
 
-    def detect_changes(self, fleet: Fleet, now: float) -> list[StateChange]:
+    def detect_changes(self, fleet: Fleet, now: float) -> list[AgentStateChange]:
         """Return the changes since the last call."""
         changes, last, dates = [], self._last, self._signatures
         self._last, self._signatures = {}, {}
@@ -125,7 +125,7 @@ class StateChangeTracker:
                 dates.get(known_key, {}),
                 rules.get_state_with_source(fleet, agent, now),
             )
-            if _is_summary_pending(verdict, session) and now - (verdict.since or 0.0) < SETTLE_SECS:
+            if _is_state_summary_still_missing(verdict, session) and now - (verdict.since or 0.0) < SETTLE_SECS:
                 verdict = previous or verdict._replace(state=State.SILENT)
             is_old = verdict.source == SCREEN and row is not None and row.id in self._unread_rows
             signature = (verdict.since, verdict.summary)
@@ -138,7 +138,7 @@ class StateChangeTracker:
             )
             is_reported = verdict.state is State.ENDED and has_left
             if not is_old and not is_repeat and not is_reported and self._is_new_state_change(previous, verdict):
-                changes.append(StateChange(agent, verdict.state, previous.state if previous else None))
+                changes.append(AgentStateChange(agent, verdict.state, previous.state if previous else None))
             self._last |= dict.fromkeys(keys, verdict)
             self._signatures |= dict.fromkeys(keys, seen_states | {verdict.state: signature})
         changes += self._detect_ended_sessions(fleet, last)
@@ -147,10 +147,10 @@ class StateChangeTracker:
         for limit in list(find_unreported_usage_limits(fleet, now, self._limits)):
             self._limits.add(limit.key)
             if (rules.get_state_with_source(fleet, limit.first_agent, now).since or 0.0) >= self._started_at:
-                changes.append(StateChange(limit.first_agent, State.LIMITED, None))
+                changes.append(AgentStateChange(limit.first_agent, State.LIMITED, None))
         return changes
 
-    def _detect_ended_sessions(self, fleet: Fleet, last: Mapping[str, DerivedState]) -> Iterator[StateChange]:
+    def _detect_ended_sessions(self, fleet: Fleet, last: Mapping[str, DerivedAgentState]) -> Iterator[AgentStateChange]:
         """Yield a change for each session that ran outside sot-tui's terminals and has ended.
 
         A session does not count as ended if its process has only switched to another session.
@@ -162,9 +162,9 @@ class StateChangeTracker:
             agent = None if session.id in running or session.pid in running else rules.find_agent(self._fleet, key)
             if agent and agent.handle in last and not rules.find_terminal(self._fleet, agent):
                 self._ended_handles.add(agent.handle)
-                yield StateChange(agent, State.ENDED, last[agent.handle].state, self._fleet)
+                yield AgentStateChange(agent, State.ENDED, last[agent.handle].state, self._fleet)
 
-    def _is_new_state_change(self, previous: DerivedState | None, verdict: DerivedState) -> bool:
+    def _is_new_state_change(self, previous: DerivedAgentState | None, verdict: DerivedAgentState) -> bool:
         began = int(self._started_at) if verdict.source == REGISTRY else self._started_at
         if verdict.state is State.LIMITED or (verdict.since or 0.0) < began:
             return False

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.inbox import UnreadMessageBatch
-    from sot_tui.fleet.values import Mail
+    from sot_tui.fleet.values import InboxSummary
 
 FILE = "waiting.json"
 """The file's name within `paths.tui_state_folder`."""
@@ -44,7 +44,7 @@ def read_unopened_messages(home: CommHome, own_state: str) -> dict[str, tuple[Un
     if not isinstance(stored, dict):
         return {}
     return {
-        handle: tuple(message for row in rows if (message := _parse_message(row)) is not None)
+        handle: tuple(message for row in rows if (message := _parse_unopened_message(row)) is not None)
         for handle, rows in stored.items()
         if isinstance(rows, list)
     }
@@ -60,7 +60,7 @@ def write_unopened_messages(home: CommHome, own_state: str, by_handle: Mapping[s
         handle: [list(message) for message in rows[-MAX_MESSAGES:]] for handle, rows in by_handle.items() if rows
     }
     by_home = file.read_fields_or_empty() | {home.disk.real_path(home.path): unopened}
-    file.save({home_path: rows for home_path, rows in by_home.items() if rows})
+    file.write_or_raise_user_error({home_path: rows for home_path, rows in by_home.items() if rows})
 
 
 def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, batch: UnreadMessageBatch) -> None:
@@ -75,7 +75,7 @@ def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, bat
         write_unopened_messages(home, own_state, {**unopened, handle: sorted(fresh.union(unopened.get(handle, ())))})
 
 
-def add_unopened_count(mail: Mail, messages: Sequence[UnopenedMessage]) -> Mail:
+def with_unopened_message_count(mail: InboxSummary, messages: Sequence[UnopenedMessage]) -> InboxSummary:
     """Return `mail` with the number of messages that were listed but not opened filled in.
 
     Messages that are no longer in the inbox are not counted.
@@ -90,7 +90,7 @@ def _unopened_file(home: CommHome, own_state: str) -> JsonFile:
     return JsonFile(home.disk, f"{own_state}/{FILE}", FILE_LIMIT)
 
 
-def _parse_message(stored: Any) -> UnopenedMessage | None:
+def _parse_unopened_message(stored: Any) -> UnopenedMessage | None:
     if not isinstance(stored, list) or len(stored) != len(UnopenedMessage._fields):
         return None
     line, mark, at = stored

@@ -37,7 +37,7 @@ class UsagePlan(NamedTuple):
     """Empty on this machine."""
 
     @property
-    def name(self) -> str:
+    def display_name(self) -> str:
         """The display name: the agent's name, plus the account if there is one."""
         agent = catalog.BUILT_IN[self.agent].name if self.agent in catalog.BUILT_IN else self.agent
         return f"{agent} ({os.path.basename(self.account)})" if self.account else agent
@@ -61,7 +61,7 @@ def format_usage_limit_summary(until: float, text: str, now: float) -> str:
     )
 
 
-def most_used_rate_limit_windows(fleet: Fleet, now: float) -> dict[UsagePlan, RateLimitWindow]:
+def find_highest_usage_window_per_plan(fleet: Fleet, now: float) -> dict[UsagePlan, RateLimitWindow]:
     """Return, for each subscription plan, the rate limit that is closest to being used up.
 
     The least used plan comes first. The highest figure among a plan's sessions is taken, because idle sessions keep
@@ -73,19 +73,21 @@ def most_used_rate_limit_windows(fleet: Fleet, now: float) -> dict[UsagePlan, Ra
         for window in session.usage.windows
     ]
     by_plan = dict(
-        sorted((pair for pair in windows if pair[1].is_current(now)), key=lambda pair: (pair[1].used, pair[1].at))
+        sorted(
+            (pair for pair in windows if pair[1].has_not_reset_yet(now)), key=lambda pair: (pair[1].used, pair[1].at)
+        )
     )
     return dict(sorted(by_plan.items(), key=lambda pair: pair[1].used))
 
 
 def format_top_bar_usage(fleet: Fleet, now: float) -> tuple[list[str], bool]:
     """Return the plan usage text for the top bar in several lengths, longest first, and whether usage is high."""
-    plans = most_used_rate_limit_windows(fleet, now)
+    plans = find_highest_usage_window_per_plan(fleet, now)
     if not plans:
         return [], False
     plan, window = plans.popitem()
     age = f" ({format_age(now - window.at)} ago)" if now - window.at >= FRESH_SECS else ""
-    text = f"{int(window.used)}% of your {f'{plan.name} ' if plans else ''}plan used{age}"
+    text = f"{int(window.used)}% of your {f'{plan.display_name} ' if plans else ''}plan used{age}"
     high = window.used > HIGH_PERCENT
     return [text + _format_reset_time(window, now) * high, text, f"plan {int(window.used)}%{age}"], high
 
@@ -98,7 +100,7 @@ def format_context_usage_if_high(session: Session | None, *, short: bool) -> str
 
 def format_rate_limit_usage(window: RateLimitWindow, now: float) -> str:
     """Format a rate-limit window's usage, the figure's age and the reset time."""
-    if not window.is_current(now):
+    if not window.has_not_reset_yet(now):
         return "not known since its reset"
     return f"{int(window.used)}% used ({format_age(now - window.at)} ago){_format_reset_time(window, now)}"
 
@@ -122,7 +124,7 @@ def serialize_usage(usage: SessionUsage, now: float) -> dict[str, Any] | None:
     windows = [
         {
             "minutes": window.minutes or None,
-            "used_percent": window.used if window.is_current(now) else None,
+            "used_percent": window.used if window.has_not_reset_yet(now) else None,
             "resets_at": format_timestamp(window.resets) if window.resets else None,
             "age_s": max(0, int(now - window.at)),
         }

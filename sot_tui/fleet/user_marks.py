@@ -23,7 +23,7 @@ CONVERSATION = "conversation"
 """The field that records for which conversation the preferences under an address were set."""
 
 
-class AgentMarks(NamedTuple):
+class AgentAnnotations(NamedTuple):
     """The name, note and flags that the user has set on one agent."""
 
     name: str = ""
@@ -40,11 +40,11 @@ class UserMarks(NamedTuple):
     error: str = ""
     """Why the marks could not be read or saved."""
 
-    def for_agent(self, key: str) -> AgentMarks:
+    def get_agent_annotations(self, key: str) -> AgentAnnotations:
         fields = self.by_key.get(key)
         if fields is None:
             return _NO_MARKS
-        return AgentMarks(
+        return AgentAnnotations(
             self.get_saved_preference("name", key),
             self.get_saved_preference("note", key),
             fields.get("pinned") is True,
@@ -68,10 +68,10 @@ class UserMarks(NamedTuple):
         return UserMarks({name: fields for name, fields in {**self.by_key, key: merged}.items() if fields})
 
 
-_NO_MARKS = AgentMarks()
+_NO_MARKS = AgentAnnotations()
 
 
-class MarksFile:
+class UserPreferencesFile:
     """Reads and updates `marks.json`, which holds the user's names, pins, notes and theme."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
@@ -90,7 +90,7 @@ class MarksFile:
         except OSError as error:
             return UserMarks(error=f"{self.path} could not be read: {error.strerror}")
 
-    def update(self, key: str, values: Mapping[str, object]) -> str:
+    def update_preferences(self, key: str, values: Mapping[str, object]) -> str:
         """Merge `values` into the preferences stored for `key`. Returns an error message, or "" on success."""
         try:
             with self._file.hold_lock():

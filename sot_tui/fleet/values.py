@@ -11,7 +11,7 @@ from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a 
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
-from sot_tui.fleet.merges import MergeProgress  # noqa: TC001  (as above)
+from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
@@ -164,7 +164,7 @@ class PromptQueue(NamedTuple):
     """The agent's list key if a prompt could not be delivered and the user must act."""
 
 
-class Request(NamedTuple):
+class PendingAgentRequest(NamedTuple):
     """A permission request or question that awaits the user's answer. All strings except the id are untrusted."""
 
     id: str
@@ -211,7 +211,7 @@ class MailCountStatus(Enum):
     FAULT = "could not be counted"
 
 
-class Mail(NamedTuple):
+class InboxSummary(NamedTuple):
     """The message counts and open questions of one inbox."""
 
     trust: MailCountStatus = MailCountStatus.UNKNOWN
@@ -227,7 +227,7 @@ class Mail(NamedTuple):
     """Messages to the user that a poll has listed but the user has not opened; 0 for other handles."""
     waiting_since: str = ""
     """The timestamp of the oldest `waiting` message."""
-    questions: tuple[Request, ...] = ()
+    questions: tuple[PendingAgentRequest, ...] = ()
     """The open questions to the user, oldest first; empty for other handles."""
     not_news: int = 0
     """How many of the unread and waiting messages are questions that are answered, or shown as needs."""
@@ -254,7 +254,7 @@ class RegistryReadStatus(Enum):
     UNREADABLE = "unreadable"
 
 
-class RegistryState(NamedTuple):
+class RegistryReadResult(NamedTuple):
     """Whether the registry could be read, and its protocol version."""
 
     reading: RegistryReadStatus = RegistryReadStatus.NOT_YET
@@ -269,7 +269,7 @@ class RegistryState(NamedTuple):
     """The comm home does not exist."""
 
 
-class LockPhase(Enum):
+class RegistryLockPhase(Enum):
     """The condition of the registry lock file."""
 
     UNKNOWN = "not looked at yet"
@@ -281,10 +281,10 @@ class LockPhase(Enum):
     UNREADABLE = "could not be read"
 
 
-class LockState(NamedTuple):
+class RegistryLockState(NamedTuple):
     """The registry lock as last inspected. Inspecting neither takes the lock nor writes anything."""
 
-    phase: LockPhase = LockPhase.UNKNOWN
+    phase: RegistryLockPhase = RegistryLockPhase.UNKNOWN
     record: str = ""
     """The lock file's single line, verbatim."""
     holder: str = ""
@@ -309,7 +309,7 @@ class LockState(NamedTuple):
     @property
     def status_label(self) -> str:
         """The word to display for a registry lock that exists: "held", or "unreadable" if its file cannot be read."""
-        return "unreadable" if self.phase is LockPhase.UNREADABLE else "held"
+        return "unreadable" if self.phase is RegistryLockPhase.UNREADABLE else "held"
 
     @property
     def is_stuck(self) -> bool:
@@ -318,16 +318,20 @@ class LockState(NamedTuple):
         False until it has been inspected twice, because a single inspection may coincide with a brief write.
         """
         return (
-            self.phase not in {LockPhase.UNKNOWN, LockPhase.FREE} and self.looks > 1 and self.age_s >= STUCK_LOCK_SECS
+            self.phase not in {RegistryLockPhase.UNKNOWN, RegistryLockPhase.FREE}
+            and self.looks > 1
+            and self.age_s >= STUCK_LOCK_SECS
         )
 
 
-def merge_lock_inspection(previous: LockState, current: LockState, mono: float) -> LockState:
+def update_lock_state_from_inspection(
+    previous: RegistryLockState, current: RegistryLockState, mono: float
+) -> RegistryLockState:
     """Return the registry lock's state after a new inspection, with its age and inspection count updated.
 
     `current` is the new inspection, made at monotonic time `mono`. The count restarts if the lock has changed.
     """
-    if current.phase is LockPhase.FREE:
+    if current.phase is RegistryLockPhase.FREE:
         return current
     if (current.phase, current.record) != (previous.phase, previous.record):
         return current._replace(looks=1, first_mono=mono)
@@ -336,11 +340,11 @@ def merge_lock_inspection(previous: LockState, current: LockState, mono: float) 
     return current._replace(looks=previous.looks + 1, first_mono=previous.first_mono, age_s=age)
 
 
-class LockCleared(NamedTuple):
+class RegistryLockRemoval(NamedTuple):
     """Records that the registry lock of a dead process was removed, and by whom."""
 
     record: str
-    """The removed lock's `LockState.record`."""
+    """The removed lock's `RegistryLockState.record`."""
     by: str
     """The text after "cleared by": you, sot-tui, another process (HOST pid N), or hand."""
     at: float
@@ -354,7 +358,7 @@ class ServiceFailure(NamedTuple):
     since: float
 
 
-class Snooze(NamedTuple):
+class AgentStateWhenSnoozed(NamedTuple):
     """An agent's state and mail when the user snoozed it. The snooze lasts while they are unchanged."""
 
     state: str = ""
@@ -365,7 +369,7 @@ class Snooze(NamedTuple):
     """The timestamp of the oldest unread message, so that the same number of new messages ends the snooze."""
 
 
-class WakeFailure(NamedTuple):
+class MailNoticeFailure(NamedTuple):
     """Why an agent with unread mail has not been notified of it, and since when."""
 
     reason: str
@@ -396,13 +400,13 @@ class Fleet(NamedTuple):
     revision: int = 0
     agents: Mapping[str, Agent] = MappingProxyType({})
     """The entries from the last successful registry read, sorted by handle."""
-    mail: Mapping[str, Mail] = MappingProxyType({})
-    registry: RegistryState = RegistryState()
-    lock: LockState = LockState()
+    mail: Mapping[str, InboxSummary] = MappingProxyType({})
+    registry: RegistryReadResult = RegistryReadResult()
+    lock: RegistryLockState = RegistryLockState()
     faults: tuple[ServiceFailure, ...] = ()
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
-    aside: Mapping[str, Snooze] = MappingProxyType({})
+    aside: Mapping[str, AgentStateWhenSnoozed] = MappingProxyType({})
     """Snoozes by handle. Each applies only while the agent's state and mail are unchanged."""
     stance: EngineRole = EngineRole.HOST
     stance_why: str = ""
@@ -411,21 +415,21 @@ class Fleet(NamedTuple):
     """The number of events logged so far."""
     rows: Mapping[str, RowSnapshot] = MappingProxyType({})
     """The local daemon's rows by id, sorted by slug."""
-    unwoken: Mapping[str, WakeFailure] = MappingProxyType({})
+    unwoken: Mapping[str, MailNoticeFailure] = MappingProxyType({})
     """Why the rows with unread mail are not woken, by handle."""
     sessions: Mapping[str, Session] = MappingProxyType({})
     """The sessions discovered on this machine, by the list key of the entry that each belongs to."""
     links: Mapping[str, HandleSessionLink] = MappingProxyType({})
     """The session and process linked to each handle."""
-    requests: Mapping[str, Request] = MappingProxyType({})
+    requests: Mapping[str, PendingAgentRequest] = MappingProxyType({})
     """Pending requests by id, oldest first."""
     away: bool = False
     """Away mode is on, so hooks that hide their dialog wait for an answer from the dashboard."""
-    lock_cleared: LockCleared | None = None
+    lock_cleared: RegistryLockRemoval | None = None
     """Who cleared the last dead lock that this engine saw."""
     queues: Mapping[str, PromptQueue] = MappingProxyType({})
     """The non-empty prompt queues, by `fleet.prompts.get_prompt_queue_key`."""
-    merges: Mapping[str, MergeProgress] = MappingProxyType({})
+    merges: Mapping[str, MergeQueueEntry] = MappingProxyType({})
     """The waiting, running and recently finished merges by id, in queue order."""
     git: Mapping[str, GitStatus] = MappingProxyType({})
     """The git status of the folders of this machine's agents. Empty while no dashboard is open."""
@@ -436,9 +440,9 @@ class Fleet(NamedTuple):
     address_host: str = ""
     """The host name that ends this machine's generated addresses. Unlike `host`, it ignores `SOT_SELF_HOST`."""
 
-    def get_mail(self, handle: str) -> Mail:
-        """Return the mail counts of an address (handle), or an empty `Mail` if its inbox has not been counted."""
+    def get_mail(self, handle: str) -> InboxSummary:
+        """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""
         return self.mail.get(handle, _NO_MAIL)
 
 
-_NO_MAIL = Mail()
+_NO_MAIL = InboxSummary()

@@ -10,7 +10,7 @@ from __future__ import annotations
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.values import WakeFailure
+from sot_tui.fleet.values import MailNoticeFailure
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -26,23 +26,29 @@ REWRITE_SECS = 10.0
 """The interval between writes when nothing has changed."""
 
 
-def read_wake_failures(home: CommHome, environ: Mapping[str, str]) -> dict[str, WakeFailure]:
+def read_mail_notice_failures(home: CommHome, environ: Mapping[str, str]) -> dict[str, MailNoticeFailure]:
     """Return why each agent has not been notified of its mail, by address. Empty if the file is missing or stale."""
-    contents = JsonFile(home.disk, paths.mail_wake_status_path(environ), FILE_LIMIT).read_fields_or_empty()
+    contents = JsonFile(home.disk, paths.mail_wake_blockers_file_path(environ), FILE_LIMIT).read_fields_or_empty()
     stored, at = contents.get(home.path), contents.get("at")
     if not isinstance(stored, dict) or not isinstance(at, (int, float)) or home.clock.now() - at > FRESH_SECS:
         return {}
-    return {handle: failure for handle, value in stored.items() if (failure := _parse_wake_failure(value)) is not None}
+    return {
+        handle: failure
+        for handle, value in stored.items()
+        if (failure := _parse_mail_notice_failure(value)) is not None
+    }
 
 
-def write_wake_failures(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, WakeFailure]) -> None:
+def write_mail_notice_failures(
+    home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, MailNoticeFailure]
+) -> None:
     """Store why each agent has not been notified of its unread mail. Raises UnreadableError."""
     contents = {"at": home.clock.now(), home.path: {handle: value._asdict() for handle, value in by_handle.items()}}
-    JsonFile(home.disk, paths.mail_wake_status_path(environ)).save(contents)
+    JsonFile(home.disk, paths.mail_wake_blockers_file_path(environ)).write_or_raise_user_error(contents)
 
 
-def _parse_wake_failure(stored: Any) -> WakeFailure | None:
+def _parse_mail_notice_failure(stored: Any) -> MailNoticeFailure | None:
     if not isinstance(stored, dict):
         return None
     reason, since = stored.get("reason"), stored.get("since")
-    return WakeFailure(reason, since) if isinstance(reason, str) and isinstance(since, (int, float)) else None
+    return MailNoticeFailure(reason, since) if isinstance(reason, str) and isinstance(since, (int, float)) else None

@@ -25,7 +25,7 @@ EXPIRY_S = 30 * 86400
 """A repository is forgotten when nothing has been asked about it for this long."""
 
 
-class CachedRepository(NamedTuple):
+class CachedRepositoryPullRequests(NamedTuple):
     """The known pull requests of one local clone, newest first."""
 
     address: GitHubRepository = GitHubRepository()
@@ -47,23 +47,23 @@ class FolderPullRequestLink(NamedTuple):
     head: str = ""
 
 
-class CacheContents(NamedTuple):
+class PullRequestCacheContents(NamedTuple):
     """The contents of the pull request cache.
 
     `repositories` is keyed by git folder. `links` maps each agent's folder to its pull request.
     """
 
-    repositories: dict[str, CachedRepository]
+    repositories: dict[str, CachedRepositoryPullRequests]
     links: dict[str, FolderPullRequestLink]
 
-    def status_by_folder(self) -> dict[str, PullRequestStatus]:
+    def get_pull_request_status_by_folder(self) -> dict[str, PullRequestStatus]:
         """Return the status of each agent folder that has a pull request or a fetch error.
 
         The pull requests' commit lists are left out, because they are long.
         """
         statuses = {}
         for folder, link in self.links.items():
-            cached = self.repositories.get(link.git_dir, CachedRepository())
+            cached = self.repositories.get(link.git_dir, CachedRepositoryPullRequests())
             pull = next((pull._replace(commits=()) for pull in cached.pulls if pull.number == link.number), None)
             if pull or cached.error:
                 statuses[folder] = PullRequestStatus(pull, link.head, cached.fetched_at, cached.error)
@@ -79,16 +79,16 @@ class PullRequestCache:
         self._file = JsonFile(home.disk, f"{folder}/pull-requests.json")
         self._legacy_file = JsonFile(home.disk, f"{folder}/pulls.json")
 
-    def read(self) -> CacheContents:
+    def read(self) -> PullRequestCacheContents:
         """Return everything that is cached. A damaged file counts as empty."""
-        contents = self._file.read_or_default(_parse_contents, None)
+        contents = self._file.read_or_default(_parse_pull_request_cache, None)
         return (
-            self._legacy_file.read_or_default(_parse_legacy_contents, CacheContents({}, {}))
+            self._legacy_file.read_or_default(_parse_legacy_pull_request_cache, PullRequestCacheContents({}, {}))
             if contents is None
             else contents
         )
 
-    def file_version(self) -> tuple[int, int] | None:
+    def read_file_change_token(self) -> tuple[int, int] | None:
         """Return a value that changes whenever the file is written, or None if there is no file."""
         try:
             status = os.stat(self._file.path)
@@ -97,11 +97,11 @@ class PullRequestCache:
         return status.st_ino, status.st_mtime_ns
 
     @contextmanager
-    def edit_under_lock(self) -> Iterator[CacheContents]:
+    def edit_under_lock(self) -> Iterator[PullRequestCacheContents]:
         """Lock the file and yield its contents, then write them back if they were changed. Raises OSError."""
         with self._file.hold_lock():
             before = self.read()
-            contents = CacheContents(dict(before.repositories), dict(before.links))
+            contents = PullRequestCacheContents(dict(before.repositories), dict(before.links))
             yield contents
             if contents != before:
                 self._write_without_expired(contents)
@@ -118,7 +118,7 @@ class PullRequestCache:
                 )
                 contents.repositories[link.git_dir] = cached._replace(pulls=tuple(pulls))
 
-    def _write_without_expired(self, contents: CacheContents) -> None:
+    def _write_without_expired(self, contents: PullRequestCacheContents) -> None:
         now = self._clock.now()
         repositories = {
             git_dir: cached._asdict() | {"address": [*cached.address], "pulls": [*map(_encode_record, cached.pulls)]}
@@ -133,7 +133,7 @@ def _encode_record(record: PullRequest | FolderPullRequestLink) -> dict[str, obj
     return {key: list(value) if isinstance(value, tuple) else value for key, value in record._asdict().items()}
 
 
-def _parse_record(empty: _Record, fields: dict[str, Any]) -> _Record:
+def _parse_named_tuple(empty: _Record, fields: dict[str, Any]) -> _Record:
     """Convert the JSON object `fields` to a named tuple of the same class as `empty`.
 
     Each value in `empty` gives that field's type and default.
@@ -145,30 +145,32 @@ def _parse_record(empty: _Record, fields: dict[str, Any]) -> _Record:
     return type(empty)(*values)
 
 
-def _parse_contents(fields: dict[str, Any]) -> CacheContents | None:
+def _parse_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents | None:
     repositories = {
-        git_dir: CachedRepository(
+        git_dir: CachedRepositoryPullRequests(
             GitHubRepository(*map(str, cached["address"])),
             float(cached["polled_at"]),
             float(cached["fetched_at"]),
             str(cached["error"]),
-            tuple(_parse_record(PullRequest(0), pull) for pull in cached["pulls"]),
+            tuple(_parse_named_tuple(PullRequest(0), pull) for pull in cached["pulls"]),
         )
         for git_dir, cached in fields["repositories"].items()
     }
-    links = {folder: _parse_record(FolderPullRequestLink(), link) for folder, link in fields["links"].items()}
-    return CacheContents(repositories, links)
+    links = {folder: _parse_named_tuple(FolderPullRequestLink(), link) for folder, link in fields["links"].items()}
+    return PullRequestCacheContents(repositories, links)
 
 
-def _parse_legacy_contents(fields: dict[str, Any]) -> CacheContents:
+def _parse_legacy_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents:
     repositories = {
-        git_dir: CachedRepository(
+        git_dir: CachedRepositoryPullRequests(
             GitHubRepository(),
             float(polled_at),
             float(fetched_at),
             str(error),
-            tuple(_parse_record(PullRequest(0), dict(zip(PullRequest._fields, pull, strict=False))) for pull in pulls),
+            tuple(
+                _parse_named_tuple(PullRequest(0), dict(zip(PullRequest._fields, pull, strict=False))) for pull in pulls
+            ),
         )
         for git_dir, (polled_at, fetched_at, error, pulls, *_) in fields.items()
     }
-    return CacheContents(repositories, {})
+    return PullRequestCacheContents(repositories, {})

@@ -26,7 +26,7 @@ def describe_pull_request(pull: PullRequest, *, name_checks: bool = True, is_at_
     return ", ".join(filter(None, parts))
 
 
-def describe_status(status: PullRequestStatus, now: float, *, detailed: bool = False) -> str:
+def describe_pull_request_status(status: PullRequestStatus, now: float, *, detailed: bool = False) -> str:
     """Describe a folder's pull request; empty if it has none. Data that is a minute old or more shows its age.
 
     `detailed` adds the names of failed checks, the link, and any error from GitHub.
@@ -55,7 +55,7 @@ def describe_new_feedback(pull: PullRequest) -> str:
     return f"PR #{pull.number}: {', '.join(filter(None, parts))}"
 
 
-def format_badge(status: PullRequestStatus) -> str:
+def format_pull_request_badge(status: PullRequestStatus) -> str:
     """Return a pull request's number with a symbol for its checks, such as `#7✗`. `?` means that the fetch failed."""
     if (pull := status.pull) is None:
         return ""

@@ -96,7 +96,7 @@ class TranscriptArchive:
         extra_folders = config.load_config(self.environ, self.home.disk).get_str("agent_folders")
         for agent, folder in SessionScanner(self.home, self.environ, extra_folders).find_config_folders():
             if transcript_format := FORMATS.get(agent):
-                self.names |= CachedFileReader(self.home.disk).read(
+                self.names |= CachedFileReader(self.home.disk).read_and_parse(
                     f"{folder}/{transcript_format.names}", parse_thread_names, end=True
                 )
                 for name, depth in transcript_format.trees:
@@ -215,7 +215,7 @@ class TranscriptArchive:
         return ""
 
 
-def parse_events(file: TranscriptFile, lines: Iterable[tuple[int, bytes]]) -> Iterator[TranscriptEvent]:
+def parse_transcript_events(file: TranscriptFile, lines: Iterable[tuple[int, bytes]]) -> Iterator[TranscriptEvent]:
     """Parse the given transcript lines into events. A sub-agent's transcript yields none."""
     for number, line in lines:
         record = parse_json_object(line)

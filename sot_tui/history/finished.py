@@ -15,7 +15,7 @@ from sot_tui.agents.transcripts import events, text_search
 from sot_tui.base import clock
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.history import merge_status, search
-from sot_tui.history.files import parse_events
+from sot_tui.history.files import parse_transcript_events
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -45,7 +45,7 @@ class FinishedTurn(NamedTuple):
         return " · ".join(part for part in (clock.format_duration(self.secs), files, state) if part)
 
 
-class TurnGroup(NamedTuple):
+class FinishedTurnGroup(NamedTuple):
     """The finished turns of one project in one period, newest first."""
 
     period: str
@@ -55,7 +55,7 @@ class TurnGroup(NamedTuple):
 
 def list_finished_turns(
     archive: TranscriptArchive, *, only_today: bool = False, period_starts: tuple[float, float] | None = None
-) -> list[TurnGroup]:
+) -> list[FinishedTurnGroup]:
     """Return the turns that agents finished this week, grouped by project, with today's groups first.
 
     `period_starts` overrides the times at which today and the week began. By default they are local midnight and
@@ -66,7 +66,7 @@ def list_finished_turns(
     files = (file for file in archive.list_files() if file.modified_at >= since and is_valid_conversation_id(file.id))
     # Deduplicate by key, because not every forked conversation marks the turns that it copied.
     turns = {key: turn for file in files for key, turn in _read_finished_turns(archive, file) if turn.ended >= since}
-    get_branch = cache(partial(merge_status.BranchHistory, since=since))
+    get_branch = cache(partial(merge_status.BranchMergeHistory, since=since))
     keyed_turns = []
     for turn in sorted(turns.values(), key=lambda turn: -turn.ended):
         if not archive.stopped:
@@ -74,7 +74,7 @@ def list_finished_turns(
             changed, state = branch.get_turn_files_and_merge_status(turn.files, turn.hit.at, turn.ended)
             keyed_turns.append(((turn.ended < today, branch.project), turn._replace(files=changed, state=state)))
     return [
-        TurnGroup(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])
+        FinishedTurnGroup(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])
         for (earlier, project), members in groupby(sorted(keyed_turns, key=lambda item: item[0]), lambda item: item[0])
     ]
 
@@ -82,7 +82,7 @@ def list_finished_turns(
 def _read_finished_turns(archive: TranscriptArchive, file: TranscriptFile) -> Iterator[tuple[object, FinishedTurn]]:
     folder = branch = ""
     turn_events: list[TranscriptEvent] = []
-    for event in parse_events(file, archive.read_lines(file, with_work=True)):
+    for event in parse_transcript_events(file, archive.read_lines(file, with_work=True)):
         if event.kind == events.FOLDER:
             folder = event.text[:4096]
         elif event.kind == events.BRANCH:

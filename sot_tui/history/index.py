@@ -19,7 +19,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.history.files import TranscriptArchive, TranscriptEvent, parse_events
+from sot_tui.history.files import TranscriptArchive, TranscriptEvent, parse_transcript_events
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -132,7 +132,7 @@ def _sync_index(archive: TranscriptArchive, db: Connection) -> int:
     db.executemany("delete from files where id = ?", stale_rows)
     db.executemany("delete from said where rowid = ?", stale_rows)
     for count, file in enumerate(file for file in files.values() if file.version not in known):
-        words, messages = _extract_words(archive, file)
+        words, messages = _extract_words_and_messages(archive, file)
         row = db.execute("insert into files values (null, ?, ?)", [file.version, messages]).lastrowid
         db.execute("insert into said (rowid, words) values (?, ?)", [row, words])
         if count % 200 == 0:
@@ -141,7 +141,7 @@ def _sync_index(archive: TranscriptArchive, db: Connection) -> int:
     return len(files)
 
 
-def _extract_words(archive: TranscriptArchive, file: TranscriptFile) -> tuple[str, str | None]:
+def _extract_words_and_messages(archive: TranscriptArchive, file: TranscriptFile) -> tuple[str, str | None]:
     """Return what the search index stores for a transcript: its distinct words, and its messages as JSON.
 
     The messages are None unless the conversation is short.
@@ -149,7 +149,7 @@ def _extract_words(archive: TranscriptArchive, file: TranscriptFile) -> tuple[st
     words: set[str] = set()
     messages: list[TranscriptEvent] = []
     word_chars, chars, kinds = 0, 0, {FOLDER, *SEARCHABLE_KINDS}
-    for event in parse_events(file, archive.read_lines(file)):
+    for event in parse_transcript_events(file, archive.read_lines(file)):
         if event.kind in kinds:
             if word_chars + len(event.text) > _MAX_WORD_CHARS:
                 return _ALWAYS_READ, None

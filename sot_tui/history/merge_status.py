@@ -34,7 +34,7 @@ def locate_removed_worktree(folder: str) -> tuple[str, str]:
     return (top, repository) if top and not os.path.isdir(folder) and os.path.isdir(repository) else ("", "")
 
 
-class BranchHistory:
+class BranchMergeHistory:
     """The commits and uncommitted files of one branch since a given time, used to tell whether a turn was merged."""
 
     def __init__(self, folder: str, name: str, since: float) -> None:
@@ -68,26 +68,26 @@ class BranchHistory:
         ref, base = f"refs/heads/{name}", f"refs/heads/{self._base}"
         squashed = [item for item in refs if item.rpartition("/")[0] == f"{landed.SQUASHED_REFS}/{name}"]
         if ref in refs:
-            self._commits = _list_commits(top, since, ref, *squashed)
-            self._own_commits = _list_commits(top, since, "-g", "--grep-reflog=^commit", ref)
+            self._commits = _read_git_log_commits(top, since, ref, *squashed)
+            self._own_commits = _read_git_log_commits(top, since, "-g", "--grep-reflog=^commit", ref)
         if name == self._base:
             self._base = ""
             return ""
         reader = GitReader(top)
         target = branch_refs.read_branch_refs(reader, self._base)
-        merges = _find_merge_ranges(top, name, base, since)
+        merges = _find_merged_commit_ranges(top, name, base, since)
         comparisons = [
-            landed.compare_with_target(reader, self._base, tip, name if item == ref else "")
+            landed.compare_commit_with_target_branch(reader, self._base, tip, name if item == ref else "")
             for item in (*[ref] * (ref in refs), *squashed, *[new for _, new in merges if ref not in refs])
             if (tip := reader.read_output_text("rev-parse", "-q", "--verify", item))
         ]
         self._unmerged = {commit for item in comparisons for commit in (*item.unmerged, *item.reverted)}
         if ref not in refs:
-            merged = [_list_commits(top, since, f"{old}..{new}") for old, new in merges]
+            merged = [_read_git_log_commits(top, since, f"{old}..{new}") for old, new in merges]
             for commits in merged:
                 ids = [commit.id for commit in reversed(commits) if commit.id not in self._unmerged]
                 self._unmerged.update(landed.find_reverted_commits(reader, target.commit, ids))
-            merged += [_list_commits(top, since, item, "--not", base, *target.remotes) for item in squashed]
+            merged += [_read_git_log_commits(top, since, item, "--not", base, *target.remotes) for item in squashed]
             self._commits = self._own_commits = [commit for commits in merged for commit in commits]
             return NOT_MERGED if self._unmerged else MERGED if merged else UNKNOWN
         # Exclude commits that came from the base: they may touch the same files, and are always merged.
@@ -129,7 +129,7 @@ def _run_git(folder: str, *args: str) -> str:
     return os.fsdecode(result.out)
 
 
-def _find_merge_ranges(top: str, name: str, base: str, since: str) -> list[tuple[str, str]]:
+def _find_merged_commit_ranges(top: str, name: str, base: str, since: str) -> list[tuple[str, str]]:
     """Return a (from, to) pair of commits for each time that branch `name` was merged into `base`.
 
     The reflog is read too, because a fast-forward leaves no merge commit.
@@ -141,7 +141,7 @@ def _find_merge_ranges(top: str, name: str, base: str, since: str) -> list[tuple
     return [(old, new) for new, old in fast_forwards] + merges
 
 
-def _list_commits(top: str, *args: str) -> list[_LoggedCommit]:
+def _read_git_log_commits(top: str, *args: str) -> list[_LoggedCommit]:
     """Return the commits that `git log` selects with `args`, newest first.
 
     The log format starts each commit's line with a slash, to distinguish it from the file paths that follow.

@@ -13,7 +13,7 @@ from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.text_search import contains_all_terms, make_excerpt
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.history import index
-from sot_tui.history.files import TranscriptEvent, parse_events
+from sot_tui.history.files import TranscriptEvent, parse_transcript_events
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -47,7 +47,7 @@ def search_conversations(
     files, seen = archive.list_files(), set()
     wanted_id = terms[0] if len(terms) == 1 and re.fullmatch(r"[0-9a-f]{8}[0-9a-f-]*", terms[0]) else ""
     matching_names = {key: name for key, name in archive.names.items() if terms and contains_all_terms(name, terms)}
-    index_reader, read_bytes, needle = None, 0, _longest_unescaped_fragment(terms)
+    index_reader, read_bytes, needle = None, 0, _find_longest_json_safe_fragment(terms)
     hit: ConversationHit | None = None
     try:
         for number, file in enumerate(files):
@@ -98,20 +98,20 @@ def _find_first_hit(
 ) -> ConversationHit | None:
     head: list[tuple[int, bytes]] = []
     for event in (
-        parse_events(file, _filter_lines_that_may_match(archive.read_lines(file), terms, head))
+        parse_transcript_events(file, _filter_lines_that_may_match(archive.read_lines(file), terms, head))
         if stored is None
         else stored
     ):
         if event.kind in events.SEARCHABLE_KINDS and contains_all_terms(event.text, terms):
-            header = _find_folder_and_first_prompt(stored or parse_events(file, head))
+            header = _find_folder_and_first_prompt(stored or parse_transcript_events(file, head))
             if not stored and not all(header):
-                header = _find_folder_and_first_prompt(parse_events(file, archive.read_lines(file)))
+                header = _find_folder_and_first_prompt(parse_transcript_events(file, archive.read_lines(file)))
             details = (event.kind, make_excerpt(event.text, terms), event.line, parse_timestamp(event.timestamp))
             return ConversationHit(file, header[0], header[1], *details) if any(header) else None
     return None
 
 
-def _longest_unescaped_fragment(terms: tuple[str, ...]) -> bytes:
+def _find_longest_json_safe_fragment(terms: tuple[str, ...]) -> bytes:
     """Return the longest piece of the search terms that looks the same after JSON encoding.
 
     Transcripts can be searched for this piece without parsing them.
@@ -127,7 +127,7 @@ def _filter_lines_that_may_match(
 
     As a side effect, the file's first lines are appended to `head`, whether they match or not.
     """
-    needle = _longest_unescaped_fragment(terms)
+    needle = _find_longest_json_safe_fragment(terms)
     head_bytes_left, is_non_ascii = _HEAD_BYTES, not needle and not "".join(terms).isascii()
     for numbered in lines:
         line = numbered[1]

@@ -17,26 +17,26 @@ if TYPE_CHECKING:
     from sot_tui.agents.conversations import PastConversation
 
 
-def _substitute_folders_root(environ: Mapping[str, str]) -> str:
+def _get_substitute_folders_parent(environ: Mapping[str, str]) -> str:
     return f"{paths.home_folder(environ)}/conversations"
 
 
-def path_for_conversation(environ: Mapping[str, str], conversation: PastConversation) -> str:
+def make_substitute_folder_path(environ: Mapping[str, str], conversation: PastConversation) -> str:
     """Return the folder in which to resume a conversation whose own working folder cannot be used.
 
     The path is the same on each resume, but new for each fork.
     """
     name = conversation.id[-8:] + f"-fork-{os.urandom(2).hex()}" * conversation.fork  # Codex ids begin with a timestamp
-    return f"{_substitute_folders_root(environ)}/{name}"
+    return f"{_get_substitute_folders_parent(environ)}/{name}"
 
 
-def create_folder(environ: Mapping[str, str], folder: str) -> None:
+def create_substitute_folder(environ: Mapping[str, str], folder: str) -> None:
     """Create the substitute working folder for resuming a conversation. Raises RefusedError on failure.
 
-    `folder` must be a path that `path_for_conversation` returned; any other is refused.
+    `folder` must be a path that `make_substitute_folder_path` returned; any other is refused.
     """
     parent, _, name = folder.rpartition("/")
-    if parent != _substitute_folders_root(environ) or not name.strip(".") or not name.isprintable():
+    if parent != _get_substitute_folders_parent(environ) or not name.strip(".") or not name.isprintable():
         raise RefusedError(f"{folder} is not a folder for a conversation")
     try:
         os.makedirs(folder, exist_ok=True)

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 _SPEAKERS = {events.USER: "You", events.MAIL: "Message", events.NAME: "Name"}
 
 
-def speaker_name(hit: ConversationHit, role: str) -> str:
+def get_message_author_name(hit: ConversationHit, role: str) -> str:
     """Return the name to show for who wrote a line of a conversation: `You` or the agent's name.
 
     Mail and conversation titles are shown as `Message` and `Name`.
@@ -19,7 +19,7 @@ def speaker_name(hit: ConversationHit, role: str) -> str:
     return _SPEAKERS.get(role, hit.file.source.format.table.name)
 
 
-def location_as_json(hit: ConversationHit) -> dict[str, object]:
+def serialize_search_hit_location(hit: ConversationHit) -> dict[str, object]:
     """Return the JSON fields that identify a conversation and a line in it."""
     file, agent = hit.file, hit.file.source.format.table.key
     return {"session_id": file.id, "agent": agent, "cwd": hit.folder or None, "file": file.path, "line": hit.line}

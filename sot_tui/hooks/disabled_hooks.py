@@ -24,35 +24,35 @@ if TYPE_CHECKING:
 _HOOKS_VARIABLE = "SOT_COMM_HOOKS"
 
 
-class HookBlocker(NamedTuple):
+class DisabledHooksReason(NamedTuple):
     """A reason why hooks do not run, and how to fix it."""
 
     reason: str
     fix: str
 
 
-def find_hook_blockers(home: CommHome, environ: Mapping[str, str], table: AgentDefinition) -> list[HookBlocker]:
+def find_hook_blockers(home: CommHome, environ: Mapping[str, str], table: AgentDefinition) -> list[DisabledHooksReason]:
     """Return every setting that disables an agent's hooks for a session started in the current folder."""
     from glob import glob  # noqa: PLC0415  (only this check needs it)
 
     user_files = [f"{table.config_folder(environ)}/{name}" for name in table.settings]
-    user_files += [f"{folder}/{name}" for folder in _project_folders() for name in table.project_settings]
+    user_files += [f"{folder}/{name}" for folder in _list_cwd_and_repository_root() for name in table.project_settings]
     managed = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
     blockers = [
-        HookBlocker(f"{key} in {path} switches hooks off", f"{fix_prefix}remove {key} from {shell_quote(path)}")
+        DisabledHooksReason(f"{key} in {path} switches hooks off", f"{fix_prefix}remove {key} from {shell_quote(path)}")
         for paths, extra_keys, fix_prefix in (
             (user_files, (), ""),
             (managed, table.managed_hooks_off, "ask your administrator to "),
         )
         for path in dict.fromkeys(paths)
-        for key in _find_disabling_keys(home, path, (*table.hooks_off, *extra_keys))
+        for key in _find_keys_that_disable_hooks(home, path, (*table.hooks_off, *extra_keys))
     ]
     if user_input.parse_bool(environ.get(_HOOKS_VARIABLE, "")) is False:
-        blockers.append(HookBlocker(f"{_HOOKS_VARIABLE}=off switches hooks off", f"unset {_HOOKS_VARIABLE}"))
+        blockers.append(DisabledHooksReason(f"{_HOOKS_VARIABLE}=off switches hooks off", f"unset {_HOOKS_VARIABLE}"))
     return blockers
 
 
-def _project_folders() -> list[str]:
+def _list_cwd_and_repository_root() -> list[str]:
     """Return the working folder and the root of its repository."""
     try:
         cwd = os.getcwd()
@@ -61,7 +61,7 @@ def _project_folders() -> list[str]:
     return [cwd, settings.project_root(cwd)]
 
 
-def _find_disabling_keys(home: CommHome, path: str, switches: tuple[tuple[str, object], ...]) -> list[str]:
+def _find_keys_that_disable_hooks(home: CommHome, path: str, switches: tuple[tuple[str, object], ...]) -> list[str]:
     """Return the keys in a settings file that are set to a value that disables hooks.
 
     `switches` maps each dotted key to its disabling value.
@@ -73,10 +73,10 @@ def _find_disabling_keys(home: CommHome, path: str, switches: tuple[tuple[str, o
             if path.endswith(".toml")
             else settings.read_effective_settings(home, path)
         )
-    return [key for key, value in switches if _get_dotted_key(contents, key) == value]
+    return [key for key, value in switches if _get_value_by_dotted_key(contents, key) == value]
 
 
-def _get_dotted_key(contents: object, key: str) -> object:
+def _get_value_by_dotted_key(contents: object, key: str) -> object:
     for part in key.split("."):
         contents = contents.get(part) if isinstance(contents, dict) else None
     return contents

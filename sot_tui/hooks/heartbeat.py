@@ -21,14 +21,14 @@ def is_heartbeat_due(home: CommHome, session: str) -> bool:
 
     Always True if `session` is empty.
     """
-    age = scratch.age_seconds(home, _heartbeat_file_name(session)) if session else None
+    age = scratch.get_file_age_seconds(home, _heartbeat_file_name(session)) if session else None
     return age is None or not 0 <= age < MIN_INTERVAL_SECS
 
 
-def record_heartbeat_check(home: CommHome, session: str) -> None:
+def record_heartbeat_check_time(home: CommHome, session: str) -> None:
     """Record that the session's heartbeat hook has just checked the registry, for its rate limit."""
     if session:
-        scratch.write(home, _heartbeat_file_name(session))
+        scratch.write_file(home, _heartbeat_file_name(session))
 
 
 def reset_heartbeat_rate_limit(home: CommHome, session: str) -> None:
@@ -37,7 +37,7 @@ def reset_heartbeat_rate_limit(home: CommHome, session: str) -> None:
     Its next run can then record at once that a dialog has closed.
     """
     if session:
-        scratch.remove(home, _heartbeat_file_name(session))
+        scratch.remove_file(home, _heartbeat_file_name(session))
 
 
 def _heartbeat_file_name(session: str) -> str:

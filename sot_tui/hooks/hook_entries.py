@@ -66,10 +66,11 @@ def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tu
     )
 
 
-def is_fully_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
+def are_required_hooks_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
     """Return whether an agent's settings already hold all of sot-tui's required hooks, up to date."""
     return (
-        _with_hook_entries(settings, required_hook_entries(settings, agent, notify=notify), agent, program) == settings
+        _with_hook_entries_installed(settings, required_hook_entries(settings, agent, notify=notify), agent, program)
+        == settings
     )
 
 
@@ -78,10 +79,12 @@ def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify
 
     Existing entries keep their position. Raises RefusedError for malformed settings.
     """
-    return _with_hook_entries(settings, list_hook_entries_to_install(settings, agent, notify=notify), agent, program)
+    return _with_hook_entries_installed(
+        settings, list_hook_entries_to_install(settings, agent, notify=notify), agent, program
+    )
 
 
-def _with_hook_entries(settings: Settings, entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
+def _with_hook_entries_installed(settings: Settings, entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
     remaining = {entry: _build_hook_handler(entry, agent, program) for entry in entries}
 
     def keep_handler_if_wanted(event: str, matcher: str, handler: Settings) -> Settings | None:
@@ -91,8 +94,8 @@ def _with_hook_entries(settings: Settings, entries: Iterable[HookSpec], agent: s
                 return handler
         return None
 
-    events = _transform_hook_handlers(settings, keep_handler_if_wanted)
-    return {**settings, "hooks": _append_handlers(events, remaining)}
+    events = _replace_our_hook_handlers(settings, keep_handler_if_wanted)
+    return {**settings, "hooks": _append_hook_handlers_to_events(events, remaining)}
 
 
 def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Settings:
@@ -107,7 +110,7 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
             return None
         return _without_notify_option(handler)
 
-    events = _transform_hook_handlers(settings, remove_or_keep_handler)
+    events = _replace_our_hook_handlers(settings, remove_or_keep_handler)
     result = {**settings, "hooks": events}
     if not events and settings.get("hooks"):
         del result["hooks"]
@@ -130,7 +133,7 @@ def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, n
             del remaining[entry]
         return handler
 
-    _transform_hook_handlers(settings, mark_entry_as_present)
+    _replace_our_hook_handlers(settings, mark_entry_as_present)
     return list(remaining)
 
 
@@ -142,13 +145,17 @@ def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify
         for entry in list_hook_entries_to_install(settings, agent, notify=notify)
     ]
     present: set[tuple[str, str]] = set()
-    _transform_hook_handlers(settings, lambda event, _, handler: present.add((event, handler["command"])))
+    _replace_our_hook_handlers(settings, lambda event, _, handler: present.add((event, handler["command"])))
     return present >= {(entry.event, f"{program} {entry.verb} {entry.words}") for entry in old_entries if entry.words}
 
 
-def entries_to_settings(entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
+def build_settings_from_hook_entries(entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
     """Build an agent's settings that contain only the given hooks, written as an install would write them."""
-    return {"hooks": _append_handlers({}, {entry: _build_hook_handler(entry, agent, program) for entry in entries})}
+    return {
+        "hooks": _append_hook_handlers_to_events(
+            {}, {entry: _build_hook_handler(entry, agent, program) for entry in entries}
+        )
+    }
 
 
 def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpec, str, str]]:
@@ -170,7 +177,7 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
         )
         return handler
 
-    _transform_hook_handlers(settings, collect_installed_entries)
+    _replace_our_hook_handlers(settings, collect_installed_entries)
     return matches
 
 
@@ -182,7 +189,9 @@ def build_hook_command(entry: HookSpec, program: str) -> str:
     return f"test -x {program}{_GUARD_SEPARATOR}{program} {entry.verb} {entry.words}"
 
 
-def _append_handlers(events: dict[str, list[Any]], handlers: dict[HookSpec, Settings]) -> dict[str, list[Any]]:
+def _append_hook_handlers_to_events(
+    events: dict[str, list[Any]], handlers: dict[HookSpec, Settings]
+) -> dict[str, list[Any]]:
     for entry, handler in handlers.items():
         group = {"matcher": entry.matcher} if entry.matcher else {}
         events.setdefault(entry.event, []).append({**group, "hooks": [handler]})
@@ -214,7 +223,7 @@ def _find_push_notifier_for_each_event(settings: Settings) -> dict[str, str]:
             owners[event] = _OTHER_PROGRAM
         return handler
 
-    _transform_hook_handlers(settings, record_push_notifier, is_ours=lambda _: True)
+    _replace_our_hook_handlers(settings, record_push_notifier, is_ours=lambda _: True)
     return owners
 
 
@@ -233,7 +242,7 @@ def _without_notify_option(handler: Settings) -> Settings:
     return {**handler, "command": command.removesuffix(_NOTIFY_SUFFIX), "timeout": plain.timeout_s}
 
 
-def _transform_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
+def _replace_our_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
     """Return the settings' hooks by event, with each sot-tui handler replaced by `keep(event, matcher, handler)`.
 
     A handler for which `keep` returns None is dropped, and so is any group or event left empty. The predicate `is_ours`
@@ -249,7 +258,7 @@ def _transform_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None)
         new_groups = [
             new_group
             for group in groups
-            if (new_group := _transform_group_handlers(event, group, keep, is_ours or _parse_handler_subcommand))
+            if (new_group := _replace_our_handlers_in_group(event, group, keep, is_ours or _parse_handler_subcommand))
             is not None
         ]
         if new_groups or not groups:
@@ -257,7 +266,7 @@ def _transform_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None)
     return events
 
 
-def _transform_group_handlers(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
+def _replace_our_handlers_in_group(event: str, group: Any, keep: Any, is_ours: Any) -> Any:
     """Return a group of hooks with each sot-tui handler replaced by `keep(event, matcher, handler)`.
 
     A group is the handlers that share one matcher. A handler is dropped if `keep` returns None. Returns None if the

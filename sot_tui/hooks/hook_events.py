@@ -50,7 +50,7 @@ def classify_prompt_sender(prompt: str) -> str:
     machine = (
         prompt.startswith(_MACHINE_PROMPT_PREFIXES)
         or _TASK_NOTIFICATION_TAG in prompt
-        or stop_feedback.is_recorded_notice(prompt)
+        or stop_feedback.is_stop_hook_feedback(prompt)
     )
     return MACHINE if machine else USER
 
@@ -63,7 +63,7 @@ def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, ses
     """
     entry = entry_updates.get_own_registry_entry(context)
     if (
-        stop_feedback.is_recorded_notice(prompt, stop_feedback.read_stop_hook_notices(home, session))
+        stop_feedback.is_stop_hook_feedback(prompt, stop_feedback.read_stop_hook_notices(home, session))
         and entry
         and entry.get("floor") is not None
     ):
@@ -80,7 +80,9 @@ def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, ses
 def summarize_question(event: HookInput) -> str:
     """Summarize an AskUserQuestion call in one line."""
     questions = [
-        text for item in event.get_object("tool_input").get_objects("questions") if (text := item.get_str("question"))
+        text
+        for item in event.get_object_field("tool_input").get_object_list_field("questions")
+        if (text := item.get_str("question"))
     ]
     suffix = f" (and {len(questions) - 1} more)" if len(questions) > 1 else ""
     return questions[0] + suffix if questions else "a question is open"
@@ -91,7 +93,7 @@ def record_question(home: CommHome, context: SessionIdentity, event: HookInput) 
     if entry_updates.get_own_registry_entry(context) is None:
         return ""
     if tool_use_id := event.get_str("tool_use_id"):
-        scratch.write(
+        scratch.write_file(
             home, scratch.question_marker_name(tool_use_id)
         )  # written first, because a stray marker is harmless
     return _update_session_status(
@@ -102,14 +104,14 @@ def record_question(home: CommHome, context: SessionIdentity, event: HookInput) 
     )
 
 
-def record_answer(home: CommHome, context: SessionIdentity, event: HookInput) -> str:
+def record_question_answered(home: CommHome, context: SessionIdentity, event: HookInput) -> str:
     """Record that the user answered, which resumes the turn. Does nothing if no hook recorded the question."""
     tool_use_id = event.get_str("tool_use_id")
-    if not tool_use_id or not scratch.exists(home, scratch.question_marker_name(tool_use_id)):
+    if not tool_use_id or not scratch.file_exists(home, scratch.question_marker_name(tool_use_id)):
         return ""
     line = _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, None, USER))
     if not line:
-        scratch.remove(home, scratch.question_marker_name(tool_use_id))
+        scratch.remove_file(home, scratch.question_marker_name(tool_use_id))
     return line
 
 
@@ -184,7 +186,7 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
     if entry is None:
         return
     if entry.get("dialog") is None:
-        heartbeat.record_heartbeat_check(home, session)
+        heartbeat.record_heartbeat_check_time(home, session)
     if should_mark_dialog_closed(entry) or _is_status_stale(entry, home.clock.now()):
         entry_updates.edit_registry_entry(
             home, context.name, context.row, apply_heartbeat_to_entry, RegistryLockTimeout.HEARTBEAT

@@ -44,7 +44,7 @@ class HookInput(NamedTuple):
         return get_str(self.fields, name)
 
     @property
-    def session(self) -> str:
+    def session_id(self) -> str:
         """The session id, from `session_id` or `sessionId`."""
         return self.get_str("session_id") or self.get_str("sessionId")
 
@@ -55,7 +55,7 @@ class HookInput(NamedTuple):
         """
         from binascii import crc32  # noqa: PLC0415  (only these two events need it)
 
-        tool_input = self.get_object("tool_input").fields
+        tool_input = self.get_object_field("tool_input").fields
         identity = (
             self.get_str("agent_id"),
             self.get_str("tool_name"),
@@ -68,21 +68,21 @@ class HookInput(NamedTuple):
         """Return whether a field is a string, even an empty one."""
         return isinstance(self.fields.get(name), str)
 
-    def is_true(self, name: str) -> bool:
+    def is_field_true(self, name: str) -> bool:
         return self.fields.get(name) is True
 
-    def get_object(self, name: str) -> HookInput:
+    def get_object_field(self, name: str) -> HookInput:
         """Return a nested object field; an empty object if it is missing."""
         value = self.fields.get(name)
         return HookInput(value if isinstance(value, dict) else {})
 
-    def get_objects(self, name: str) -> list[HookInput]:
+    def get_object_list_field(self, name: str) -> list[HookInput]:
         """Return the objects in a list field, skipping other items."""
         value = self.fields.get(name)
         return [HookInput(item) for item in value if isinstance(item, dict)] if isinstance(value, list) else []
 
 
-def read_input(descriptor: int, clock: Clock) -> bytes | InvalidHookInput:
+def read_hook_input(descriptor: int, clock: Clock) -> bytes | InvalidHookInput:
     """Read a hook's input until end of file, or for at most `INPUT_TIMEOUT_SECS`.
 
     Returns InvalidHookInput if the input is empty, too large or unreadable.
@@ -110,7 +110,7 @@ def read_input(descriptor: int, clock: Clock) -> bytes | InvalidHookInput:
     return b"".join(parts) if parts else InvalidHookInput("nothing came in")
 
 
-def parse_input(data: bytes) -> HookInput | InvalidHookInput:
+def parse_hook_input(data: bytes) -> HookInput | InvalidHookInput:
     if b"\\ud" in data or b"\\uD" in data:
         import re  # noqa: PLC0415  (only needed if the input has a surrogate escape)
 

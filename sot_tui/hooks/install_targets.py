@@ -32,7 +32,7 @@ class InstallTarget(NamedTuple):
     account: str = ""
 
     @property
-    def name(self) -> str:
+    def agent_key_and_account(self) -> str:
         """The agent's key for use in reports, plus its account if it has one: `claude (account work)`."""
         return f"{self.table.key} (account {self.account})" if self.account else self.table.key
 
@@ -41,16 +41,16 @@ class InstallTarget(NamedTuple):
         return self.table.config_folder(self.environ)
 
     @property
-    def path(self) -> str:
+    def hook_settings_path(self) -> str:
         """The settings file that holds the hooks."""
         return settings.user_settings_path(self.environ, self.table.key)
 
     @property
-    def title(self) -> str:
+    def agent_and_account_title(self) -> str:
         """The agent's display name, with the account unless it is the main one."""
         return f"{self.table.name} (account {self.account})" if self.account else self.table.name
 
-    def extra_files(self, *, sandbox: bool = False, with_plugin: bool = False) -> dict[str, str]:
+    def get_extra_files_to_install(self, *, sandbox: bool = False, with_plugin: bool = False) -> dict[str, str]:
         """Return the files to install besides the hooks, as a mapping from name to path.
 
         The sandbox rules and the plugin are included only if they are requested or already installed.
@@ -61,13 +61,13 @@ class InstallTarget(NamedTuple):
             *skills.SKILLS,
             self.table.extension,
             rules if with_rules else "",
-            *self._plugin_files(asked=with_plugin),
+            *self._list_plugin_files_to_install(asked=with_plugin),
         )
-        return {name: skills.install_path(self.environ, self.table.key, name) for name in names if name}
+        return {name: skills.get_skill_install_path(self.environ, self.table.key, name) for name in names if name}
 
-    def _plugin_files(self, *, asked: bool) -> tuple[str, ...]:
-        wanted = plugin.is_installed(self.folder) or (asked and not plugin.is_plugin_name_taken(self.folder))
-        return plugin.INSTALLED_FILES if plugin.is_supported_by_agent(self.table) and wanted else ()
+    def _list_plugin_files_to_install(self, *, asked: bool) -> tuple[str, ...]:
+        wanted = plugin.is_plugin_installed(self.folder) or (asked and not plugin.is_plugin_name_taken(self.folder))
+        return plugin.INSTALLED_FILES if plugin.is_plugin_supported_by_agent(self.table) and wanted else ()
 
 
 def list_targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
@@ -98,7 +98,9 @@ def install_hooks_for_new_account(
 
 
 def _copy_hooks_and_skills(home: CommHome, main: InstallTarget, target: InstallTarget) -> None:
-    main_settings, target_settings = (settings.read_settings(home, each.path).settings for each in (main, target))
+    main_settings, target_settings = (
+        settings.read_settings(home, each.hook_settings_path).settings for each in (main, target)
+    )
     # A backup means that the user may have uninstalled, which must not be undone.
     was_changed = any(name.endswith("Z.bak") for name in home.disk.listdir(target.folder))
     if (
@@ -125,10 +127,10 @@ def list_existing_targets(environ: Mapping[str, str]) -> list[InstallTarget]:
 def lacks_hooks(home: CommHome, target: InstallTarget, *, notify: bool) -> bool:
     """Return whether any hook is missing, or the settings cannot be read."""
     try:
-        current = settings.read_settings(home, target.path).settings
+        current = settings.read_settings(home, target.hook_settings_path).settings
         return bool(
             hook_entries.find_missing_hook_entries(
-                current, target.table.key, settings.quoted_executable(target.environ), notify=notify
+                current, target.table.key, settings.get_shell_quoted_executable_path(target.environ), notify=notify
             )
         )
     except SotError:
@@ -138,12 +140,14 @@ def lacks_hooks(home: CommHome, target: InstallTarget, *, notify: bool) -> bool:
 def install_hooks_and_skills(home: CommHome, target: InstallTarget, *, notify: bool) -> None:
     """Install the skills and hooks. Raises SotError, and writes nothing if the settings cannot be read."""
     require_permanent_install(target.environ)
-    settings.read_settings(home, target.path)
-    agent, program = target.table.key, settings.quoted_executable(target.environ)
-    for name, path in target.extra_files().items():
-        skills.install(home, path, name)
+    settings.read_settings(home, target.hook_settings_path)
+    agent, program = target.table.key, settings.get_shell_quoted_executable_path(target.environ)
+    for name, path in target.get_extra_files_to_install().items():
+        skills.install_skill(home, path, name)
     settings.edit_settings(
-        home, target.path, lambda current: hook_entries.with_hooks_installed(current, agent, program, notify=notify)
+        home,
+        target.hook_settings_path,
+        lambda current: hook_entries.with_hooks_installed(current, agent, program, notify=notify),
     )
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 SETTING_SOURCES = ("user", "project", "local")
 
 
-def plugin_name(table: AgentDefinition) -> str:
+def get_hooks_plugin_name(table: AgentDefinition) -> str:
     """Return the name of the plugin that carries sot-tui's hooks to an agent.
 
     The plugin is used for agents that cannot be given hooks through a command-line option.
@@ -31,7 +31,7 @@ def plugin_name(table: AgentDefinition) -> str:
     return f"sot-hooks-{table.key}"
 
 
-def find_installed_commands(
+def find_installed_hook_commands(
     home: CommHome,
     table: AgentDefinition,
     environ: Mapping[str, str],
@@ -58,19 +58,21 @@ def find_installed_commands(
 def are_only_plugin_hooks_allowed(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     """Return whether an administrator allows hooks to run only from plugins."""
     _, value = plugin.find_admin_managed_setting(
-        home, table, environ, start_options.get_start_options(table).plugin_hooks_only
+        home, table, environ, start_options.get_hook_loading_options(table).plugin_hooks_only
     )
     return value is True or (isinstance(value, list) and "hooks" in value)
 
 
-def is_hook_superseded(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], hook_args: str) -> bool:
+def is_hook_duplicated_in_user_settings(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], hook_args: str
+) -> bool:
     """Return whether this hook should do nothing, because the user's settings run another copy of it.
 
     That happens if hooks are installed after the agent started. Claude Code loads them at once, and skips a duplicate
     only if the commands are identical and neither comes from a plugin.
     """
     path = f"{table.config_folder(environ)}/{table.hooks_file}"
-    from_plugin = os.path.basename(environ.get("CLAUDE_PLUGIN_ROOT", "")) == plugin_name(table)
+    from_plugin = os.path.basename(environ.get("CLAUDE_PLUGIN_ROOT", "")) == get_hooks_plugin_name(table)
     with suppress(SotError):
         commands = [
             command
@@ -88,9 +90,11 @@ def _does_agent_load_user_hooks(home: CommHome, table: AgentDefinition, environ:
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed)
     from sot_tui.base import processes  # noqa: PLC0415
 
-    option = start_options.get_start_options(table).sources
+    option = start_options.get_hook_loading_options(table).sources
     agent = handle_links.find_ancestor_agent(home.procs.pid())[0]
-    is_limited = not agent or any(arg.partition("=")[0] == option for arg in processes.read_cmdline(agent))
+    is_limited = not agent or any(
+        arg.partition("=")[0] == option for arg in processes.read_arguments_or_process_name(agent)
+    )
     return bool(option) and not is_limited and not are_only_plugin_hooks_allowed(home, table, environ)
 
 

@@ -27,31 +27,36 @@ def set_up_new_mail_signal_file(home: CommHome, state: Mapping[str, str], event:
     After `/clear`, the new session keeps the old session's record of which mail it was already told about. It also
     keeps the flag that marks a turn as unfinished, which is still set if the user interrupted the turn with Esc.
     """
-    signal_file = mail_signals.get_mail_signal_file(home, state, event.session)
+    signal_file = mail_signals.get_mail_signal_file(home, state, event.session_id)
     previous_session = signal_file.create(handle_links.find_ancestor_agent(home.procs.pid())[0])
     if previous_session and event.get_str("source") == "clear":
-        announced_mail.copy_last_notice_record(home, previous_session, event.session)
-        if mail_signals.get_mail_signal_file(home, state, previous_session).has_flag(mail_signals.TURN):
-            signal_file.set_flag(mail_signals.TURN)
+        announced_mail.copy_last_notice_record(home, previous_session, event.session_id)
+        if mail_signals.get_mail_signal_file(home, state, previous_session).has_flag_file(mail_signals.TURN):
+            signal_file.create_flag_file(mail_signals.TURN)
     name = event.get_str("hook_event_name") or "SessionStart"
     return {"hookSpecificOutput": {"hookEventName": name, "watchPaths": [signal_file.path]}}
 
 
-def claim_mail_notice_if_due(home: CommHome, handle: str, event: HookInput) -> bool:
+def mark_mail_announced_if_notice_due(home: CommHome, handle: str, event: HookInput) -> bool:
     """Return whether to notify the agent of new mail now, and if so mark that mail as announced.
 
     Subagents, and agents started by another agent, are never notified.
     """
-    if not event.session or event.get_str("agent_id") or event.get_str("agentId") or event.is_true("is_interrupt"):
+    if (
+        not event.session_id
+        or event.get_str("agent_id")
+        or event.get_str("agentId")
+        or event.is_field_true("is_interrupt")
+    ):
         return False
-    count = announced_mail.count_unread_if_notice_is_due(home, handle, event.session)
+    count = announced_mail.count_unread_if_notice_is_due(home, handle, event.session_id)
     if (
         count is None
-        or _is_nested_agent(home.procs.pid())
+        or _was_started_by_another_agent(home.procs.pid())
         or handle_links.is_handle_used_by_other_agent(home, os.environ, handle)
     ):
         return False
-    return announced_mail.claim_right_to_send_notice(home, event.session, count)
+    return announced_mail.try_claim_unread_mail_notice(home, event.session_id, count)
 
 
 def build_mail_notice_hook_output(event: HookInput) -> dict[str, object]:
@@ -64,14 +69,14 @@ def build_mail_notice_hook_output(event: HookInput) -> dict[str, object]:
     return {"hookSpecificOutput": {"hookEventName": name, **context}} if name else context
 
 
-def _is_nested_agent(pid: int) -> bool:
+def _was_started_by_another_agent(pid: int) -> bool:
     """Return whether the agent above process `pid` was itself started by an agent of another kind.
 
     The usual check of a session's identity can miss this, because it knows only the agents that the protocol names.
     """
     kinds = set()
     for ancestor in processes.iter_ancestors(pid):
-        argv = processes.read_cmdline(ancestor)
+        argv = processes.read_arguments_or_process_name(ancestor)
         if processes.is_capsule_command(argv):
             break
         name = catalog.program_name_from_argv(argv)

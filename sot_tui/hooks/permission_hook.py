@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.doors.mail_signals import MailSignalFile
+    from sot_tui.agents.doors.mail_signals import NewMailSignalFile
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.hook_input import HookInput
 
@@ -43,7 +43,7 @@ class PermissionDialogWatcher:
         home: CommHome,
         environ: Mapping[str, str],
         table: AgentDefinition,
-        signal_file: MailSignalFile,
+        signal_file: NewMailSignalFile,
         event: HookInput,
     ) -> None:
         self._home, self.table, self.event, self._signal_file = home, table, event, signal_file
@@ -51,14 +51,14 @@ class PermissionDialogWatcher:
         self.started_at = self._opened_at = home.clock.now()
         self._agent_pid = handle_links.find_ancestor_agent(home.procs.pid())[0]
         self.is_hidden = table.hook_hides_dialog or event.get_str("hook_event_name") == "Elicitation"
-        self.has_agent_server = codex.SERVER in processes.read_cmdline(self._agent_pid)
+        self.has_agent_server = codex.SERVER in processes.read_arguments_or_process_name(self._agent_pid)
         """Whether the agent runs as a server, which is a better answer channel than this hook."""
-        self._agent_start_time = home.procs.start_time(self._agent_pid) if self._agent_pid else None
+        self._agent_start_time = home.procs.read_process_start_time(self._agent_pid) if self._agent_pid else None
         # If the session has several dialogs waiting, only this tool call's completion shows that this one was answered.
         mark = event.tool_call_hash(environ)
         if event.get_str("tool_name"):
-            signal_file.set_flag(mark)
-        self.mark = mark if signal_file.has_flag(mark) else ""
+            signal_file.create_flag_file(mark)
+        self.mark = mark if signal_file.has_flag_file(mark) else ""
 
     def wait_for_dialog(self) -> bool:
         """Wait for the agent to show the permission dialog. Return False if it goes on without one.
@@ -79,13 +79,16 @@ class PermissionDialogWatcher:
             self._home.clock.sleep(POLL_SECS / 10)
         return True
 
-    def is_open(self) -> bool:
+    def is_dialog_open(self) -> bool:
         """Return whether the dialog still needs an answer."""
-        if self._agent_start_time is None or self._home.procs.start_time(self._agent_pid) != self._agent_start_time:
+        if (
+            self._agent_start_time is None
+            or self._home.procs.read_process_start_time(self._agent_pid) != self._agent_start_time
+        ):
             return False
         if self.is_hidden:
             return True
-        tool_input = self.event.get_object("tool_input")
+        tool_input = self.event.get_object_field("tool_input")
         if tool_input.get_str("planFilePath") and not self._file_matches_text(
             tool_input.get_str("planFilePath"), tool_input.get_str("plan")
         ):
@@ -94,13 +97,13 @@ class PermissionDialogWatcher:
         return (
             bool(report.state)
             and report.since <= self._opened_at
-            and (not self.mark or self._signal_file.has_flag(self.mark))
+            and (not self.mark or self._signal_file.has_flag_file(self.mark))
         )
 
     def _file_matches_text(self, path: str, text: str) -> bool:
         try:
             return (
-                self._home.disk.read_up_to(path, hook_to_engine.LINE_BYTES).decode("utf-8", "replace").split()
+                self._home.disk.read_with_size_limit(path, hook_to_engine.LINE_BYTES).decode("utf-8", "replace").split()
                 == text.split()
             )
         except OSError:
@@ -136,7 +139,7 @@ def forward_permission_request(
 def _wait_for_user_answer(connection: socket, dialog: PermissionDialogWatcher) -> bytes:
     """Wait for the engine's answer; empty if the dialog closes first. Raises OSError if the connection is lost."""
     line = b""
-    while dialog.is_open():
+    while dialog.is_dialog_open():
         if line.endswith(b"\n"):
             return line.lstrip()
         if select.select([connection], [], [], POLL_SECS)[0]:
@@ -149,7 +152,7 @@ def _wait_for_user_answer(connection: socket, dialog: PermissionDialogWatcher) -
 
 def _reconnect_to_engine(home: CommHome, state: Mapping[str, str], dialog: PermissionDialogWatcher) -> socket | None:
     deadline = home.clock.monotonic() + (RECONNECT_TIMEOUT_SECS if dialog.is_hidden else float("inf"))
-    while dialog.is_open() and home.clock.monotonic() < deadline:
+    while dialog.is_dialog_open() and home.clock.monotonic() < deadline:
         home.clock.sleep(2 * POLL_SECS)
         if connection := hook_to_engine.connect_to_engine(home, state):
             return connection

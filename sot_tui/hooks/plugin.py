@@ -34,12 +34,12 @@ INSTALLED_FILES = tuple(f"{INSTALL_FOLDER}/{name}" for name in FILES)
 _VERSION_PATTERN = r"(\d{1,6})\.(\d{1,6})\.(\d{1,6})"
 
 
-def is_supported_by_agent(table: AgentDefinition) -> bool:
+def is_plugin_supported_by_agent(table: AgentDefinition) -> bool:
     """Return whether an agent supports sot-tui's plugin."""
-    return bool(start_options.get_start_options(table).modules_since)
+    return bool(start_options.get_hook_loading_options(table).modules_since)
 
 
-def is_installed(agent_folder: str) -> bool:
+def is_plugin_installed(agent_folder: str) -> bool:
     """Return whether `setup` installed any version of the plugin in an account's folder."""
     return any(skills.has_content_hash(f"{agent_folder}/{name}") for name in INSTALLED_FILES)
 
@@ -47,10 +47,12 @@ def is_installed(agent_folder: str) -> bool:
 def is_plugin_name_taken(agent_folder: str) -> bool:
     """Return whether the user has their own skill or plugin at the path where the sot-tui plugin would be installed."""
     folder = f"{agent_folder}/{INSTALL_FOLDER}"
-    return not is_installed(agent_folder) and any(os.path.lexists(f"{folder}/{name}") for name in (*FILES, "SKILL.md"))
+    return not is_plugin_installed(agent_folder) and any(
+        os.path.lexists(f"{folder}/{name}") for name in (*FILES, "SKILL.md")
+    )
 
 
-def is_up_to_date(home: CommHome, agent_folder: str) -> bool:
+def is_installed_plugin_up_to_date(home: CommHome, agent_folder: str) -> bool:
     """Return whether the installed plugin is complete and up to date."""
     with suppress(SotError):
         return all(
@@ -85,7 +87,7 @@ def find_admin_managed_setting(
     """
     from glob import glob  # noqa: PLC0415  (no hook needs it)
 
-    cached = start_options.get_start_options(table).cached_policy
+    cached = start_options.get_hook_loading_options(table).cached_policy
     files = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
     for path in (*files, f"{table.config_folder(environ)}/{cached}") if key else ():
         with suppress(SotError):
@@ -94,19 +96,19 @@ def find_admin_managed_setting(
     return "", None
 
 
-def why_plugin_option_is_rejected(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
+def explain_why_plugin_option_is_rejected(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
     """Return why the agent would refuse to start with a plugin on its command line; empty if it would not."""
-    options = start_options.get_start_options(table)
+    options = start_options.get_hook_loading_options(table)
     path, _ = find_admin_managed_setting(home, table, environ, options.plugins_forbidden)
     if path:
         return f"{options.plugins_forbidden} in {path} forbids {options.plugin}"
     return _describe_version_if_too_old(home, table, environ, options.plugins_since, options.plugin)
 
 
-def plugin_unsupported_reason(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
+def explain_why_plugin_is_unsupported(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
     """Return why the agent cannot run sot-tui's plugin in any form, or "" if it can."""
     return _describe_version_if_too_old(
-        home, table, environ, start_options.get_start_options(table).modules_since, "plugin modules"
+        home, table, environ, start_options.get_hook_loading_options(table).modules_since, "plugin modules"
     )
 
 

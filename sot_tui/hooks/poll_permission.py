@@ -15,17 +15,17 @@ if TYPE_CHECKING:
     from sot_tui.hooks.hook_input import HookInput
 
 
-def build_approval_if_poll_command(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
+def build_auto_approval_for_mail_poll(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
     """Return hook output that approves a shell command without asking, if it only reads the agent's mail.
 
     Returns None for any command other than `poll`.
     """
     is_copilot_form = event.has_str("toolName")
-    tool_input = event.get_object("toolArgs" if is_copilot_form else "tool_input")
+    tool_input = event.get_object_field("toolArgs" if is_copilot_form else "tool_input")
     tool = event.get_str("toolName") or event.get_str("tool_name")
     if tool.lower() != "bash" or event.get_str("agent_id") or event.get_str("agentId"):
         return None
-    if tool_input.is_true("dangerouslyDisableSandbox") or not poll_command.is_poll_command(
+    if tool_input.is_field_true("dangerouslyDisableSandbox") or not poll_command.is_poll_command(
         tool_input.get_str("command"), environ
     ):
         return None

@@ -43,16 +43,16 @@ def build_launch_arguments(
     The status line setting is merged into the same `--settings` option, because Claude Code accepts only one. `session`
     is the conversation id, if known. Writes no files.
     """
-    options, argv = start_options.get_start_options(table), []
-    if options.plugin and not plugin.why_plugin_option_is_rejected(home, table, environ):
+    options, argv = start_options.get_hook_loading_options(table), []
+    if options.plugin and not plugin.explain_why_plugin_option_is_rejected(home, table, environ):
         for name in _select_command_line_plugins(home, table, environ, folder):
-            argv += [options.plugin, f"{start_options.agent_setup_folder(environ)}/{name}"]
+            argv += [options.plugin, f"{start_options.agent_startup_files_folder(environ)}/{name}"]
     if options.settings and not _has_command_line_option(table, options.settings):
         status_args = status_line.build_status_line_arguments(home, table, environ, folder, session)
         hooks = (
             ()
             if _must_pass_hooks_as_plugin(home, table, environ)
-            else _select_command_line_hooks(home, table, environ, folder)
+            else _select_hooks_to_pass_as_arguments(home, table, environ, folder)
         )
         argv += [
             options.settings,
@@ -63,25 +63,27 @@ def build_launch_arguments(
     if options.skill and not _has_command_line_option(table, *options.no_skills):
         argv += [options.skill, start_options.skills_folder(environ)]
     if options.policy:
-        argv += [f"{options.policy}={path}" for path in _tool_policy_paths(home, table, environ, folder)]
+        argv += [f"{options.policy}={path}" for path in _list_tool_policy_paths(home, table, environ, folder)]
     return tuple(argv)
 
 
 def build_launch_env_variables(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
-    name = start_options.get_start_options(table).config_variable
+    name = start_options.get_hook_loading_options(table).config_variable
     return (
-        {name: f"{start_options.agent_setup_folder(environ)}/{table.key}.json"} if name and name not in environ else {}
+        {name: f"{start_options.agent_startup_files_folder(environ)}/{table.key}.json"}
+        if name and name not in environ
+        else {}
     )
 
 
-def write_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> None:
+def write_agent_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> None:
     """Write the files that an agent's command line and environment will refer to. Raises OSError.
 
     They go into sot-tui's state folder.
     """
     for name, data in _build_launch_files(table, environ).items():
-        path = f"{start_options.agent_setup_folder(environ)}/{name}"
+        path = f"{start_options.agent_startup_files_folder(environ)}/{name}"
         # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
             paths.make_folder(home.disk, os.path.dirname(path))
@@ -91,15 +93,15 @@ def write_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[
 
 
 def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, bytes]:
-    options = start_options.get_start_options(table)
+    options = start_options.get_hook_loading_options(table)
     if not options.summary:
         return {}
     files = {f"{_SKILLS_PLUGIN}/skills/{_SKILL}/SKILL.md": skills.render_skill_file(_SKILL)}
     files |= _build_plugin_manifest(_SKILLS_PLUGIN, "How to exchange messages with other agents")
-    if plugin.is_supported_by_agent(table):
+    if plugin.is_plugin_supported_by_agent(table):
         files |= {f"{program.NAME}/{name}": skills.render_skill_file(name) for name in plugin.FILES}
     if options.plugin:
-        name = installed_hooks.plugin_name(table)
+        name = installed_hooks.get_hooks_plugin_name(table)
         files[f"{name}/{plugin.HOOKS_FILE}"] = json.dumps(_build_hook_settings(table, environ, table.hooks)).encode()
         files |= _build_plugin_manifest(name, "Reports this session's state to sot-tui")
     if options.poll_event:
@@ -110,7 +112,7 @@ def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> d
         files |= _build_plugin_manifest(_POLL_PLUGIN, "Lets this session read its own messages")
     if options.policy:
         files |= {
-            _policy_file_name(line): _build_allow_command_rule(line)
+            _tool_policy_file_name(line): _build_allow_command_rule(line)
             for line in (*poll_command.BY_NAME, poll_command.build_absolute_poll_command(environ))
         }
     if options.config_variable:
@@ -126,23 +128,25 @@ def _build_plugin_manifest(name: str, description: str) -> dict[str, bytes]:
 def _build_hook_settings(
     table: AgentDefinition, environ: Mapping[str, str], entries: Iterable[HookSpec]
 ) -> dict[str, Any]:
-    return hook_entries.entries_to_settings(entries, table.key, settings.quoted_executable(environ))
+    return hook_entries.build_settings_from_hook_entries(
+        entries, table.key, settings.get_shell_quoted_executable_path(environ)
+    )
 
 
 def _select_command_line_plugins(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str
 ) -> list[str]:
-    options, agent_folder = start_options.get_start_options(table), table.config_folder(environ)
+    options, agent_folder = start_options.get_hook_loading_options(table), table.config_folder(environ)
     loads_user_settings = "user" in _get_enabled_settings_sources(table)
     wanted = {
-        program.NAME: plugin.is_supported_by_agent(table)
-        and not plugin.plugin_unsupported_reason(home, table, environ)
-        and not (loads_user_settings and plugin.is_up_to_date(home, agent_folder)),
+        program.NAME: plugin.is_plugin_supported_by_agent(table)
+        and not plugin.explain_why_plugin_is_unsupported(home, table, environ)
+        and not (loads_user_settings and plugin.is_installed_plugin_up_to_date(home, agent_folder)),
         _SKILLS_PLUGIN: not (loads_user_settings and os.path.exists(f"{agent_folder}/skills/{_SKILL}/SKILL.md")),
-        installed_hooks.plugin_name(table): _must_pass_hooks_as_plugin(home, table, environ)
+        installed_hooks.get_hooks_plugin_name(table): _must_pass_hooks_as_plugin(home, table, environ)
         and not (
-            _allows_settings_hooks(home, table, environ)
-            and installed_hooks.find_installed_commands(
+            _can_run_hooks_from_settings(home, table, environ)
+            and installed_hooks.find_installed_hook_commands(
                 home, table, environ, folder, _get_enabled_settings_sources(table)
             )
         ),
@@ -152,16 +156,18 @@ def _select_command_line_plugins(
 
 
 def _must_pass_hooks_as_plugin(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
-    option = start_options.get_start_options(table).settings
-    return not option or _has_command_line_option(table, option) or not _allows_settings_hooks(home, table, environ)
+    option = start_options.get_hook_loading_options(table).settings
+    return (
+        not option or _has_command_line_option(table, option) or not _can_run_hooks_from_settings(home, table, environ)
+    )
 
 
-def _allows_settings_hooks(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
+def _can_run_hooks_from_settings(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
     """Return whether the agent is allowed to run hooks from settings files."""
     return not installed_hooks.are_only_plugin_hooks_allowed(home, table, environ)
 
 
-def _select_command_line_hooks(
+def _select_hooks_to_pass_as_arguments(
     home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str
 ) -> list[HookSpec]:
     """Return the hooks to pass on the agent's command line.
@@ -169,8 +175,10 @@ def _select_command_line_hooks(
     A hook that is already installed with a different command is left out, because both copies would run.
     """
     installed, executable = (
-        installed_hooks.find_installed_commands(home, table, environ, folder, _get_enabled_settings_sources(table)),
-        settings.quoted_executable(environ),
+        installed_hooks.find_installed_hook_commands(
+            home, table, environ, folder, _get_enabled_settings_sources(table)
+        ),
+        settings.get_shell_quoted_executable_path(environ),
     )
     return [
         entry
@@ -183,7 +191,7 @@ def _select_command_line_hooks(
 
 def _get_enabled_settings_sources(table: AgentDefinition) -> tuple[str, ...]:
     """Return which settings sources (user, project, local) the agent's command line tells it to load."""
-    option = start_options.get_start_options(table).sources
+    option = start_options.get_hook_loading_options(table).sources
     argv = [part for arg in table.start for part in arg.split("=", 1)]
     values = [value for arg, value in pairwise(argv) if option and arg == option]
     return tuple(map(str.strip, values[-1].split(","))) if values else installed_hooks.SETTING_SOURCES
@@ -193,33 +201,35 @@ def _has_command_line_option(table: AgentDefinition, *options: str) -> bool:
     return any(arg.partition("=")[0] in options for arg in table.start)
 
 
-def _tool_policy_paths(home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
+def _list_tool_policy_paths(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str
+) -> list[str]:
     """Return the paths of the tool permission policies to pass to an agent: sot-tui's and the user's.
 
     The user's default policy folder is included because the agent stops reading it once any path is passed. The list is
     empty if the user has configured other policies.
     """
-    options, agent_folder = start_options.get_start_options(table), table.config_folder(environ)
+    options, agent_folder = start_options.get_hook_loading_options(table), table.config_folder(environ)
     settings_files = [f"{agent_folder}/{name}" for name in table.settings] + [
         f"{folder}/{name}" for name in table.project_settings
     ]
     for path in (*settings_files, *table.managed_settings):
         try:
-            if options.policy_setting.encode() in home.disk.read_up_to(path, 1 << 20):
+            if options.policy_setting.encode() in home.disk.read_with_size_limit(path, 1 << 20):
                 return []
         except (FileNotFoundError, NotADirectoryError):
             continue
         except OSError:
             return []
     our_policies = [
-        f"{start_options.agent_setup_folder(environ)}/{_policy_file_name(command)}"
+        f"{start_options.agent_startup_files_folder(environ)}/{_tool_policy_file_name(command)}"
         for command in poll_command.list_auto_approvable_poll_commands(environ, folder)
     ]
     files = [*our_policies, f"{agent_folder}/{options.policy_folder}"]
     return [] if not our_policies or _has_command_line_option(table, options.policy) or "," in "".join(files) else files
 
 
-def _policy_file_name(command: str) -> str:
+def _tool_policy_file_name(command: str) -> str:
     return f"policies/{command.replace(' ', '-') if command in poll_command.BY_NAME else 'poll-by-path'}.toml"
 
 

@@ -42,14 +42,14 @@ class SettingsFileContents(NamedTuple):
     """The raw bytes; None if the file does not exist."""
 
 
-class SettingsChanged(NamedTuple):
+class SettingsFileRewritten(NamedTuple):
     """The result of an edit that rewrote the settings file."""
 
     backup: str
     """The path of the backup; empty if the file did not exist before."""
 
 
-class SettingsUnchanged(NamedTuple):
+class SettingsFileUnchanged(NamedTuple):
     """The result of an edit that did not need to change the settings file."""
 
 
@@ -66,7 +66,7 @@ def project_root(folder: str) -> str:
     return root if root.strip("/") else folder
 
 
-def quoted_executable(environ: Mapping[str, str]) -> str:
+def get_shell_quoted_executable_path(environ: Mapping[str, str]) -> str:
     """Return sot-tui's full path, quoted for the shell.
 
     Hook commands use the full path because sot-tui may not be on the agent's PATH.
@@ -101,7 +101,7 @@ def read_effective_settings(home: CommHome, path: str) -> dict[str, Any]:
 
 def _read_regular_file(home: CommHome, path: str) -> bytes | None:
     try:
-        if not stat.S_ISREG(home.disk.target_stat(path).st_mode):
+        if not stat.S_ISREG(home.disk.stat_following_links(path).st_mode):
             raise RefusedError(f"{path} is left alone: it is no file")
         return home.disk.read(path)
     except FileNotFoundError:
@@ -112,7 +112,7 @@ def _read_regular_file(home: CommHome, path: str) -> bytes | None:
 
 def edit_settings(
     home: CommHome, path: str, edit: Callable[[dict[str, Any]], dict[str, Any]], *, create: bool = True
-) -> SettingsChanged | SettingsUnchanged:
+) -> SettingsFileRewritten | SettingsFileUnchanged:
     """Apply `edit` to a settings file and write the result. A missing file is created only if `create` is set.
 
     Raises RefusedError if `edit` or the parser rejects the settings, and UnreadableError on an I/O error. The file is
@@ -125,7 +125,7 @@ def edit_settings(
         except RefusedError as error:
             raise RefusedError(f"{path} is left alone: {error.message}") from error
         if edited == current.settings or (current.data is None and not create):
-            return SettingsUnchanged()
+            return SettingsFileUnchanged()
         try:
             real = home.disk.real_path(path)
             restored = None if create else _find_matching_backup(home, real, edited)
@@ -135,7 +135,7 @@ def edit_settings(
         except OSError as error:
             raise UnreadableError(f"{path} could not be written, and stands as before: {error.strerror}") from error
         if backup is not None:
-            return SettingsChanged(backup)
+            return SettingsFileRewritten(backup)
     raise UnreadableError(f"{path} is left alone: another program keeps changing it")
 
 

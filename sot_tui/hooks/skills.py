@@ -41,7 +41,7 @@ class SkillFileState(Enum):
     FOREIGN = "is your own, and is left alone"
 
 
-def install_path(environ: Mapping[str, str], agent: str, name: str) -> str:
+def get_skill_install_path(environ: Mapping[str, str], agent: str, name: str) -> str:
     """Return the install path of a skill, or of another file that the agent's definition lists."""
     return f"{WITH_HOOKS[agent].config_folder(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
 
@@ -85,7 +85,7 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
     try:
         if not stat.S_ISREG(home.disk.stat(path).st_mode):
             return SkillFileState.FOREIGN
-        data = home.disk.read_up_to(path, _MAX_FILE_BYTES)
+        data = home.disk.read_with_size_limit(path, _MAX_FILE_BYTES)
     except (FileNotFoundError, NotADirectoryError):
         return SkillFileState.MISSING
     except OSError as error:
@@ -101,7 +101,7 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
     )
 
 
-def install(home: CommHome, path: str, name: str) -> SkillFileState:
+def install_skill(home: CommHome, path: str, name: str) -> SkillFileState:
     """Install or update a skill file, unless the user has written their own file at `path`.
 
     Returns the state that the file was in before this call. Raises UnreadableError.
@@ -122,7 +122,7 @@ def install(home: CommHome, path: str, name: str) -> SkillFileState:
     return state
 
 
-def uninstall(home: CommHome, path: str, name: str) -> SkillFileState:
+def uninstall_skill(home: CommHome, path: str, name: str) -> SkillFileState:
     """Remove a skill that sot-tui wrote, and any folders that this leaves empty. Return the file's previous state."""
     state = check_skill_file_state(home, path, name)
     if state in {SkillFileState.OURS, SkillFileState.OTHER}:

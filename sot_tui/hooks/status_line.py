@@ -41,17 +41,19 @@ _FAST_SAVE_SCRIPT = (
 _END_WITHOUT_USER_COMMAND, _PIPE_TO_USER_COMMAND = ":; }", 'printf %s "$j" 2>/dev/null; } | /bin/sh -c '
 
 
-def is_installed(current: Mapping[str, Any]) -> bool:
+def is_status_line_installed(current: Mapping[str, Any]) -> bool:
     """Return whether the status line command in these settings is the one that sot-tui installs."""
     return isinstance(current.get(KEY), dict) and str(current[KEY].get("command")).startswith(_COMMAND_PREFIX)
 
 
-def with_status_line(current: dict[str, Any], environ: Mapping[str, str], session: str = "") -> dict[str, Any]:
+def with_status_line_installed(
+    current: dict[str, Any], environ: Mapping[str, str], session: str = ""
+) -> dict[str, Any]:
     """Return the settings with sot-tui's status line command installed. That command also runs the user's own.
 
     Raises RefusedError if the user's status line is not a command.
     """
-    current = without_status_line(current)
+    current = with_status_line_uninstalled(current)
     script = _SAVE_INPUT_SCRIPT if KEY in current else _FAST_SAVE_SCRIPT % session + _SAVE_INPUT_SCRIPT
     command = _COMMAND_PREFIX + script.replace("FOLDER", shlex.quote(usage_data_folder(environ)))
     if KEY not in current:
@@ -63,7 +65,7 @@ def with_status_line(current: dict[str, Any], environ: Mapping[str, str], sessio
         or not isinstance(user_line.get("command"), str)
     ):
         raise RefusedError(f'its "{KEY}" is not a command')
-    if is_installed(current):
+    if is_status_line_installed(current):
         return current
     return {
         **current,
@@ -71,12 +73,12 @@ def with_status_line(current: dict[str, Any], environ: Mapping[str, str], sessio
     }
 
 
-def without_status_line(current: dict[str, Any]) -> dict[str, Any]:
+def with_status_line_uninstalled(current: dict[str, Any]) -> dict[str, Any]:
     """Return the agent's settings with sot-tui's status line removed and the user's original one restored.
 
     If the user has edited sot-tui's command to add something, the settings are returned unchanged.
     """
-    if not is_installed(current):
+    if not is_status_line_installed(current):
         return current
     ours, separator, user_command = current[KEY]["command"].partition(_PIPE_TO_USER_COMMAND)
     if not separator and ours.endswith(f"esac; {_END_WITHOUT_USER_COMMAND}"):
@@ -100,7 +102,7 @@ def build_status_line_arguments(
     user_line: dict[str, Any] = {}
     try:
         for path in (f"{table.config_folder(environ)}/{table.hooks_file}", f"{folder}/{shared}", f"{folder}/{local}"):
-            user_line |= without_status_line(settings.read_effective_settings(home, path)).get(KEY, {})
+            user_line |= with_status_line_uninstalled(settings.read_effective_settings(home, path)).get(KEY, {})
         if any(
             KEY in settings.read_effective_settings(home, f"{root}/{local}")
             for root in _find_worktree_and_main_roots(home, folder) - {folder}
@@ -108,7 +110,7 @@ def build_status_line_arguments(
             return ()
         return (
             table.status_line,
-            json.dumps(with_status_line({KEY: user_line} if user_line else {}, environ, session)),
+            json.dumps(with_status_line_installed({KEY: user_line} if user_line else {}, environ, session)),
         )
     except (SotError, TypeError, ValueError):
         return ()
@@ -121,6 +123,6 @@ def _find_worktree_and_main_roots(home: CommHome, folder: str) -> set[str]:
     """
     root = settings.project_root(folder)
     with suppress(OSError):
-        link = os.fsdecode(home.disk.read_up_to(f"{root}/.git", 8192)).removeprefix("gitdir: ")
+        link = os.fsdecode(home.disk.read_with_size_limit(f"{root}/.git", 8192)).removeprefix("gitdir: ")
         return {root, os.path.join(root, link.rpartition("/.git/")[0])}
     return {root}

@@ -24,7 +24,7 @@ _NOTICE_PREFIXES = ("Stop hook feedback:", "<hook_prompt")
 def read_stop_hook_notices(home: CommHome, session: str) -> list[str]:
     """Return the notices that the Stop hook sent during the session's current turn, oldest first."""
     notices = []
-    for line in scratch.read(home, _notices_file_name(session)).splitlines() if session else ():
+    for line in scratch.read_file(home, _notices_file_name(session)).splitlines() if session else ():
         try:
             notice = json.loads(line)
         except ValueError:
@@ -39,16 +39,16 @@ def record_stop_hook_notice(home: CommHome, session: str, notice: str) -> None:
 
     Call this before sending the message to the agent.
     """
-    scratch.append(home, _notices_file_name(session), json.dumps(notice, ensure_ascii=False))
+    scratch.append_line(home, _notices_file_name(session), json.dumps(notice, ensure_ascii=False))
 
 
 def clear_stop_hook_notices(home: CommHome, session: str) -> None:
     """Delete the stored messages that the Stop hook sent to a session. Call it when a turn ends or starts."""
     if session:
-        scratch.remove(home, _notices_file_name(session))
+        scratch.remove_file(home, _notices_file_name(session))
 
 
-def is_recorded_notice(text: str, notices: Sequence[str] = ()) -> bool:
+def is_stop_hook_feedback(text: str, notices: Sequence[str] = ()) -> bool:
     """Return whether a prompt in a transcript came from the Stop hook rather than from the user.
 
     It did if it starts with a known prefix, or contains one of `notices`, the messages that the hook has sent.

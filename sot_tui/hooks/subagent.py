@@ -31,7 +31,7 @@ def subagent_denial_reason(event: HookInput) -> str | None:
     agent = event.fields.get("agent_id")
     if agent is None or agent == "":
         return None
-    match = _COMM_COMMAND.search(event.get_object("tool_input").get_str("command"))
+    match = _COMM_COMMAND.search(event.get_object_field("tool_input").get_str("command"))
     if match is None:
         return None
     return (

@@ -6,8 +6,8 @@ came (decision 0050). A busy inbox is reported but does not extend the turn (RDR
 counting the inbox extends the turn once, and is mentioned in every notice to the agent (RDR-07, RDR-09). When the turn
 ends, the agent's last `SITREP` line sets its status (WAK-15) and `stop_at` is cleared.
 
-The caller prints the notice and then calls `commit_turn_extension`. If the hook dies between the two, the notice is
-repeated rather than lost.
+The caller prints the notice and then calls `record_that_turn_was_extended`. If the hook dies between the two, the
+notice is repeated rather than lost.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from sot_tui.comm.registry import RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import stop_feedback, turn_report
 from sot_tui.session import entry_updates, scratch, turns
-from sot_tui.session.announced_mail import notice_file_name
+from sot_tui.session.announced_mail import mail_notice_record_file_name
 from sot_tui.session.entry_updates import StatusUpdate
 
 if TYPE_CHECKING:
@@ -60,7 +60,7 @@ class TurnEndEvent(NamedTuple):
     """Whether the handle, and therefore the mail, belongs to another running agent."""
 
 
-class TurnExtended(NamedTuple):
+class ContinueTurnDecision(NamedTuple):
     """The Stop hook's decision to make the agent continue instead of ending its turn."""
 
     reason: str
@@ -71,13 +71,13 @@ class TurnExtended(NamedTuple):
     """Lines for stderr."""
 
 
-class TurnEndAllowed(NamedTuple):
+class AllowTurnEndDecision(NamedTuple):
     """The decision to let the turn end. If its end could not be recorded, `notes` gives the reason."""
 
     notes: tuple[str, ...] = ()
 
 
-class _TurnExtensionNotice(NamedTuple):
+class _ReasonToContinueTurn(NamedTuple):
     """A possible reason to keep the agent's turn from ending: new mail, an inbox error or an open question."""
 
     reason: str
@@ -89,7 +89,7 @@ class _TurnExtensionNotice(NamedTuple):
     """The last inbox line that the session has been notified of."""
 
 
-def read_turn_extension_limit(environ: Mapping[str, str]) -> int:
+def read_max_stop_hook_continuations(environ: Mapping[str, str]) -> int:
     """Return how many times in a row the Stop hook may keep a turn going.
 
     The limit comes from an environment variable of Claude Code's, and is parsed as Claude Code parses it.
@@ -102,18 +102,20 @@ def read_turn_extension_limit(environ: Mapping[str, str]) -> int:
 
 def decide_whether_turn_may_end(
     home: CommHome, context: SessionIdentity, end: TurnEndEvent
-) -> TurnExtended | TurnEndAllowed:
+) -> ContinueTurnDecision | AllowTurnEndDecision:
     """Decide whether a registered session's turn must continue or may end, and record the end if it does."""
     _record_stop_hook_start(home, context)
-    scratch.remove(home, _registry_error_file_name(end))
+    scratch.remove_file(home, _registry_error_marker_file_name(end))
     mail = (
-        _TurnExtensionNotice("")
+        _ReasonToContinueTurn("")
         if end.is_other_agents_handle
-        else _check_for_mail_new_to_session(home, context.name, end.session)
+        else _build_notice_of_unannounced_mail(home, context.name, end.session)
     )
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
-    earlier_notices = _read_current_turn_notices(home, end)
-    is_deferred = end.notified_after_turn and [name for name, _ in mail.state_files] == [notice_file_name(end.session)]
+    earlier_notices = _read_stop_hook_notices_for_turn(home, end)
+    is_deferred = end.notified_after_turn and [name for name, _ in mail.state_files] == [
+        mail_notice_record_file_name(end.session)
+    ]
     # A question that the session has not been notified of yet belongs to its next turn.
     open_questions = (
         []
@@ -134,11 +136,11 @@ def decide_whether_turn_may_end(
         from sot_tui.session import replying  # noqa: PLC0415  (most turns have no open question)
 
         with suppress(SotError):  # retried when the next turn ends
-            replying.send_reply(home, os.environ, context.project.repo, question, _NO_ANSWER)
-    return TurnEndAllowed(notes)
+            replying.send_reply_to_mail_question(home, os.environ, context.project.repo, question, _NO_ANSWER)
+    return AllowTurnEndDecision(notes)
 
 
-def _unanswered_questions(home: CommHome, handle: str) -> list[questions.MailQuestion]:
+def _unanswered_questions(home: CommHome, handle: str) -> list[questions.AgentToAgentQuestion]:
     """Return the questions to `handle` that have had no reply of any kind."""
     try:
         received = questions.read_questions(home, handle, recent=True)
@@ -153,56 +155,58 @@ def _unanswered_questions(home: CommHome, handle: str) -> list[questions.MailQue
 
 
 def _build_question_reminder(
-    home: CommHome, handle: str, open_questions: list[questions.MailQuestion]
-) -> _TurnExtensionNotice:
+    home: CommHome, handle: str, open_questions: list[questions.AgentToAgentQuestion]
+) -> _ReasonToContinueTurn:
     """Build a notice that reminds the agent of mailed questions it has not answered. Each is mentioned only once.
 
     The question's text is left out: it is untrusted, and agents trust a hook's output more than mail.
     """
     ticks = {f"reminded-{handle}.{question.id}.tick": question for question in open_questions}
-    new = {tick: question for tick, question in ticks.items() if not scratch.exists(home, tick)}
+    new = {tick: question for tick, question in ticks.items() if not scratch.file_exists(home, tick)}
     lines = (
-        f"@{question.asker} is waiting for your answer to question {question.id}: {question.command}"
+        f"@{question.asker} is waiting for your answer to question {question.id}: {question.shell_command_to_answer}"
         for question in new.values()
     )
-    return _TurnExtensionNotice("\n".join(lines), tuple((tick, "") for tick in new))
+    return _ReasonToContinueTurn("\n".join(lines), tuple((tick, "") for tick in new))
 
 
 def decide_turn_end_without_registry(
     home: CommHome, context: SessionIdentity, end: TurnEndEvent
-) -> TurnExtended | TurnEndAllowed:
+) -> ContinueTurnDecision | AllowTurnEndDecision:
     """Decide whether an agent's turn may end, when the registry cannot be read.
 
     If the agent has unread mail, it is told so and made to continue, but only once. The mail is not marked as
     announced.
     """
-    if end.is_other_agents_handle or scratch.exists(home, _registry_error_file_name(end)):
-        return TurnEndAllowed()
+    if end.is_other_agents_handle or scratch.file_exists(home, _registry_error_marker_file_name(end)):
+        return AllowTurnEndDecision()
     count = inbox.count_unread(home, context.name, limit=1)
     if not isinstance(count, inbox.UnreadCount) or not count.unread:
-        return TurnEndAllowed()
+        return AllowTurnEndDecision()
     reason = (
         f"New sot-comm mail for @{context.name}, but the registry could not be read. The mail is kept, "
         "and comm-poll.sh shows it once the registry can be read. Tell the user (sot-tui doctor says what to do), "
         "then end the turn."
     )
     return (
-        _prepare_to_extend_turn(home, end, _TurnExtensionNotice(reason, ((_registry_error_file_name(end), ""),)))
-        or TurnEndAllowed()
+        _prepare_to_extend_turn(
+            home, end, _ReasonToContinueTurn(reason, ((_registry_error_marker_file_name(end), ""),))
+        )
+        or AllowTurnEndDecision()
     )
 
 
-def _registry_error_file_name(end: TurnEndEvent) -> str:
+def _registry_error_marker_file_name(end: TurnEndEvent) -> str:
     return f"registry-fault-{end.session}.tick"
 
 
-def commit_turn_extension(home: CommHome, hold: TurnExtended) -> None:
+def record_that_turn_was_extended(home: CommHome, hold: ContinueTurnDecision) -> None:
     """Record that the Stop hook kept the agent's turn going. Call it after printing the notice to the agent."""
     for staged in hold.staged_files:
-        scratch.commit_staged_file(home, staged)
+        scratch.rename_staged_file_into_place(home, staged)
 
 
-def discard_turn_extension(home: CommHome, hold: TurnExtended) -> None:
+def discard_turn_extension(home: CommHome, hold: ContinueTurnDecision) -> None:
     """Discard the pending record that the Stop hook kept a turn going.
 
     Call it if the hook's notice could not be printed, since the agent then never saw it.
@@ -223,12 +227,12 @@ def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
     entry_updates.edit_registry_entry(home, context.name, context.row, set_stop_time, RegistryLockTimeout.TOUCH)
 
 
-def _check_for_mail_new_to_session(home: CommHome, handle: str, session: str) -> _TurnExtensionNotice:
+def _build_notice_of_unannounced_mail(home: CommHome, handle: str, session: str) -> _ReasonToContinueTurn:
     """Return a notice about any unread mail or inbox error that this session has not been told of yet."""
-    error_file, mail_file = f"lock-fault-{handle}.{session}.tick", notice_file_name(session)
+    error_file, mail_file = f"lock-fault-{handle}.{session}.tick", mail_notice_record_file_name(session)
     count = inbox.count_unread(home, handle, limit=1)  # one unread line is enough to hold the turn
     if isinstance(count, inbox.InboxBusy):
-        return _TurnExtensionNotice(
+        return _ReasonToContinueTurn(
             "",
             note=f"comm-status-idle: the inbox for @{handle} is being written; "
             "it will be checked again at the next turn end",
@@ -241,27 +245,31 @@ def _check_for_mail_new_to_session(home: CommHome, handle: str, session: str) ->
     reasons: list[str] = []
     state_files: list[tuple[str, str]] = []
     if not warning:
-        scratch.remove(home, error_file)  # the error has cleared, so report the next one again
-    elif scratch.read(home, error_file) != warning:
+        scratch.remove_file(home, error_file)  # the error has cleared, so report the next one again
+    elif scratch.read_file(home, error_file) != warning:
         reasons.append(warning)
         state_files.append((error_file, warning))
-    if unread and scratch.read(home, mail_file) != total:
+    if unread and scratch.read_file(home, mail_file) != total:
         if warning and not reasons:
             reasons.append(warning)
         reasons.append(f"New sot-comm mail for @{handle} — run comm-poll.sh now, act on it, then end the turn.")
         state_files.append((mail_file, total))
-    return _TurnExtensionNotice(
+    return _ReasonToContinueTurn(
         "\n".join(reasons), tuple(state_files), announced_up_to=0 if reasons else int(total or 0)
     )
 
 
-def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _TurnExtensionNotice) -> TurnExtended | None:
+def _prepare_to_extend_turn(
+    home: CommHome, end: TurnEndEvent, notice: _ReasonToContinueTurn
+) -> ContinueTurnDecision | None:
     """Prepare the notice that makes the agent continue its turn, and the files that record it as sent.
 
     Returns None if the files cannot be written and the turn has already been extended once. Without them the same
     notice would repeat, and the turn would never end.
     """
-    attempts = [scratch.stage_file(home, name, text) for name, text in notice.state_files] if end.session else []
+    attempts = (
+        [scratch.write_staged_temp_file(home, name, text) for name, text in notice.state_files] if end.session else []
+    )
     staged_files = tuple(staged for staged in attempts if staged is not None)
     if end.held_before and len(staged_files) < len(notice.state_files):
         for staged in staged_files:
@@ -270,7 +278,7 @@ def _prepare_to_extend_turn(home: CommHome, end: TurnEndEvent, notice: _TurnExte
     if end.session and end.transcript:
         # Recorded first, so that the transcript reader does not take the notice for the start of a turn.
         stop_feedback.record_stop_hook_notice(home, end.session, notice.reason)
-    return TurnExtended(notice.reason, staged_files)
+    return ContinueTurnDecision(notice.reason, staged_files)
 
 
 def _record_turn_end(
@@ -292,7 +300,7 @@ def _record_turn_end(
     return (result.message,) if isinstance(result, RegistryWriteFailed) else ()
 
 
-def _read_current_turn_notices(home: CommHome, end: TurnEndEvent) -> list[str]:
+def _read_stop_hook_notices_for_turn(home: CommHome, end: TurnEndEvent) -> list[str]:
     """Return the messages with which the Stop hook has already kept this turn from ending.
 
     If it has not done so yet, any stored messages are from an earlier turn and are deleted.

@@ -16,7 +16,7 @@ from sot_tui.base.jsonline import decode_leniently_like_jq
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm.facts import StatusSubcommand
-from sot_tui.hooks.stop_feedback import is_recorded_notice
+from sot_tui.hooks.stop_feedback import is_stop_hook_feedback
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -84,7 +84,7 @@ def find_turn_report_marker(
     if marker is not None or not transcript:
         return marker
     for line in _read_lines_reversed(home, transcript):
-        if _MARKER_KEYWORD not in line and not _may_start_a_turn(line):
+        if _MARKER_KEYWORD not in line and not _may_be_user_prompt_line(line):
             continue
         entry = _parse_transcript_line(line, notices)
         if entry is None:
@@ -101,7 +101,7 @@ def find_turn_report_marker(
 # -- Reading the transcript --------------------------------------------------------------------------------------------
 
 
-def _may_start_a_turn(line: bytes) -> bool:
+def _may_be_user_prompt_line(line: bytes) -> bool:
     """Check cheaply, without parsing, whether a transcript line could be a prompt rather than a tool result.
 
     The search terms include their JSON quotes, so they cannot match inside a string, where quotes are escaped.
@@ -124,7 +124,7 @@ def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMe
     time = record.get("timestamp")
     # Claude Code flags generated messages and compaction summaries, which can also appear in the middle of a turn.
     is_generated = (
-        record.get("isMeta") is True or record.get("isCompactSummary") is True or is_recorded_notice(text, notices)
+        record.get("isMeta") is True or record.get("isCompactSummary") is True or is_stop_hook_feedback(text, notices)
     )
     return _TranscriptMessage(
         role, text, f"{time[:19]}Z" if isinstance(time, str) else "", role == "user" and not is_generated

@@ -27,11 +27,11 @@ _ALWAYS_BOUND = frozenset({"back", "command_palette"})
 _MAX_PROBLEMS = 10
 
 
-class _UnusableEntryError(ValueError):
+class _InvalidKeySettingError(ValueError):
     """An entry of `[keys]` cannot be used. The message says why."""
 
 
-class _KeyEntry(NamedTuple):
+class _KeyBindingSetting(NamedTuple):
     """One valid entry of the `[keys]` settings: its TOML path, and the keys that it assigns to each action."""
 
     path: tuple[str, ...]
@@ -50,14 +50,14 @@ def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
     """Return the keymap, and a warning (with the line number) for each `[keys]` entry that was ignored."""
     if not settings.key_bindings:
         return Keymap(), []
-    entries: list[_KeyEntry] = []
+    entries: list[_KeyBindingSetting] = []
     problems: dict[tuple[str, ...], str] = {}
     advice: dict[tuple[str, ...], str] = {}
     reserved = _read_reserved_keys(settings)
     for path, value in _iter_key_setting_entries(settings.key_bindings):
         try:
-            entries.append(_parse_entry(path, value, reserved))
-        except _UnusableEntryError as error:
+            entries.append(_parse_key_binding_setting(path, value, reserved))
+        except _InvalidKeySettingError as error:
             problems[path] = str(error)
     # Leaving an entry out restores default keys, which can conflict with another entry.
     while conflict := _find_key_conflict(entries):
@@ -99,43 +99,43 @@ def _normalize_setting_name(name: str) -> str:
     return name.strip().lower().replace("-", "_").replace(" ", "_")
 
 
-def _parse_entry(path: tuple[str, ...], value: object, reserved: Mapping[str, str]) -> _KeyEntry:
+def _parse_key_binding_setting(path: tuple[str, ...], value: object, reserved: Mapping[str, str]) -> _KeyBindingSetting:
     *section, name = map(_normalize_setting_name, path)
     quoted = config.quote_and_truncate(path[-1])
     if isinstance(value, dict) and not section:
         similar = config.suggest_similar_name(f"in_{name}", list(map(get_section_name_for_key_context, KeyContext)))
-        raise _UnusableEntryError(f"[keys] has no table {quoted}{similar}")
+        raise _InvalidKeySettingError(f"[keys] has no table {quoted}{similar}")
     candidates = [
         action for action in table.TABLE if not section or [get_section_name_for_key_context(action.where)] == section
     ]
     actions = [action for action in candidates if action.name == name]
     if not actions and any(setting.name == name for setting in config.KEYS):
-        raise _UnusableEntryError(f"{quoted} is not an action but a setting; move it above [keys]")
+        raise _InvalidKeySettingError(f"{quoted} is not an action but a setting; move it above [keys]")
     if not actions:
         similar = config.suggest_similar_name(name, [action.name for action in candidates])
-        raise _UnusableEntryError(
+        raise _InvalidKeySettingError(
             f"there is no action {quoted}{f' in [keys.{section[0]}]' if section else ''}{similar}"
         )
     keys = _parse_keys(name, value)
     if not keys and name in _ALWAYS_BOUND:
-        raise _UnusableEntryError(f"{name} needs a key")
+        raise _InvalidKeySettingError(f"{name} needs a key")
     if actions[0].takes_key and len(keys) != len(actions[0].keys):
-        raise _UnusableEntryError(f"{name} needs ten different keys: for No, and then for answers 1 to 9")
+        raise _InvalidKeySettingError(f"{name} needs ten different keys: for No, and then for answers 1 to 9")
     for key in keys:
         if key in reserved and not any(key in get_default_keys(action) for action in actions):
-            raise _UnusableEntryError(f"{name} cannot have {names.format_key(key)}, which is your {reserved[key]}")
-    return _KeyEntry(path, _assign_keys_to_actions(actions, keys))
+            raise _InvalidKeySettingError(f"{name} cannot have {names.format_key(key)}, which is your {reserved[key]}")
+    return _KeyBindingSetting(path, _assign_keys_to_actions(actions, keys))
 
 
 def _parse_keys(name: str, value: object) -> tuple[str, ...]:
     keys = []
     for item in value if isinstance(value, list) else [] if value == "" or value is False else [value]:
         if isinstance(item, bool) or not isinstance(item, str | int):
-            raise _UnusableEntryError(f'{name} needs a key in quotes, like "x", or a list of them')
+            raise _InvalidKeySettingError(f'{name} needs a key in quotes, like "x", or a list of them')
         try:
             keys.append(names.parse_key(str(item)))
         except names.UnknownKeyError as error:
-            raise _UnusableEntryError(f"{name}: {config.quote_and_truncate(str(item))} {error}") from error
+            raise _InvalidKeySettingError(f"{name}: {config.quote_and_truncate(str(item))} {error}") from error
     return tuple(dict.fromkeys(keys))
 
 
@@ -143,7 +143,7 @@ def _assign_keys_to_actions(actions: list[UserAction], keys: tuple[str, ...]) ->
     """Return the keys that each action gets from one `[keys]` entry.
 
     An action that is used in a text field does not get keys that are needed for typing. If that leaves it none of
-    `keys`, it is omitted from the result. Raises _UnusableEntryError if all actions are omitted.
+    `keys`, it is omitted from the result. Raises _InvalidKeySettingError if all actions are omitted.
     """
     assigned = {}
     for action in actions:
@@ -153,17 +153,17 @@ def _assign_keys_to_actions(actions: list[UserAction], keys: tuple[str, ...]) ->
         if usable or not keys:
             assigned[action] = usable
     if not assigned:
-        raise _UnusableEntryError(
+        raise _InvalidKeySettingError(
             f"{actions[0].name} cannot have {names.format_key(keys[0])}, which is needed for typing there"
         )
     return assigned
 
 
-def _build_keymap(entries: list[_KeyEntry]) -> Keymap:
+def _build_keymap(entries: list[_KeyBindingSetting]) -> Keymap:
     return Keymap({(action.where, action.name): keys for entry in entries for action, keys in entry.keys.items()})
 
 
-def _find_key_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] | None:
+def _find_key_conflict(entries: list[_KeyBindingSetting]) -> tuple[_KeyBindingSetting, str, str] | None:
     """Find a `[keys]` entry that gives one key to two actions on the same screen.
 
     Return the entry, a description of the conflict and advice (which may be empty). Return None if there is no
@@ -195,7 +195,7 @@ def _find_key_conflict(entries: list[_KeyEntry]) -> tuple[_KeyEntry, str, str] |
     return None
 
 
-def _suggest_screen_specific_section(entry: _KeyEntry, conflicting: UserAction) -> str:
+def _suggest_screen_specific_section(entry: _KeyBindingSetting, conflicting: UserAction) -> str:
     """Return advice to fix a key conflict by rebinding the action only on its main screen.
 
     The advice names that screen's table under `[keys]`. Returns "" if the conflict is on that screen, or if the action
@@ -215,6 +215,6 @@ def _format_settings_line_number(file: str, path: tuple[str, ...]) -> str:
     For an entry in an inline table, N is the line of the nearest enclosing table.
     """
     locations = (
-        config.format_toml_key_line_number(file, None, "keys", *path[:length]) for length in range(len(path), -1, -1)
+        config.format_line_number_of_toml_key(file, None, "keys", *path[:length]) for length in range(len(path), -1, -1)
     )
     return next(filter(None, locations), "")

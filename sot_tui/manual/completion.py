@@ -94,7 +94,7 @@ def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
     syntax = (
         usage.parse_usage_syntax(sotd.USAGE, f"sotd {verb}")
         if program == "sotd"
-        else usage.parse_usage_syntax(usage.load_help(verb), f"sot-tui {verb}")
+        else usage.parse_usage_syntax(usage.load_subcommand_help(verb), f"sot-tui {verb}")
     )
     if value := syntax.options.get(before[-1]):
         return _complete_placeholder("ACCOUNT" if before[-1] == "--account" else value, word)
@@ -121,7 +121,7 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
     values = placeholder.split("|") if placeholder.islower() else []
     if _takes_address(placeholder):
         sessions = registry.read_registry(get_current_comm_home())
-        values = sorted(sessions.agents) if isinstance(sessions, registry.Registry) else []
+        values = sorted(sessions.entries_by_handle) if isinstance(sessions, registry.Registry) else []
     elif placeholder == "ACCOUNT":
         values = list(catalog.list_account_folders(catalog.DEFAULT, os.environ))
     elif placeholder == "AGENT":

@@ -80,14 +80,14 @@ def main(argv: list[str]) -> int:
 def render_man_page() -> str:
     """Return the man page's roff source."""
     helps = {
-        f"sot-tui {verb}": f"{description[0].upper()}{description[1:]}.\n\n{usage.load_help(verb)}"
+        f"sot-tui {verb}": f"{description[0].upper()}{description[1:]}.\n\n{usage.load_subcommand_help(verb)}"
         for verb, description in cli.VERBS.items()
     }
     sections = (
         f".SS {_escape_roff(name)}\n" + ".PP\n".join(map(_render_paragraph, text.strip().split("\n\n")))
         for name, text in {**helps, "sotd": sotd.USAGE}.items()
     )
-    return _HEAD.format(version=about.version()) + "".join(sections) + _FOOT
+    return _HEAD.format(version=about.get_package_version()) + "".join(sections) + _FOOT
 
 
 def _render_paragraph(text: str) -> str:

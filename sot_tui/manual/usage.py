@@ -20,7 +20,7 @@ _PLACEHOLDER_VALUES = {"VERB": r"(?m)^VERB is ([a-z][^.]*)", "EVENT": r"(?m)^  (
 _SUBCOMMAND_CHOICES = re.compile(r"(?m)^([a-z-]+) \[([a-z|]+)\]")
 
 
-class VerbSyntax(NamedTuple):
+class SubcommandSyntax(NamedTuple):
     """The options, nested subcommands and placeholders that one `sot-tui` subcommand accepts."""
 
     options: dict[str, str]
@@ -31,7 +31,7 @@ class VerbSyntax(NamedTuple):
     """Maps a subcommand to the choices (`a|b`) that follow it."""
 
 
-def load_help(verb: str) -> str:
+def load_subcommand_help(verb: str) -> str:
     """Return a subcommand's help text.
 
     If the module's `USAGE` is a string literal, it is read from the source. An import would fail while the wheel is
@@ -52,7 +52,7 @@ def extract_usage_lines(usage: str, command: str) -> list[str]:
     return re.findall(rf"(?m)^ *{re.escape(command)} (\S+(?: \S+)*)", block)
 
 
-def parse_usage_syntax(usage: str, command: str) -> VerbSyntax:
+def parse_usage_syntax(usage: str, command: str) -> SubcommandSyntax:
     """Parse a help text for the arguments that may follow a command such as `sot-tui hooks`."""
     text = "\n".join(extract_usage_lines(usage, command))
     rest = re.findall(r"@?\w[\w.-]*", _OPTION.sub("", _SUBCOMMAND_CHOICES.sub(r"\1", text)))
@@ -61,4 +61,4 @@ def parse_usage_syntax(usage: str, command: str) -> VerbSyntax:
         for listed in re.findall(_PLACEHOLDER_VALUES[placeholder], usage):
             words += [word for word in re.split(r",\s+|\s(?:and|or)\s", listed) if re.fullmatch(r"[a-z-]+", word)]
     placeholders = [word for word in rest if not word.islower()]
-    return VerbSyntax(dict(_OPTION.findall(text)), words, placeholders, dict(_SUBCOMMAND_CHOICES.findall(text)))
+    return SubcommandSyntax(dict(_OPTION.findall(text)), words, placeholders, dict(_SUBCOMMAND_CHOICES.findall(text)))

@@ -31,7 +31,7 @@ class FinishedTurnKey(NamedTuple):
     completion_id: str
 
 
-class _FinishedTurnClaim(NamedTuple):
+class _TurnPushReservation(NamedTuple):
     since: float
     token: int
 
@@ -49,30 +49,30 @@ class PushedTurnRegistry:
         self._lock = Lock()
         self._last_token = 0
         # Insertion order is also age order, so the oldest claim is always first.
-        self._claims: dict[FinishedTurnKey, _FinishedTurnClaim] = {}
+        self._claims: dict[FinishedTurnKey, _TurnPushReservation] = {}
 
     def __len__(self) -> int:
         with self._lock:
             return len(self._claims)
 
-    def claim(self, key: FinishedTurnKey) -> int | None:
+    def reserve_turn_unless_duplicate(self, key: FinishedTurnKey) -> int | None:
         """Record that a finished turn is being pushed. Return None if it was already recorded.
 
         Otherwise return a number that the caller can pass to `release` to undo this call if the push fails.
         """
         with self._lock:
             now = self._clock.monotonic()
-            for old in _expired_claim_keys(self._claims, now):
+            for old in _list_expired_turn_claims(self._claims, now):
                 del self._claims[old]
             if key in self._claims:
                 return None
             if len(self._claims) >= self._capacity:
                 del self._claims[next(iter(self._claims))]
             self._last_token += 1
-            self._claims[key] = _FinishedTurnClaim(now, self._last_token)
+            self._claims[key] = _TurnPushReservation(now, self._last_token)
             return self._last_token
 
-    def release(self, key: FinishedTurnKey, token: int) -> None:
+    def release_turn_for_retry(self, key: FinishedTurnKey, token: int) -> None:
         """Undo `claim` for a finished turn, so that a later event can retry its push.
 
         Does nothing unless `token` is the number that `claim` returned for the turn's current claim.
@@ -83,7 +83,7 @@ class PushedTurnRegistry:
                 del self._claims[key]
 
 
-def _expired_claim_keys(claims: dict[FinishedTurnKey, _FinishedTurnClaim], now: float) -> list[FinishedTurnKey]:
+def _list_expired_turn_claims(claims: dict[FinishedTurnKey, _TurnPushReservation], now: float) -> list[FinishedTurnKey]:
     """Return the finished turns that were recorded at least `CLAIM_TTL_SECS` ago, oldest first."""
     expired = []
     for key, claim in claims.items():

@@ -15,14 +15,14 @@ from sot_tui.notify import socket_lines as frames
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
-    from sot_tui.notify.socket_lines import NotifyFrame
+    from sot_tui.notify.socket_lines import NotifyRequestFrame
 
 BUDGET_SECS = 0.25
 """The total time for connecting, sending and reading the reply (NAK-07)."""
 
 
 def submit_to_notify_daemon(
-    frame: NotifyFrame, path: str, clock: Clock, budget: float = BUDGET_SECS, deadline: float | None = None
+    frame: NotifyRequestFrame, path: str, clock: Clock, budget: float = BUDGET_SECS, deadline: float | None = None
 ) -> bool:
     """Send an event to the notify daemon at `path`, and return whether it took responsibility for delivery.
 
@@ -40,7 +40,7 @@ def submit_to_notify_daemon(
             _set_remaining_timeout(peer, end, clock)
             peer.sendall(line)
             return frames.decode_ack(_read_ack_line(peer, end, clock)) in {frames.ACCEPTED, frames.DUPLICATE}
-    except (OSError, frames.InvalidFrame, frames.InvalidAck):
+    except (OSError, frames.InvalidNotifyRequest, frames.InvalidAck):
         return False
 
 

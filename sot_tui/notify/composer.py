@@ -17,7 +17,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.notify import event as events, generated_text, socket_lines as frames, text
-from sot_tui.notify.labels import LabelsUnavailable, LabelUpdatePlan
+from sot_tui.notify.labels import SessionLabelStoreError, SessionLabelUpdatePlan
 from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_HELPER, GeneratedPushText
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ class SummaryCommandConfig(NamedTuple):
     thinking: str
 
 
-class SummaryResult(NamedTuple):
+class GeneratedPushSummary(NamedTuple):
     """The push body that the summary program generated, or an error."""
 
     body: str = ""
@@ -102,7 +102,7 @@ def encode_summary_request(
             return None
     except UnicodeEncodeError:
         return None
-    user, assistant = text.trim_texts_to_byte_limit(event.user, event.assistant)
+    user, assistant = text.trim_user_and_assistant_text_to_fit(event.user, event.assistant)
     fields = {
         "version": 1,
         "operation": "compose",
@@ -114,7 +114,7 @@ def encode_summary_request(
     return line if len(line) <= 65536 else None
 
 
-def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> SummaryResult:
+def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> GeneratedPushSummary:
     """Parse the summary program's output and exit status. Anything unexpected becomes an error result.
 
     `refresh` means that a new session label was requested. Without it, a label in the output is an error. With it, a
@@ -122,25 +122,25 @@ def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh
     """
     fields = frames.parse_json_line(data, len(data))
     if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:
-        return SummaryResult(error=INVALID_PROTOCOL)
+        return GeneratedPushSummary(error=INVALID_PROTOCOL)
     if fields.get("ok") is False and fields.keys() == {"version", "ok", "error"} and status != 0:
         error = fields["error"]
-        return SummaryResult(
+        return GeneratedPushSummary(
             error=_HELPER_ERRORS.get(error, INVALID_PROTOCOL) if isinstance(error, str) else INVALID_PROTOCOL
         )
     allowed = [_KEYS | {"label"}] if refresh else []
     if not refresh or label:
         allowed.append(_KEYS)
     if fields.get("ok") is not True or fields.keys() not in allowed or status != 0:
-        return SummaryResult(error=INVALID_PROTOCOL)
+        return GeneratedPushSummary(error=INVALID_PROTOCOL)
     body, new_label = fields["body"], fields.get("label", "")
     if not isinstance(body, str) or not isinstance(new_label, str):
-        return SummaryResult(error=INVALID_PROTOCOL)
+        return GeneratedPushSummary(error=INVALID_PROTOCOL)
     if not generated_text.is_valid_push_body(body) or (
         "label" in fields and not generated_text.is_valid_session_label(new_label)
     ):
-        return SummaryResult(error=INVALID_RESULT)
-    return SummaryResult(body, new_label)
+        return GeneratedPushSummary(error=INVALID_RESULT)
+    return GeneratedPushSummary(body, new_label)
 
 
 def make_push_text_generator(
@@ -157,19 +157,19 @@ def make_push_text_generator(
             error = BAD_CONFIGURATION if event.kind == events.COMPLETION else ""
             try:
                 return GeneratedPushText(labels.get_label(event), error=error)
-            except LabelsUnavailable:
+            except SessionLabelStoreError:
                 return GeneratedPushText(error=error, labels_failed=True)
         failed = False
         try:
-            plan = labels.count_turn_and_plan_update(event)
-        except LabelsUnavailable:
-            plan, failed = LabelUpdatePlan(), True
+            plan = labels.count_turn_and_plan_label_update(event)
+        except SessionLabelStoreError:
+            plan, failed = SessionLabelUpdatePlan(), True
         result = composer.compose(event, plan.label, refresh=plan.refresh)
         label = plan.label
         if plan.refresh and not result.error:
             try:
-                label = labels.finish_update(plan, result.label)
-            except LabelsUnavailable:
+                label = labels.save_generated_label(plan, result.label)
+            except SessionLabelStoreError:
                 failed = True  # the push keeps the previous label
         return GeneratedPushText(label, result.body, result.error, failed)
 
@@ -196,13 +196,13 @@ class SummaryCommandRunner:
             self._is_canceled = True
             os.close(self._cancel)
 
-    def compose(self, event: NotifyEvent, label: str = "", *, refresh: bool = False) -> SummaryResult:
+    def compose(self, event: NotifyEvent, label: str = "", *, refresh: bool = False) -> GeneratedPushSummary:
         """Generate a push body for a finished turn, and a new session label if `refresh` is set."""
         line = encode_summary_request(self._model, event, label, refresh=refresh)
         if line is None:
-            return SummaryResult(error=INVALID_REQUEST)
+            return GeneratedPushSummary(error=INVALID_REQUEST)
         if self._is_canceled:
-            return SummaryResult(error=CANCELED)
+            return GeneratedPushSummary(error=CANCELED)
         deadline = self._clock.monotonic() + self._timeout
         try:
             process = subprocess.Popen(
@@ -214,26 +214,26 @@ class SummaryCommandRunner:
                 start_new_session=True,  # so that the whole process group can be killed
             )
         except FileNotFoundError:
-            return SummaryResult(error=NO_HELPER)
+            return GeneratedPushSummary(error=NO_HELPER)
         except (OSError, ValueError):
-            return SummaryResult(error=FAILED)
+            return GeneratedPushSummary(error=FAILED)
         with process:
             try:
                 result = self._send_request_and_read_output(process, line, deadline)
                 return (
                     result
-                    if isinstance(result, SummaryResult)
+                    if isinstance(result, GeneratedPushSummary)
                     else parse_summary_response(*result, label, refresh=refresh)
                 )
             except OSError:
-                return SummaryResult(error=FAILED)
+                return GeneratedPushSummary(error=FAILED)
             finally:
                 with suppress(OSError):  # the group has already exited
                     os.killpg(process.pid, signal.SIGKILL)
 
     def _send_request_and_read_output(
         self, process: subprocess.Popen[bytes], line: bytes, deadline: float
-    ) -> SummaryResult | tuple[bytes, int]:
+    ) -> GeneratedPushSummary | tuple[bytes, int]:
         """Send one request to the summary process. Return its output and exit status, or an error result."""
         assert process.stdin is not None  # noqa: S101  (both were opened as pipes)
         assert process.stdout is not None  # noqa: S101
@@ -249,9 +249,9 @@ class SummaryCommandRunner:
             remaining = deadline - self._clock.monotonic()
             ready = dict(poll.poll(max(0, int(remaining * 1000) + 1))) if remaining > 0 else {}
             if self._canceled in ready:
-                return SummaryResult(error=CANCELED)
+                return GeneratedPushSummary(error=CANCELED)
             if remaining <= 0:
-                return SummaryResult(error=TIMED_OUT)
+                return GeneratedPushSummary(error=TIMED_OUT)
             if stdin_fd in ready:
                 unsent = _write_without_blocking(stdin_fd, unsent)
                 if not unsent:
@@ -261,13 +261,13 @@ class SummaryCommandRunner:
                 chunk = os.read(stdout_fd, OUTPUT_BYTES + 1)
                 output += chunk
                 if len(output) > OUTPUT_BYTES:
-                    return SummaryResult(error=INVALID_PROTOCOL)
+                    return GeneratedPushSummary(error=INVALID_PROTOCOL)
                 if not chunk:
                     break
         try:
             status = process.wait(max(0.0, deadline - self._clock.monotonic()))
         except subprocess.TimeoutExpired:
-            return SummaryResult(error=TIMED_OUT)
+            return GeneratedPushSummary(error=TIMED_OUT)
         return output, status
 
 

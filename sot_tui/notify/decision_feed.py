@@ -20,7 +20,7 @@ from sot_tui.notify.decision_outcome import PushOutcome
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.notify.decision_outcome import LoggedDecision
+    from sot_tui.notify.decision_outcome import LoggedPushDecision
 
 MAX_POLL_BYTES = 1 << 16
 """The most that one poll reads from a file: about 200 decisions."""
@@ -104,7 +104,7 @@ class DecisionLogFollower:
 
     def _read_rotated_log_fingerprint(self) -> tuple[int, int, int] | None:
         try:
-            status = self._home.disk.target_stat(f"{self._path}.1")
+            status = self._home.disk.stat_following_links(f"{self._path}.1")
         except FileNotFoundError:
             return None
         return status.st_dev, status.st_ino, status.st_ctime_ns
@@ -155,7 +155,7 @@ def parse_decision_feed_entry(line: bytes) -> DecisionFeedEntry | None:
     return DecisionFeedEntry(message, good, pushed, decision_outcome.parse_timestamp(decision.timestamp))
 
 
-def _describe_push_decision(decision: LoggedDecision) -> tuple[str, bool]:
+def _describe_push_decision(decision: LoggedPushDecision) -> tuple[str, bool]:
     harness, event, reason, title = (
         sanitize_line(field, _MAX_FIELD_CHARS)
         for field in (decision.harness, decision.event, decision.reason, decision.title)

@@ -43,7 +43,7 @@ _LOCK_EXCLUSIVE_NONBLOCKING = 2 | 4
 """flock(2) flags, identical on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 
 
-class SendResult(NamedTuple):
+class PushSendResult(NamedTuple):
     """The result of trying to send a push notification."""
 
     delivered: bool
@@ -110,7 +110,7 @@ def append_decision_log_entry(home: CommHome, state_dir: str, event: NotifyEvent
 
 
 def log_engine_push_result(
-    home: CommHome, state_dir: str, about: str, notice: PushNotification, sent: SendResult, key: str = ""
+    home: CommHome, state_dir: str, about: str, notice: PushNotification, sent: PushSendResult, key: str = ""
 ) -> bool:
     """Log the result of a push that did not come from a hook. Return whether that succeeded."""
     from sot_tui.notify import decide, engine_pushes  # noqa: PLC0415  (hooks never need this)

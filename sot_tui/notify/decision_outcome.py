@@ -31,7 +31,7 @@ class PushOutcome(Enum):
     OVER_LIMIT = "held back by the limit"
 
 
-class LoggedDecision(NamedTuple):
+class LoggedPushDecision(NamedTuple):
     """A parsed log entry that says whether an event was pushed, and why."""
 
     outcome: PushOutcome
@@ -45,7 +45,7 @@ class LoggedDecision(NamedTuple):
     """The reason to show to the user, without the outcome suffix."""
 
 
-def parse_push_decision(line: bytes) -> LoggedDecision | None:
+def parse_push_decision(line: bytes) -> LoggedPushDecision | None:
     """Parse a line of the log of push decisions. Return None if it is invalid, such as a partly read line."""
     try:
         fields = jsonline.decode_object(line)
@@ -56,11 +56,11 @@ def parse_push_decision(line: bytes) -> LoggedDecision | None:
         return None
     harness, event, outcome, reason = map(str, values)
     at, title = (value if isinstance(value := fields.get(name), str) else "" for name in ("time", "title"))
-    result, reason = _split_outcome_and_reason(outcome, reason)
+    result, reason = _parse_logged_outcome_and_reason(outcome, reason)
     # The notifier that this one replaces marks a dry run only by the composition error.
     if fields.get(decision_log.DRY_RUN) is True or fields.get("composition_error") == decision_log.DRY_RUN_REASON:
         result = PushOutcome.REHEARSED
-    return LoggedDecision(
+    return LoggedPushDecision(
         result,
         at,
         harness,
@@ -90,7 +90,7 @@ def parse_timestamp(timestamp: str) -> float | None:
         return None
 
 
-def _split_outcome_and_reason(outcome: str, reason: str) -> tuple[PushOutcome, str]:
+def _parse_logged_outcome_and_reason(outcome: str, reason: str) -> tuple[PushOutcome, str]:
     if outcome != decide.SEND:
         return PushOutcome.UNPUSHED, reason
     for suffix, result in (

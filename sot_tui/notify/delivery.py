@@ -1,7 +1,7 @@
 """Delivers a hook's event as a push: decides whether to send one, writes it, sends it and logs the result.
 
 An event is prepared once, whether the daemon delivers it or the hook does so as a fallback (NFR-16). Both call
-`deliver_event`, so the text is the same, except that only the daemon may run the summary program (composer). That
+`push_and_log_event`, so the text is the same, except that only the daemon may run the summary program (composer). That
 program can change the title and body, but never whether or how urgently an event is pushed. Events that are not pushed
 are logged too.
 """
@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decide, decision_log, event as events, push_wording
-from sot_tui.notify.decision_log import DRY_RUN_REASON, DecisionLogEntry, SendResult
+from sot_tui.notify.decision_log import DRY_RUN_REASON, DecisionLogEntry, PushSendResult
 from sot_tui.notify.push_wording import BAD_CONFIGURATION, NO_COMPOSER, GeneratedPushText
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.notify.decide import PushDecision, PushNotification
     from sot_tui.notify.event import NotifyEvent
-    from sot_tui.notify.socket_lines import NotifyFrame
+    from sot_tui.notify.socket_lines import NotifyRequestFrame
 
 FALLBACK = "fallback"
 """The body is the assistant's own text."""
@@ -32,15 +32,15 @@ _SKIPPED = frozenset({DRY_RUN_REASON, NO_IDENTITY})
 _DISABLED = frozenset({NO_COMPOSER, BAD_CONFIGURATION})
 
 
-class DeliveryContext(NamedTuple):
-    """The settings and callbacks that `deliver_event` needs to send and log a push notification."""
+class PushDeliveryContext(NamedTuple):
+    """The settings and callbacks that `push_and_log_event` needs to send and log a push notification."""
 
     home: CommHome
     state_dir: str
     """The state folder, which holds the decision log."""
     host: str
     """This machine's short name."""
-    send: Callable[[PushNotification], SendResult] | None
+    send: Callable[[PushNotification], PushSendResult] | None
     """Sends a push or queues it for a digest. None if this process only does dry runs."""
     say: Callable[[str], None]
     """Prints a line of dry run output."""
@@ -52,10 +52,10 @@ class DeliveryContext(NamedTuple):
     """Returns whether the engine pushes this need itself, with buttons."""
 
 
-class ServerDeliverySetup(NamedTuple):
+class NotifyServerDeliverySetup(NamedTuple):
     """The objects that the server on the notify socket uses to turn hooks' events into push notifications."""
 
-    channel: DeliveryContext
+    channel: PushDeliveryContext
     cancel: Callable[[], None] | None
     """Stops the composer; None if there is none."""
 
@@ -65,22 +65,22 @@ def create_push_delivery_setup(
     environ: Mapping[str, str],
     state_dir: str,
     host: str,
-    send: Callable[[PushNotification], SendResult] | None,
+    send: Callable[[PushNotification], PushSendResult] | None,
     *,
     say: Callable[[str], None],
     warn: Callable[[str], None],
-) -> ServerDeliverySetup:
+) -> NotifyServerDeliverySetup:
     """Set up push delivery for `notifyd` or the engine, including generated summaries and session labels."""
     from sot_tui.notify import composer, labels  # noqa: PLC0415  (a hook's fallback needs neither)
 
     model = composer.read_summary_command_config(environ)
     summary_composer = None if model is None else composer.SummaryCommandRunner(model, environ, home.clock)
     generate_text = composer.make_push_text_generator(summary_composer, labels.SessionLabelStore(home, state_dir))
-    channel = DeliveryContext(home, state_dir, host, send, say, warn, generate_text)
-    return ServerDeliverySetup(channel, summary_composer.cancel if summary_composer else None)
+    channel = PushDeliveryContext(home, state_dir, host, send, say, warn, generate_text)
+    return NotifyServerDeliverySetup(channel, summary_composer.cancel if summary_composer else None)
 
 
-def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
+def push_and_log_event(channel: PushDeliveryContext, frame: NotifyRequestFrame) -> bool:
     """Send a push notification for an event if it deserves one, and log the decision.
 
     Returns False only if a push was needed but could be neither sent nor queued.
@@ -94,12 +94,12 @@ def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
         _log_push_decision(channel, event, DecisionLogEntry(decision.outcome, decision.reason, dry_run=is_dry))
         return True
     push_text = _generate_push_text(channel, event, is_dry=is_dry)
-    notice = push_wording.build_notification(
+    notice = push_wording.build_push_for_hook_event(
         event, decision.urgency, frame.workspace, channel.host, push_text.label, push_text.body
     )
     if channel.send is None or is_dry:
         channel.say(f"DRY RUN: [{notice.urgency}] {notice.title} — {notice.body}\n")
-        sent = SendResult(delivered=True)
+        sent = PushSendResult(delivered=True)
     else:
         sent = channel.send(notice)
     _log_push_decision(
@@ -110,7 +110,7 @@ def deliver_event(channel: DeliveryContext, frame: NotifyFrame) -> bool:
     return sent.delivered or bool(sent.postponed)
 
 
-def _generate_push_text(channel: DeliveryContext, event: NotifyEvent, *, is_dry: bool) -> GeneratedPushText:
+def _generate_push_text(channel: PushDeliveryContext, event: NotifyEvent, *, is_dry: bool) -> GeneratedPushText:
     is_completion = event.kind == events.COMPLETION
     if is_dry:
         return GeneratedPushText(error=DRY_RUN_REASON)
@@ -144,6 +144,6 @@ def _format_summary_status_for_log(push_text: GeneratedPushText) -> str:
     return f" (enrichment {status}: {push_text.error})"
 
 
-def _log_push_decision(channel: DeliveryContext, event: NotifyEvent, entry: DecisionLogEntry) -> None:
+def _log_push_decision(channel: PushDeliveryContext, event: NotifyEvent, entry: DecisionLogEntry) -> None:
     if not decision_log.append_decision_log_entry(channel.home, channel.state_dir, event, entry):
         channel.warn("steward: decision log append failed")

@@ -12,7 +12,7 @@ from sot_tui.base import jsonline
 from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames
-from sot_tui.fleet.values import LockPhase
+from sot_tui.fleet.values import RegistryLockPhase
 from sot_tui.notify import event as events, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
     from typing import Any
 
-    from sot_tui.fleet.values import LockState
+    from sot_tui.fleet.values import RegistryLockState
     from sot_tui.notify.event import NotifyEvent
 
 WEDGED_SECS = 90.0
@@ -58,7 +58,14 @@ RETRIED_KINDS = frozenset({MAIL, LOCK, DIGEST, NEED, FINISHED, ASKED, TAPPED, LI
 HARNESS = "sot-tui"
 """The harness name of these events in the decision log."""
 
-_HELD_PHASES = frozenset({LockPhase.HELD, LockPhase.OLDER_VERSION, LockPhase.UNPARSABLE, LockPhase.UNREADABLE})
+_HELD_PHASES = frozenset(
+    {
+        RegistryLockPhase.HELD,
+        RegistryLockPhase.OLDER_VERSION,
+        RegistryLockPhase.UNPARSABLE,
+        RegistryLockPhase.UNREADABLE,
+    }
+)
 
 
 class InboxLineFingerprint(NamedTuple):
@@ -94,7 +101,7 @@ class QueuedPush(NamedTuple):
     """The earliest time for a retry, in seconds since the epoch."""
 
     @property
-    def push_notification(self) -> PushNotification:
+    def as_push_notification(self) -> PushNotification:
         """This queued push as the `PushNotification` that `PushSender` sends."""
         return PushNotification(self.title, self.body, {NEED: BLOCKED, FINISHED: DONE}.get(self.about, INFO))
 
@@ -147,14 +154,14 @@ def queue_mail_pushes(
     return ledger._replace(mail=mail, waiting=(*ledger.waiting, *pushes)[-MAX_QUEUED:])
 
 
-def queue_stuck_lock_push(
-    ledger: PushQueueState, lock: LockState, host: str, now: float, wedged_s: float = WEDGED_SECS
+def queue_push_if_registry_lock_stuck(
+    ledger: PushQueueState, lock: RegistryLockState, host: str, now: float, wedged_s: float = WEDGED_SECS
 ) -> PushQueueState:
     """Return the push queue with a warning added if the agent registry's lock is stuck.
 
     The user is warned only once for each stuck lock.
     """
-    if lock.phase is LockPhase.FREE:
+    if lock.phase is RegistryLockPhase.FREE:
         return ledger._replace(lock="")
     key = f"{lock.phase.name}:{lock.record}"
     held = lock.held_seconds(now)
@@ -296,7 +303,7 @@ def _all_rows_match_column_types(rows: Iterable[Sequence[Any]], kinds: Sequence[
 def _build_mail_pushes(handle: str, lines: Sequence[ScannedInboxLine], host: str, now: float) -> list[QueuedPush]:
     if len(lines) <= MAX_SEPARATE_PUSHES:
         return [_build_mail_push(handle, line, host, now) for line in lines]
-    senders = list(dict.fromkeys(f"@{_mail_sender_name(line)}" for line in lines))
+    senders = list(dict.fromkeys(f"@{_format_mail_sender_name(line)}" for line in lines))
     body = text.truncate_end(text.strip_markdown(f"From {', '.join(senders)}"), text.COMPOSED_BYTES)
     last = lines[-1].at
     return [QueuedPush(f"{MAIL}:{handle}:{last.line}:{last.mark}", MAIL, f"{len(lines)} messages · {host}", body, now)]
@@ -311,13 +318,13 @@ def _build_mail_push(handle: str, line: ScannedInboxLine, host: str, now: float)
     return QueuedPush(
         f"{MAIL}:{handle}:{line.at.line}:{line.at.mark}",
         MAIL,
-        f"mail from @{_mail_sender_name(line)} · {host}",
+        f"mail from @{_format_mail_sender_name(line)} · {host}",
         body,
         now,
     )
 
 
-def _mail_sender_name(line: ScannedInboxLine) -> str:
+def _format_mail_sender_name(line: ScannedInboxLine) -> str:
     message = frames.parse_inbox_line(line.line)
     return text.truncate_end(text.strip_markdown(message.sender if message else ""), 64) or "?"
 

@@ -40,7 +40,7 @@ NAME_BYTES = 128
 """The size limit for the source event and the notification type (NFR-20)."""
 
 
-class InvalidEvent(RefusedError):
+class InvalidNotifyEvent(RefusedError):
     """An event failed validation. The message is fixed and never includes the event's data."""
 
     def __init__(self) -> None:
@@ -69,7 +69,7 @@ class NotifyEvent(NamedTuple):
     goal_active: bool
 
 
-def classify_event(harness: str, source_event: str, notification_type: str) -> str:
+def get_notify_kind_for_agent_event(harness: str, source_event: str, notification_type: str) -> str:
     """Convert the event name that an agent program (harness) uses to the matching kind of `NotifyEvent`."""
     if harness == PI:
         return COMPLETION if source_event == TURN_COMPLETE else IGNORED
@@ -96,9 +96,9 @@ def is_valid_metadata_string(value: object, limit: int) -> bool:
 
 
 def validate_event(event: NotifyEvent) -> NotifyEvent:
-    """Return the event if its field types, sizes and combination are valid. Raises InvalidEvent otherwise."""
+    """Return the event if its field types, sizes and combination are valid. Raises InvalidNotifyEvent otherwise."""
     if not (_are_event_fields_valid(event) and _are_event_fields_consistent(event)):
-        raise InvalidEvent
+        raise InvalidNotifyEvent
     return event
 
 
@@ -122,7 +122,7 @@ def _are_event_fields_valid(event: NotifyEvent) -> bool:
         and _is_utf8_string(event.assistant)
         and text.utf8_size(event.user) + text.utf8_size(event.assistant) <= text.BUDGET_BYTES
         and _is_utf8_string(event.message)
-        and text.is_normalized_input_message(event.message)
+        and text.is_normalized_input_request_text(event.message)
     )
 
 
@@ -130,7 +130,7 @@ def _are_event_fields_consistent(event: NotifyEvent) -> bool:
     if event.harness not in {CLAUDE, PI} or not event.source_event:
         return False
     # `kind` must agree with the kind derived from the source event.
-    if event.kind != classify_event(event.harness, event.source_event, event.notification_type):
+    if event.kind != get_notify_kind_for_agent_event(event.harness, event.source_event, event.notification_type):
         return False
     if event.kind == COMPLETION:
         is_bare = not event.notification_type and not event.message

@@ -73,7 +73,7 @@ def validate_agent_name(name: str) -> str:
     return name
 
 
-def parse_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
+def parse_notify_hook_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
     """Parse a hook's stdin. Raises InvalidHookPayload if it is not a valid payload for `harness`."""
     fields = _parse_first_json_object(data)
     is_canonical = "schema_version" in fields or "harness" in fields
@@ -102,13 +102,13 @@ def parse_payload(data: bytes, harness: str = "") -> NotifyHookPayload:
 
 
 def build_event_from_hook_payload(home: CommHome, payload: NotifyHookPayload) -> NotifyEvent:
-    """Build the event for a hook's payload, scanning its transcript once. Raises events.InvalidEvent.
+    """Build the event for a hook's payload, scanning its transcript once. Raises events.InvalidNotifyEvent.
 
     The Pi agent sends the finished turn's id and texts itself, so its transcript is never opened. For Claude Code the
     id comes only from the transcript (NFR-15), because an id in the payload may belong to another response. If the
     transcript is unreliable, the payload's texts are used and the turn has no id.
     """
-    kind = events.classify_event(payload.harness, payload.hook_event_name, payload.notification_type)
+    kind = events.get_notify_kind_for_agent_event(payload.harness, payload.hook_event_name, payload.notification_type)
     completion_id, texts, goal_active = "", ("", ""), False
     if kind == events.COMPLETION:
         completion_id, texts = payload.completion_id, (payload.message, payload.last_assistant_message)
@@ -117,8 +117,8 @@ def build_event_from_hook_payload(home: CommHome, payload: NotifyHookPayload) ->
 
             scanned = transcript.scan_transcript(home, payload.transcript_path)
             completion_id, goal_active = scanned.completion_id, scanned.goal_active
-            texts = (scanned.user, scanned.assistant) if scanned.is_reliable else texts
-    user, assistant = text.trim_texts_to_byte_limit(*texts)
+            texts = (scanned.user, scanned.assistant) if scanned.has_reliable_latest_messages else texts
+    user, assistant = text.trim_user_and_assistant_text_to_fit(*texts)
     is_bare = kind in {events.COMPLETION, events.CLEANUP}
     event = events.NotifyEvent(
         version=events.VERSION,
@@ -131,7 +131,7 @@ def build_event_from_hook_payload(home: CommHome, payload: NotifyHookPayload) ->
         user=user,
         assistant=assistant,
         notification_type="" if is_bare else payload.notification_type,
-        message="" if is_bare else text.normalize_input_message(payload.message),
+        message="" if is_bare else text.normalize_input_request_text(payload.message),
         agent_id=payload.agent_id,
         agent_type=payload.agent_type,
         goal_active=goal_active,

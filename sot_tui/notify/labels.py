@@ -4,7 +4,7 @@ Only the external summary program generates labels. The daemon runs it once for 
 id (NFA-07). A label never affects whether or how urgently a push is sent.
 
 Each session has one small file in a private folder. It is written only when a turn finishes; lookups create nothing. A
-file in an unexpected format is never overwritten, and reading it raises `LabelsUnavailable`.
+file in an unexpected format is never overwritten, and reading it raises `SessionLabelStoreError`.
 """
 
 from __future__ import annotations
@@ -36,14 +36,14 @@ _VERSION = 1
 _HEX = frozenset("0123456789abcdef")
 
 
-class LabelsUnavailable(RefusedError):
+class SessionLabelStoreError(RefusedError):
     """The session labels cannot be read or written safely. Nothing was changed."""
 
     def __init__(self) -> None:
         super().__init__("labels unavailable")
 
 
-class LabelRecord(NamedTuple):
+class SessionLabelRecord(NamedTuple):
     """The stored title (label) of a session's push notifications. The fields are in the file's order."""
 
     version: int
@@ -61,12 +61,12 @@ class LabelRecord(NamedTuple):
     """A hash of the last attempt's input, so that the same text is not tried twice."""
 
 
-class LabelUpdatePlan(NamedTuple):
+class SessionLabelUpdatePlan(NamedTuple):
     """A session's current label (its push title), and whether to generate a new one."""
 
     label: str = ""
     refresh: bool = False
-    record: LabelRecord | None = None
+    record: SessionLabelRecord | None = None
     """The stored record; None if it is unavailable."""
 
 
@@ -79,8 +79,8 @@ def hash_string_pair(first: str, second: str) -> str:
     return hasher.hexdigest()
 
 
-def read_label_record(home: CommHome, state_dir: str, harness: str, session: str) -> LabelRecord | None:
-    """Read a session's label record, or return None if it has none. Raises LabelsUnavailable."""
+def read_label_record(home: CommHome, state_dir: str, harness: str, session: str) -> SessionLabelRecord | None:
+    """Read a session's label record, or return None if it has none. Raises SessionLabelStoreError."""
     try:
         if not _has_private_label_folder(home, state_dir, f"{state_dir}/{FOLDER}"):
             return None
@@ -88,21 +88,21 @@ def read_label_record(home: CommHome, state_dir: str, harness: str, session: str
         try:
             status = home.disk.fstat(descriptor)
             if stat.S_IMODE(status.st_mode) != 0o600 or status.st_uid != os.getuid():
-                raise LabelsUnavailable
+                raise SessionLabelStoreError
             data = home.disk.read_all(descriptor, MAX_FILE_BYTES)
         finally:
             home.disk.close(descriptor)
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise LabelsUnavailable from error
-    return _decode_record(data, harness, session)
+        raise SessionLabelStoreError from error
+    return _decode_label_record(data, harness, session)
 
 
 class SessionLabelStore:
     """Stores each session's label (its push title).
 
-    Call `count_turn_and_plan_update` before generating a turn's summary, and `finish_update` afterwards.
+    Call `count_turn_and_plan_label_update` before generating a turn's summary, and `save_generated_label` afterwards.
     """
 
     def __init__(self, home: CommHome, state_dir: str) -> None:
@@ -112,25 +112,25 @@ class SessionLabelStore:
         self._lock = Lock()
 
     def get_label(self, event: NotifyEvent) -> str:
-        """Return the label of an event's session, or "" if it has none. Raises LabelsUnavailable."""
+        """Return the label of an event's session, or "" if it has none. Raises SessionLabelStoreError."""
         if not event.session_id:
             return ""
         record = read_label_record(self._home, self._state_dir, event.harness, event.session_id)
         return record.label if record else ""
 
-    def count_turn_and_plan_update(self, event: NotifyEvent) -> LabelUpdatePlan:
-        """Count a finished turn, and decide whether its session needs a new label. Raises LabelsUnavailable.
+    def count_turn_and_plan_label_update(self, event: NotifyEvent) -> SessionLabelUpdatePlan:
+        """Count a finished turn, and decide whether its session needs a new label. Raises SessionLabelStoreError.
 
         If the event repeats the most recently counted turn, nothing is counted and no new label is requested.
         """
         with self._lock:
             previous = read_label_record(self._home, self._state_dir, event.harness, event.session_id)
             if previous is not None and previous.latest_completion_id == event.completion_id:
-                return LabelUpdatePlan(previous.label, False, previous)
-            fingerprint = hash_string_pair(*text.trim_texts_to_byte_limit(event.user, event.assistant))
+                return SessionLabelUpdatePlan(previous.label, False, previous)
+            fingerprint = hash_string_pair(*text.trim_user_and_assistant_text_to_fit(event.user, event.assistant))
             count = previous.exchange_count if previous else 0
             if count >= MAX_COUNTER:
-                raise LabelsUnavailable
+                raise SessionLabelStoreError
             count += 1
             label, last_refresh, last_fingerprint = (
                 (
@@ -142,7 +142,7 @@ class SessionLabelStore:
                 else ("", 0, "")
             )
             refresh = fingerprint != last_fingerprint and (not label or count - last_refresh >= REFRESH_AFTER)
-            record = LabelRecord(
+            record = SessionLabelRecord(
                 version=_VERSION,
                 harness=event.harness,
                 session=event.session_id,
@@ -154,42 +154,42 @@ class SessionLabelStore:
                 last_attempted_material_fingerprint=fingerprint if refresh else last_fingerprint,
             )
             self._write_record(record)
-            return LabelUpdatePlan(label, refresh, record)
+            return SessionLabelUpdatePlan(label, refresh, record)
 
-    def finish_update(self, plan: LabelUpdatePlan, label: str) -> str:
+    def save_generated_label(self, plan: SessionLabelUpdatePlan, label: str) -> str:
         """Store a session's newly generated push title (`label`), and return the title to use.
 
         If `label` is empty, the current title is returned. Nothing is written if a later turn has begun its own update
-        in the meantime. Raises LabelsUnavailable.
+        in the meantime. Raises SessionLabelStoreError.
         """
         label = label or plan.label
         planned = plan.record
         if planned is None:
-            raise LabelsUnavailable
+            raise SessionLabelStoreError
         with self._lock:
             current = read_label_record(self._home, self._state_dir, planned.harness, planned.session)
-            if current is not None and _is_same_finished_turn(current, planned):
+            if current is not None and _have_same_last_finished_turn(current, planned):
                 self._write_record(
                     current._replace(label=label, last_successful_refresh_exchange=planned.exchange_count)
                 )
         return label
 
-    def _write_record(self, record: LabelRecord) -> None:
+    def _write_record(self, record: SessionLabelRecord) -> None:
         disk, procs = self._home.disk, self._home.procs
         folder = f"{self._state_dir}/{FOLDER}"
         data = json.dumps(record._asdict(), ensure_ascii=False, separators=(",", ":")).encode()
         try:
             paths.make_folder(disk, folder)
             if not _has_private_label_folder(self._home, self._state_dir, folder):
-                raise LabelsUnavailable
+                raise SessionLabelStoreError
             temp_path = f"{folder}/.{procs.pid() & 0xFFFFFFFF:08x}{procs.next_temp_file_number() & 0xFFFFFFFF:08x}.tmp"
             disk.replace(temp_path, _get_label_record_path(self._state_dir, record.harness, record.session), data)
             disk.flush_folder(folder)
         except OSError as error:
-            raise LabelsUnavailable from error
+            raise SessionLabelStoreError from error
 
 
-def _is_same_finished_turn(first: LabelRecord, second: LabelRecord) -> bool:
+def _have_same_last_finished_turn(first: SessionLabelRecord, second: SessionLabelRecord) -> bool:
     return (first.source_generation, first.latest_completion_id) == (
         second.source_generation,
         second.latest_completion_id,
@@ -201,36 +201,36 @@ def _get_label_record_path(state_dir: str, harness: str, session: str) -> str:
 
 
 def _has_private_label_folder(home: CommHome, state_dir: str, folder: str) -> bool:
-    """Return whether the label folder exists. Raises LabelsUnavailable if it is not this user's private directory."""
+    """Return whether the label folder exists. Raises SessionLabelStoreError unless only this user can access it."""
     try:
         if not stat.S_ISDIR(home.disk.stat(state_dir).st_mode):
-            raise LabelsUnavailable
+            raise SessionLabelStoreError
         status = home.disk.stat(folder)
     except FileNotFoundError:
         return False
     if not stat.S_ISDIR(status.st_mode) or stat.S_IMODE(status.st_mode) != 0o700 or status.st_uid != os.getuid():
-        raise LabelsUnavailable
+        raise SessionLabelStoreError
     return True
 
 
-def _decode_record(data: bytes, harness: str, session: str) -> LabelRecord:
+def _decode_label_record(data: bytes, harness: str, session: str) -> SessionLabelRecord:
     try:
         fields = jsonline.decode_object(data, unique_keys=True)
     except jsonline.StrictJsonError as error:
-        raise LabelsUnavailable from error
-    if fields.keys() != set(LabelRecord._fields):
-        raise LabelsUnavailable
-    record = LabelRecord(**fields)
+        raise SessionLabelStoreError from error
+    if fields.keys() != set(SessionLabelRecord._fields):
+        raise SessionLabelStoreError
+    record = SessionLabelRecord(**fields)
     if not (
-        _has_valid_types(record)
+        _has_valid_field_types(record)
         and (record.harness, record.session) == (harness, session)
         and _is_label_record_consistent(record)
     ):
-        raise LabelsUnavailable
+        raise SessionLabelStoreError
     return record
 
 
-def _has_valid_types(record: LabelRecord) -> bool:
+def _has_valid_field_types(record: SessionLabelRecord) -> bool:
     numbers = (record.source_generation, record.exchange_count, record.last_successful_refresh_exchange)
     strings = (record.label, record.latest_completion_id, record.last_attempted_material_fingerprint)
     return (
@@ -240,7 +240,7 @@ def _has_valid_types(record: LabelRecord) -> bool:
     )
 
 
-def _is_label_record_consistent(record: LabelRecord) -> bool:
+def _is_label_record_consistent(record: SessionLabelRecord) -> bool:
     last_refresh, fingerprint = record.last_successful_refresh_exchange, record.last_attempted_material_fingerprint
     return (
         events.is_valid_event_id(record.session)

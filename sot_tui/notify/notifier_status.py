@@ -49,7 +49,7 @@ class LastPushResult(NamedTuple):
         return self.reason.partition(decision_log.CAUSE_PREFIX)[2]
 
 
-class NotifierStatus(NamedTuple):
+class PhonePushStatus(NamedTuple):
     """The state of phone notifications on this machine."""
 
     sender: bool
@@ -64,13 +64,13 @@ class NotifierStatus(NamedTuple):
     held: int | None
     """The number of pushes held until the end of quiet hours; None if the queue cannot be read."""
     last: LastPushResult | None
-    serving: tuple[serving.SenderProcess, ...]
+    serving: tuple[serving.PushSenderProcess, ...]
     """The running processes that send pushes, each compared with this environment's topic."""
     doubts: tuple[str, ...] = ()
     """Warnings about unusable settings and the rate limit."""
 
 
-def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Config) -> NotifierStatus:
+def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Config) -> PhonePushStatus:
     state_dir, path, hours = (
         settings.notify_state_dir(environ),
         settings.get_notify_socket_path(environ),
@@ -80,7 +80,7 @@ def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Con
     rate_limit_warning = (
         rate_limit.RateLimitFile(home, state_dir, target).read().format_warning(home.clock.now()) if target else ""
     )
-    return NotifierStatus(
+    return PhonePushStatus(
         target is not None,
         settings.are_pushes_disabled(environ),
         path,

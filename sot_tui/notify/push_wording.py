@@ -26,13 +26,13 @@ class GeneratedPushText(NamedTuple):
     """Whether the label store could not be read or written."""
 
 
-def build_notification(
+def build_push_for_hook_event(
     event: events.NotifyEvent, urgency: str, workspace: str, host: str, label: str = "", composed: str = ""
 ) -> PushNotification:
     """Build the push notification for a hook event. `label` names the session; `composed` is a generated summary."""
     location = host if event.notification_type == events.NEEDS_INPUT else workspace or host
     return PushNotification(
-        f"{label or get_project_name_from_cwd(event.cwd)} · {location}", _build_body(event, composed), urgency
+        f"{label or get_project_name_from_cwd(event.cwd)} · {location}", _build_push_body(event, composed), urgency
     )
 
 
@@ -44,7 +44,7 @@ def get_project_name_from_cwd(cwd: str) -> str:
     return os.path.basename(bare)
 
 
-def _build_body(event: events.NotifyEvent, composed: str) -> str:
+def _build_push_body(event: events.NotifyEvent, composed: str) -> str:
     if event.kind == events.INPUT:
         default = "needs permission" if event.notification_type == events.PERMISSION else "needs input"
         return event.message or default

@@ -14,7 +14,7 @@ from sot_tui.base import config, jsonline, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import decision_log, quiet
 from sot_tui.notify.decide import PushNotification
-from sot_tui.notify.decision_log import SendResult
+from sot_tui.notify.decision_log import PushSendResult
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -60,10 +60,12 @@ class HeldPushQueue:
             self.get_quiet_hours(), quiet.to_minutes_since_local_midnight(self._home.clock.now())
         )
 
-    def send_or_hold_push(self, post: Callable[[PushNotification], SendResult], notice: PushNotification) -> SendResult:
+    def send_or_hold_push(
+        self, post: Callable[[PushNotification], PushSendResult], notice: PushNotification
+    ) -> PushSendResult:
         """Send a push through `post`, or queue it for the digest during quiet hours."""
-        is_held = self.should_hold(notice.urgency) and self.hold(notice)
-        return SendResult(delivered=False, postponed=decision_log.HELD_BACK) if is_held else post(notice)
+        is_held = self.should_hold(notice.urgency) and self.queue_for_digest(notice)
+        return PushSendResult(delivered=False, postponed=decision_log.HELD_BACK) if is_held else post(notice)
 
     def should_hold(self, urgency: str) -> bool:
         """Return whether pushes of this urgency are being held back now."""
@@ -71,7 +73,7 @@ class HeldPushQueue:
             self.get_quiet_hours(), urgency, quiet.to_minutes_since_local_midnight(self._home.clock.now())
         )
 
-    def hold(self, notice: PushNotification) -> bool:
+    def queue_for_digest(self, notice: PushNotification) -> bool:
         """Queue a push for the digest. Return whether that succeeded."""
         line = json.dumps(notice._asdict(), ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace")
         try:
@@ -94,7 +96,7 @@ class HeldPushQueue:
             return None
 
     def send_digest(
-        self, host: str, send: Callable[[PushNotification], SendResult], about: str = ""
+        self, host: str, send: Callable[[PushNotification], PushSendResult], about: str = ""
     ) -> DigestSendResult | None:
         """Send the held pushes as one digest if quiet hours are over. Return None if nothing is due.
 
@@ -157,7 +159,7 @@ class HeldPushQueue:
 
     def _read_held_pushes(self) -> list[PushNotification]:
         try:
-            data = self._home.disk.read_up_to(self.path, FILE_BYTES)
+            data = self._home.disk.read_with_size_limit(self.path, FILE_BYTES)
         except FileNotFoundError:
             return []
         return [notice for line in data.split(b"\n") if (notice := _parse_held_push(line)) is not None]

@@ -69,7 +69,7 @@ class RateLimitFile:
     def read(self) -> RateLimitPause:
         """Return the stored rate limit pause. If the file is missing or invalid, the result means "not paused"."""
         with suppress(OSError, jsonline.StrictJsonError):
-            match jsonline.decode_object(self._home.disk.read_up_to(self._path, 256)):
+            match jsonline.decode_object(self._home.disk.read_with_size_limit(self._path, 256)):
                 case {"version": 1, "until": float(until) | int(until), "refusals": int(refusals)}:
                     return RateLimitPause(until, refusals)
         return RateLimitPause()
@@ -77,7 +77,7 @@ class RateLimitFile:
     def write(self, pause: RateLimitPause) -> bool:
         """Save the rate limit pause for other processes to read. Return whether that succeeded."""
         disk, procs = self._home.disk, self._home.procs
-        data = jsonline.encode({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
+        data = jsonline.encode_strict_json({"version": 1, "until": pause.until, "refusals": pause.refusals}).encode()
         with suppress(OSError):
             paths.make_folder(disk, os.path.dirname(self._path))
             disk.replace(f"{self._path}.{procs.pid()}.{procs.next_temp_file_number()}", self._path, data)

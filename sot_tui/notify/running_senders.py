@@ -26,7 +26,7 @@ _ENGINE_FILE, _NOTIFYD_FILE = "notifier.json", "notifyd.json"
 _RECORD_BYTES = 1 << 16
 
 
-class TopicComparison(Enum):
+class PushTopicMatch(Enum):
     """Whether a running process pushes to the same ntfy topic as the current environment would.
 
     The values are the words that `sot-tui info` prints.
@@ -39,13 +39,13 @@ class TopicComparison(Enum):
     """The process has a topic, but this environment has none."""
 
 
-class SenderProcess(NamedTuple):
+class PushSenderProcess(NamedTuple):
     """A running engine or `notifyd` that is responsible for sending pushes."""
 
     pid: int
     what: str
     """`notifyd`, `dashboard` or `daemon`. Untrusted text."""
-    sends: TopicComparison
+    sends: PushTopicMatch
     settings: str
     """The path of its settings file; empty if it is the same as ours. Untrusted text."""
     managed: bool
@@ -73,7 +73,7 @@ def record_notifyd_push_topic(
         _write_sender_record(home, f"{state_dir}/{_NOTIFYD_FILE}", environ, NOTIFYD, target)
 
 
-def list_running_push_senders(home: CommHome, environ: Mapping[str, str]) -> tuple[SenderProcess, ...]:
+def list_running_push_senders(home: CommHome, environ: Mapping[str, str]) -> tuple[PushSenderProcess, ...]:
     """Return the running processes that send pushes, and whether each uses the current topic and settings."""
     files = (
         f"{paths.tui_state_folder(environ)}/{_ENGINE_FILE}",
@@ -88,7 +88,7 @@ def _write_sender_record(
     home: CommHome, path: str, environ: Mapping[str, str], process_kind: str, target: PushTarget | None
 ) -> None:
     pid = home.procs.pid()
-    start = home.procs.start_time(pid) or ""
+    start = home.procs.read_process_start_time(pid) or ""
     record = {
         "pid": pid,
         "start": start,
@@ -105,7 +105,7 @@ def _write_sender_record(
 
 def _read_sender_record(
     home: CommHome, path: str, environ: Mapping[str, str], our_target: PushTarget | None
-) -> SenderProcess | None:
+) -> PushSenderProcess | None:
     """Read the file in which an engine or notify daemon recorded its push topic, and describe that process.
 
     Return None if the file is invalid or the process has exited.
@@ -115,24 +115,24 @@ def _read_sender_record(
     if type(pid) is not int or pid <= 0 or not all(isinstance(text, str) for text in texts):
         return None
     start, process_kind, fingerprint, settings_file = map(str, texts)
-    if home.procs.start_time(pid) != start:
+    if home.procs.read_process_start_time(pid) != start:
         return None
     settings_file = "" if settings_file == paths.settings_file(environ) else settings_file
-    return SenderProcess(
+    return PushSenderProcess(
         pid,
         process_kind,
-        _compare_topics(fingerprint, _hash_topic_and_token(our_target, pid, start)),
+        _compare_sender_topic_with_ours(fingerprint, _hash_topic_and_token(our_target, pid, start)),
         settings_file,
         managed=record.get("managed") is True,
     )
 
 
-def _compare_topics(theirs: str, ours: str) -> TopicComparison:
+def _compare_sender_topic_with_ours(theirs: str, ours: str) -> PushTopicMatch:
     if theirs == ours:
-        return TopicComparison.AS_HERE
+        return PushTopicMatch.AS_HERE
     if not theirs:
-        return TopicComparison.NOWHERE
-    return TopicComparison.ELSEWHERE if ours else TopicComparison.SOMEWHERE
+        return PushTopicMatch.NOWHERE
+    return PushTopicMatch.ELSEWHERE if ours else PushTopicMatch.SOMEWHERE
 
 
 def _hash_topic_and_token(target: PushTarget | None, pid: int, start: str) -> str:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 def send_test_push(
     home: CommHome, environ: Mapping[str, str], target: settings.PushTarget
-) -> tuple[decision_log.SendResult, bool, str]:
+) -> tuple[decision_log.PushSendResult, bool, str]:
     """Send a test push. Return the result, whether it was logged, and any rate limit warning."""
     host, state_dir = settings.short_host_name(home), settings.notify_state_dir(environ)
     notice = PushNotification(f"sot-tui · {host}", "A push for a test.", INFO)

@@ -18,7 +18,7 @@ from urllib.parse import SplitResult, unquote, urlsplit
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify.decide import BLOCKED, DONE, WARNING
-from sot_tui.notify.decision_log import NOT_AUTHORISED, SendResult
+from sot_tui.notify.decision_log import NOT_AUTHORISED, PushSendResult
 from sot_tui.notify.proxies import find_proxy_for_url
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 
@@ -93,14 +93,14 @@ class PushSender:
                     RateLimitPause(),
                 )
 
-    def send(self, notice: PushNotification, actions: str = "", sequence: str = "") -> SendResult:
+    def send(self, notice: PushNotification, actions: str = "", sequence: str = "") -> PushSendResult:
         """Send a push and return the result. Never raises, and takes at most 11 seconds."""
-        headers = _build_headers(notice, self._host)
+        headers = _build_ntfy_headers(notice, self._host)
         headers += [(name, value) for name, value in (("Actions", actions), ("X-Sequence-ID", sequence)) if value]
         body = notice.body.encode(errors="replace")[:BODY_BYTES].decode(errors="ignore").encode()
         deadline = self._clock.monotonic() + TOTAL_SECS
         if not self._wait_out_rate_limit(deadline):
-            return SendResult(delivered=False, status=_TOO_MANY, held=True)
+            return PushSendResult(delivered=False, status=_TOO_MANY, held=True)
         sent = self._try_http_request(_HttpRequest("POST", headers, body), deadline)
         if (sent.status == 0 or sent.status >= _FIRST_SERVER_ERROR) and self._clock.monotonic() + RETRY_SECS < deadline:
             self._clock.sleep(RETRY_SECS)
@@ -126,7 +126,7 @@ class PushSender:
             self._clock.sleep(remaining)
         return True
 
-    def _update_rate_limit(self, status: int, retry_after: str) -> None:
+    def _update_rate_limit_from_response(self, status: int, retry_after: str) -> None:
         with self._lock:
             pause, now = self.current_rate_limit_pause(), self._clock.now()
             if status == _TOO_MANY:
@@ -138,13 +138,13 @@ class PushSender:
             if self._shared and self._shared.write(self._pause):
                 self._pause = RateLimitPause()  # the shared file is now authoritative
 
-    def _try_http_request(self, request: _HttpRequest, deadline: float) -> SendResult:
+    def _try_http_request(self, request: _HttpRequest, deadline: float) -> PushSendResult:
         attempt = _HttpRequestThread(self.target, request)
         attempt.start()
         attempt.join(min(ATTEMPT_SECS, max(0.0, deadline - self._clock.monotonic())))
         attempt.cancel()
-        self._update_rate_limit(attempt.status, attempt.retry_after)
-        return SendResult(0 < attempt.status < _SUCCESS_BELOW, attempt.status, tls_error=attempt.tls_error)
+        self._update_rate_limit_from_response(attempt.status, attempt.retry_after)
+        return PushSendResult(0 < attempt.status < _SUCCESS_BELOW, attempt.status, tls_error=attempt.tls_error)
 
 
 class _HttpRequestThread(Thread):
@@ -237,13 +237,13 @@ def describe_tls_error(error: Exception) -> str:
     return "the TLS handshake failed" if type(error) is ssl.SSLError else ""
 
 
-def explain_send_failure(sent: SendResult) -> str:
+def explain_send_failure(sent: PushSendResult) -> str:
     """Return why a request failed, with the next step where one is known."""
     step = _NEXT_STEPS.get(sent.user_fixable_failure_cause)
     return f"{sent.failure_description}; {step}" if step else sent.failure_description
 
 
-def _build_headers(notice: PushNotification, host: str) -> list[tuple[str, str]]:
+def _build_ntfy_headers(notice: PushNotification, host: str) -> list[tuple[str, str]]:
     tag = _TAGS.get(notice.urgency, _OTHER_TAG)
     return [
         ("Title", notice.title),

@@ -30,8 +30,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.notify.claims import FinishedTurnKey
-    from sot_tui.notify.delivery import DeliveryContext
-    from sot_tui.notify.socket_lines import NotifyFrame
+    from sot_tui.notify.delivery import PushDeliveryContext
+    from sot_tui.notify.socket_lines import NotifyRequestFrame
 
 READ_SECS = 5.0
 """The time allowed for a whole request line, from when the connection is accepted (NFR-04)."""
@@ -65,11 +65,11 @@ class NotifySocket(NamedTuple):
     """The descriptor of the single-instance lock, -1 when there is none."""
 
 
-class CannotListen(RefusedError):
+class NotifySocketOpenError(RefusedError):
     """The notify socket could not be opened."""
 
 
-class NotifySocketInUse(CannotListen):
+class NotifySocketInUse(NotifySocketOpenError):
     """Another notify daemon already owns the socket."""
 
 
@@ -84,7 +84,7 @@ class NotifySocketOwner(NamedTuple):
 def open_notify_socket(
     home: CommHome, environ: Mapping[str, str], path: str, process_kind: str = "notifyd"
 ) -> NotifySocket:
-    """Use the socket inherited from systemd if there is one, otherwise bind `path`. Raises CannotListen.
+    """Use the socket inherited from systemd if there is one, otherwise bind `path`. Raises NotifySocketOpenError.
 
     `process_kind` is recorded in the lock file for status reports.
     """
@@ -92,24 +92,24 @@ def open_notify_socket(
         try:
             inherited = socket.socket(fileno=_ACTIVATION_FD)
             if not inherited.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
-                raise CannotListen("the inherited socket does not listen")
+                raise NotifySocketOpenError("the inherited socket does not listen")
         except OSError as error:
-            raise CannotListen(f"the inherited socket cannot be used: {error.strerror}") from error
+            raise NotifySocketOpenError(f"the inherited socket cannot be used: {error.strerror}") from error
         inherited.setblocking(False)
         return NotifySocket(inherited, "", 0, -1)
     folder = os.path.dirname(path)
     try:
         paths.make_folder(home.disk, folder)
         _require_private_folder(home, folder)
-        lock = _acquire_lock(home, f"{path}.lock", process_kind)
+        lock = _acquire_notify_socket_lock(home, f"{path}.lock", process_kind)
     except OSError as error:
-        raise CannotListen(f"{folder}: {error.strerror}") from error
+        raise NotifySocketOpenError(f"{folder}: {error.strerror}") from error
     try:
         return _bind_socket(home, path, lock)
     except OSError as error:
         home.disk.close(lock)
-        raise CannotListen(f"{path}: {error.strerror or error}") from error
-    except CannotListen:
+        raise NotifySocketOpenError(f"{path}: {error.strerror or error}") from error
+    except NotifySocketOpenError:
         home.disk.close(lock)
         raise
 
@@ -142,13 +142,13 @@ def read_socket_owner(home: CommHome, path: str) -> NotifySocketOwner | None:
     Only that file is read, so a third-party daemon that does not write its process id into it is not detected.
     """
     try:
-        fields = home.disk.read_up_to(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
+        fields = home.disk.read_with_size_limit(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
     except (OSError, ValueError):
         return None
     if len(fields) != len(NotifySocketOwner._fields) + 1 or not fields[0].isdecimal():
         return None
     pid = int(fields[0])
-    return NotifySocketOwner(pid, fields[2]) if home.procs.start_time(pid) == fields[1] else None
+    return NotifySocketOwner(pid, fields[2]) if home.procs.read_process_start_time(pid) == fields[1] else None
 
 
 def _is_systemd_socket_activated(home: CommHome, environ: Mapping[str, str]) -> bool:
@@ -161,10 +161,10 @@ def _is_systemd_socket_activated(home: CommHome, environ: Mapping[str, str]) -> 
 def _require_private_folder(home: CommHome, folder: str) -> None:
     status = home.disk.stat(folder)
     if not stat.S_ISDIR(status.st_mode) or stat.S_IMODE(status.st_mode) != 0o700 or status.st_uid != os.getuid():
-        raise CannotListen(f"{folder} is no private folder (it must be yours, and 0700)")
+        raise NotifySocketOpenError(f"{folder} is no private folder (it must be yours, and 0700)")
 
 
-def _acquire_lock(home: CommHome, path: str, process_kind: str) -> int:
+def _acquire_notify_socket_lock(home: CommHome, path: str, process_kind: str) -> int:
     descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
     try:
         home.disk.lock(descriptor, _LOCK_EXCLUSIVE_NONBLOCKING)
@@ -177,7 +177,7 @@ def _acquire_lock(home: CommHome, path: str, process_kind: str) -> int:
     pid = home.procs.pid()
     with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)
-        home.disk.write(descriptor, f"{pid} {home.procs.start_time(pid)} {process_kind}\n".encode())
+        home.disk.write(descriptor, f"{pid} {home.procs.read_process_start_time(pid)} {process_kind}\n".encode())
     return descriptor
 
 
@@ -226,7 +226,7 @@ class _IncomingRequest:
         return None if chunk and len(self._buffer) < frames.LINE_BYTES else b""
 
 
-class _AcceptedEvent(NamedTuple):
+class _EventAwaitingPush(NamedTuple):
     """An event that the server has acknowledged but not pushed yet.
 
     `key` and `token` reserve a finished turn, so that it is not pushed twice.
@@ -234,7 +234,7 @@ class _AcceptedEvent(NamedTuple):
 
     since: float
     peer: socket.socket
-    frame: NotifyFrame
+    frame: NotifyRequestFrame
     key: FinishedTurnKey | None
     token: int | None
 
@@ -248,7 +248,7 @@ class NotifyServer:
 
     def __init__(
         self,
-        channel: DeliveryContext,
+        channel: PushDeliveryContext,
         log: Callable[[str], None],
         *,
         cancel: Callable[[], None] | None = None,
@@ -264,7 +264,7 @@ class NotifyServer:
         self._poll = select.poll()
         self._incoming: dict[int, _IncomingRequest] = {}
         """Keyed by descriptor, in order of acceptance and therefore of deadline."""
-        self._accepted: deque[_AcceptedEvent] = deque()
+        self._accepted: deque[_EventAwaitingPush] = deque()
         self._lock = Lock()
         self._handlers: set[Thread] = set()
         self._is_listening = self._is_quiet = False
@@ -295,7 +295,7 @@ class NotifyServer:
         try:
             while not self._stopping:
                 self._pause_or_resume_accepting(listener)
-                if listener.fileno() in self._poll_once():
+                if listener.fileno() in self._poll_sockets_and_ack_requests():
                     self._accept_connections(listener)
         except OSError as error:
             error_message = f"accept failed: {error.strerror}"
@@ -308,7 +308,7 @@ class NotifyServer:
         self._wakeup_writer.close()
         return error_message
 
-    def _poll_once(self, end: float | None = None) -> set[int]:
+    def _poll_sockets_and_ack_requests(self, end: float | None = None) -> set[int]:
         """Poll once, until `end` at the latest, and acknowledge complete requests. Return the ready descriptors.
 
         Incoming requests are read before accepted events are delivered, because an acknowledgement is due within 250 ms
@@ -379,7 +379,7 @@ class NotifyServer:
             self._cancel()
         end = self._clock.monotonic() + self._drain_secs
         while self._incoming and self._clock.monotonic() < end:
-            self._poll_once(end)
+            self._poll_sockets_and_ack_requests(end)
         for reading in self._incoming.values():
             reading.peer.close()  # without an acknowledgement, the client delivers the event itself
         while self._accepted:
@@ -398,16 +398,16 @@ class NotifyServer:
         self._stop_reading_request(reading)
         try:
             frame = frames.decode_request_frame(line)
-        except frames.InvalidFrame:
+        except frames.InvalidNotifyRequest:
             self._reject_request(reading.peer, "invalid_frame")
             return
-        key, token = self._deduplicate_finished_turn(frame)
+        key, token = self._claim_finished_turn_for_dedup(frame)
         if key is not None and token is None:
             self._send_ack(reading.peer, frames.DUPLICATE)
             self._log(_format_log_line("notify frame duplicate", frame))
             reading.peer.close()
             return
-        self._accepted.append(_AcceptedEvent(self._clock.monotonic(), reading.peer, frame, key, token))
+        self._accepted.append(_EventAwaitingPush(self._clock.monotonic(), reading.peer, frame, key, token))
         self._send_ack(reading.peer, frames.ACCEPTED)
         self._log(_format_log_line("notify frame accepted", frame))
 
@@ -429,12 +429,12 @@ class NotifyServer:
             self._send_ack(peer, frames.REJECTED)
             self._log(f'msg="notify frame rejected" reason={reason}')
 
-    def _deduplicate_finished_turn(self, frame: NotifyFrame) -> tuple[FinishedTurnKey | None, int | None]:
+    def _claim_finished_turn_for_dedup(self, frame: NotifyRequestFrame) -> tuple[FinishedTurnKey | None, int | None]:
         is_dry = frame.dry_run or self._channel.send is None
         if is_dry or not decide.can_deduplicate_event(frame.event):
             return None, None
         key = all_claims.make_finished_turn_key(frame.event)
-        return key, self._claims.claim(key)
+        return key, self._claims.reserve_turn_unless_duplicate(key)
 
     def _send_ack(self, peer: socket.socket, status: str) -> None:
         """Send an acknowledgement. This never blocks, because the connection's send buffer is still empty."""
@@ -443,7 +443,7 @@ class NotifyServer:
         except OSError:
             self._log('msg="notify ack failed" reason=write')
 
-    def _start_delivery_thread(self, accepted: _AcceptedEvent) -> None:
+    def _start_delivery_thread(self, accepted: _EventAwaitingPush) -> None:
         handler = Thread(target=self._run_delivery_thread, args=(accepted,), daemon=True, name="notify")
         with self._lock:
             self._handlers.add(handler)
@@ -454,7 +454,7 @@ class NotifyServer:
                 self._handlers.discard(handler)
             self._call_and_log_errors(self._deliver_event, accepted)
 
-    def _run_delivery_thread(self, accepted: _AcceptedEvent) -> None:
+    def _run_delivery_thread(self, accepted: _EventAwaitingPush) -> None:
         try:
             self._call_and_log_errors(self._deliver_event, accepted)
         finally:
@@ -462,17 +462,17 @@ class NotifyServer:
                 self._handlers.discard(current_thread())
             self._wake_poll_loop()
 
-    def _deliver_event(self, accepted: _AcceptedEvent) -> None:
+    def _deliver_event(self, accepted: _EventAwaitingPush) -> None:
         settled = False
         # Closing the connection tells a waiting client that delivery has finished.
         with accepted.peer:
             try:
-                settled = delivery.deliver_event(self._channel, accepted.frame)
+                settled = delivery.push_and_log_event(self._channel, accepted.frame)
             finally:
                 if not settled:
                     self._log(_format_log_line("notify send failed", accepted.frame))
                     if accepted.key is not None and accepted.token is not None:
-                        self._claims.release(accepted.key, accepted.token)
+                        self._claims.release_turn_for_retry(accepted.key, accepted.token)
 
     def _call_and_log_errors(self, work: Callable[[_T], None], argument: _T) -> None:
         """Call `work` and log any exception, so that one failing connection does not stop the server.
@@ -485,7 +485,7 @@ class NotifyServer:
             self._log(f'msg="notify handler failed" kind={type(error).__name__}')
 
 
-def _format_log_line(message: str, frame: NotifyFrame) -> str:
+def _format_log_line(message: str, frame: NotifyRequestFrame) -> str:
     event = frame.event
     is_degraded = event.kind == events.COMPLETION and not (event.session_id and event.completion_id)
     if is_degraded and message == "notify frame accepted":

@@ -34,15 +34,15 @@ class PushTarget(NamedTuple):
 
 def read_push_target(home: CommHome, environ: Mapping[str, str]) -> PushTarget | None:
     """Return the configured push topic, or None if there is none or pushes are disabled."""
-    url = _read_secret(home, environ, "STEWARD_NTFY_URL") or read_saved_topic(home, environ)
+    url = _read_secret_from_env_or_file(home, environ, "STEWARD_NTFY_URL") or read_saved_topic(home, environ)
     if not url or are_pushes_disabled(environ):
         return None
-    return PushTarget(url, _read_secret(home, environ, "STEWARD_NTFY_TOKEN"))
+    return PushTarget(url, _read_secret_from_env_or_file(home, environ, "STEWARD_NTFY_TOKEN"))
 
 
 def read_saved_topic(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the topic URL saved by the dashboard, or "" if the environment overrides it."""
-    return "" if find_env_var_overriding_topic(environ) else _read_secret_file(home, paths.ntfy_url_file(environ))
+    return "" if find_env_var_overriding_topic(environ) else _read_secret_file(home, paths.ntfy_url_file_path(environ))
 
 
 def find_env_var_overriding_topic(environ: Mapping[str, str]) -> str:
@@ -57,14 +57,14 @@ def find_env_var_overriding_topic(environ: Mapping[str, str]) -> str:
 
 def save_topic(home: CommHome, environ: Mapping[str, str], url: str) -> None:
     """Save the topic URL in a file that only this user can read. Raises OSError."""
-    path = paths.ntfy_url_file(environ)
+    path = paths.ntfy_url_file_path(environ)
     paths.make_folder(home.disk, os.path.dirname(path))
     home.disk.replace(f"{path}.tmp.{home.procs.pid()}", path, f"{url}\n".encode(), 0o600)
 
 
 def are_pushes_disabled(environ: Mapping[str, str]) -> bool:
     """Return whether pushes are turned off. A value that is neither true nor false also turns them off."""
-    return user_input.is_truthy(environ.get("STEWARD_NTFY_DISABLED", ""))
+    return user_input.is_truthy_env_value(environ.get("STEWARD_NTFY_DISABLED", ""))
 
 
 def find_push_config_warnings(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
@@ -72,9 +72,11 @@ def find_push_config_warnings(home: CommHome, environ: Mapping[str, str]) -> tup
     warnings = [
         f"{name}_FILE names a file that cannot be read or is empty, so it counts as none"
         for name in ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
-        if not environ.get(name) and environ.get(f"{name}_FILE") and not _read_secret(home, environ, name)
+        if not environ.get(name)
+        and environ.get(f"{name}_FILE")
+        and not _read_secret_from_env_or_file(home, environ, name)
     ]
-    url = _read_secret(home, environ, "STEWARD_NTFY_URL") or read_saved_topic(home, environ)
+    url = _read_secret_from_env_or_file(home, environ, "STEWARD_NTFY_URL") or read_saved_topic(home, environ)
     scheme, _, rest = url.partition("://")
     if url and (scheme.lower() not in {"http", "https"} or not rest.strip("/")):
         warnings.append("STEWARD_NTFY_URL is no http or https address, so nothing can be sent")
@@ -107,22 +109,22 @@ def tmux_window_name(environ: Mapping[str, str]) -> str:
     """Return this process's tmux `session:window`, or "" if it is unknown."""
     pane = environ.get("TMUX_PANE", "")
     command = ["tmux", "display-message", "-pt", pane, "#{session_name}:#{window_index}"]
-    return runner.capture_output(command, TMUX_SECS, env=environ) if pane else ""
+    return runner.run_and_capture_stdout(command, TMUX_SECS, env=environ) if pane else ""
 
 
-def _read_secret(home: CommHome, environ: Mapping[str, str], name: str) -> str:
+def _read_secret_from_env_or_file(home: CommHome, environ: Mapping[str, str], name: str) -> str:
     if direct := user_input.strip_whitespace_and_quotes(environ.get(name, "")):
         return direct
     path = environ.get(f"{name}_FILE", "")
     if not path or "\0" in path:
         return ""
-    return _read_secret_file(home, user_input.parse_path(path, environ))
+    return _read_secret_file(home, user_input.resolve_typed_path(path, environ))
 
 
 def _read_secret_file(home: CommHome, path: str) -> str:
     try:
         return user_input.strip_whitespace_and_quotes(
-            text_encoding.decode_text(home.disk.read_up_to(path, SECRET_BYTES))
+            text_encoding.decode_text(home.disk.read_with_size_limit(path, SECRET_BYTES))
         )
     except (OSError, ValueError):
         return ""

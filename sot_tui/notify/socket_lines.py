@@ -32,7 +32,7 @@ _KEYS = frozenset({"event", "workspace"})
 _DRY_RUN = "dry_run"
 
 
-class InvalidFrame(RefusedError):
+class InvalidNotifyRequest(RefusedError):
     """A request on the notify socket is malformed."""
 
     def __init__(self) -> None:
@@ -46,7 +46,7 @@ class InvalidAck(RefusedError):
         super().__init__("notify: invalid ack")
 
 
-class NotifyFrame(NamedTuple):
+class NotifyRequestFrame(NamedTuple):
     """A request to the notify daemon to deliver one event."""
 
     event: NotifyEvent
@@ -56,26 +56,28 @@ class NotifyFrame(NamedTuple):
     """If set, nothing is sent or claimed."""
 
 
-def decode_request_frame(line: bytes) -> NotifyFrame:
-    """Parse a request line, including its newline. Raises InvalidFrame."""
+def decode_request_frame(line: bytes) -> NotifyRequestFrame:
+    """Parse a request line, including its newline. Raises InvalidNotifyRequest."""
     fields = parse_json_line(line, LINE_BYTES)
     if fields is None or not (_KEYS <= fields.keys() <= _KEYS | {_DRY_RUN}):
-        raise InvalidFrame
+        raise InvalidNotifyRequest
     event_fields = fields["event"]
     if not isinstance(event_fields, dict) or event_fields.keys() != _EVENT_KEYS:
-        raise InvalidFrame
-    return _validate_frame(NotifyFrame(NotifyEvent(**event_fields), fields["workspace"], fields.get(_DRY_RUN, False)))
+        raise InvalidNotifyRequest
+    return _validate_frame(
+        NotifyRequestFrame(NotifyEvent(**event_fields), fields["workspace"], fields.get(_DRY_RUN, False))
+    )
 
 
-def encode_request_frame(frame: NotifyFrame) -> bytes:
-    """Encode a request as a JSON line. Raises InvalidFrame if the daemon would reject it."""
+def encode_request_frame(frame: NotifyRequestFrame) -> bytes:
+    """Encode a request as a JSON line. Raises InvalidNotifyRequest if the daemon would reject it."""
     _validate_frame(frame)
     fields: dict[str, object] = {"event": frame.event._asdict(), "workspace": frame.workspace}
     if frame.dry_run:
         fields[_DRY_RUN] = True
     line = _encode_json_line(fields)
     if len(line) > LINE_BYTES:
-        raise InvalidFrame
+        raise InvalidNotifyRequest
     return line
 
 
@@ -104,13 +106,13 @@ def parse_json_line(line: bytes, limit: int) -> dict[str, Any] | None:
         return None
 
 
-def _validate_frame(frame: NotifyFrame) -> NotifyFrame:
+def _validate_frame(frame: NotifyRequestFrame) -> NotifyRequestFrame:
     if not events.is_valid_metadata_string(frame.workspace, events.ID_BYTES) or type(frame.dry_run) is not bool:
-        raise InvalidFrame
+        raise InvalidNotifyRequest
     try:
         events.validate_event(frame.event)
-    except events.InvalidEvent as error:
-        raise InvalidFrame from error
+    except events.InvalidNotifyEvent as error:
+        raise InvalidNotifyRequest from error
     return frame
 
 

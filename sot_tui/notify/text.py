@@ -71,7 +71,7 @@ def keep_first_utf8_bytes(text: str, limit: int) -> str:
     return text if len(data) <= limit else data[:limit].decode("utf-8", "ignore")
 
 
-def trim_texts_to_byte_limit(user: str, assistant: str) -> tuple[str, str]:
+def trim_user_and_assistant_text_to_fit(user: str, assistant: str) -> tuple[str, str]:
     """Cut the start off the user's and the assistant's text until together they fit one byte limit.
 
     If one is short, the other may use the remaining bytes.
@@ -110,19 +110,19 @@ def _keep_last_words(text: str, available: int) -> str:
     return ELLIPSIS + (cut[space + 1 :] if 0 <= space < len(cut) - 1 else cut).lstrip(" ")
 
 
-def normalize_input_message(text: str) -> str:
+def normalize_input_request_text(text: str) -> str:
     """Reduce an agent's request for input to plain text of at most 160 bytes. A second call changes nothing."""
     text = _cap_markdown_input_size(text)
     while True:
-        stripped = truncate_end(_strip_markdown_once(text), MESSAGE_BYTES)
+        stripped = truncate_end(_flatten_markdown_to_one_line(text), MESSAGE_BYTES)
         if stripped == text:
             return stripped
         text = stripped
 
 
-def is_normalized_input_message(text: str) -> bool:
-    """Return whether `text` is already in the form that `normalize_input_message` produces."""
-    return utf8_size(text) <= MESSAGE_BYTES and truncate_end(_strip_markdown_once(text), MESSAGE_BYTES) == text
+def is_normalized_input_request_text(text: str) -> bool:
+    """Return whether `text` is already in the form that `normalize_input_request_text` produces."""
+    return utf8_size(text) <= MESSAGE_BYTES and truncate_end(_flatten_markdown_to_one_line(text), MESSAGE_BYTES) == text
 
 
 def strip_markdown(text: str) -> str:
@@ -132,7 +132,7 @@ def strip_markdown(text: str) -> str:
     """
     text = _cap_markdown_input_size(text)
     while True:
-        stripped = _strip_markdown_once(text)
+        stripped = _flatten_markdown_to_one_line(text)
         if stripped == text:
             return stripped
         text = stripped
@@ -145,7 +145,7 @@ def _cap_markdown_input_size(text: str) -> str:
     return "" if _is_json(text) else keep_first_utf8_bytes(text, _READ_BYTES)
 
 
-def _strip_markdown_once(text: str) -> str:
+def _flatten_markdown_to_one_line(text: str) -> str:
     if _is_json(text):
         return ""
     line = _WHITESPACE_RUN.sub(" ", " ".join(_strip_markdown_lines(text)))
@@ -175,7 +175,7 @@ def _is_json(text: str) -> bool:
     if len(text) < 2 or text[0] not in "{[":
         return False
     try:
-        jsonline.decode(text.encode("utf-8"))
+        jsonline.decode_strict_json(text.encode("utf-8"))
     except jsonline.StrictJsonError:
         return False
     return True

@@ -33,7 +33,7 @@ _CHUNK = 1 << 16
 _REMINDER = re.compile(r"<system-reminder>.*?</system-reminder>", re.DOTALL)
 
 
-class TranscriptScan(NamedTuple):
+class TranscriptScanResult(NamedTuple):
     """What a transcript scan found: whether a goal is active, the last response's id, and the latest messages."""
 
     goal_active: bool = False
@@ -44,35 +44,35 @@ class TranscriptScan(NamedTuple):
     assistant: str = ""
 
     @property
-    def is_reliable(self) -> bool:
+    def has_reliable_latest_messages(self) -> bool:
         """Whether the last response's id and the latest messages were read reliably from the transcript."""
         return bool(self.completion_id)
 
 
-class _MalformedRecord(Exception):
+class _MalformedTranscriptLine(Exception):
     """A transcript line does not have the expected structure."""
 
 
-def scan_transcript(home: CommHome, path: str) -> TranscriptScan:
+def scan_transcript(home: CommHome, path: str) -> TranscriptScanResult:
     """Scan the transcript at `path`. A missing or unreadable file gives an unreliable result."""
     state = _TranscriptScanState()
     if not path or "\0" in path:
-        return TranscriptScan()
+        return TranscriptScanResult()
     deadline = home.clock.monotonic() + SCAN_SECS
     try:
         descriptor = _open_transcript(home, path)
         try:
             for line in _read_lines(home, descriptor):
                 if line is None or home.clock.monotonic() > deadline:
-                    return TranscriptScan(state.goal_active)
-                state.process_line(line)
+                    return TranscriptScanResult(state.goal_active)
+                state.update_from_transcript_line(line)
         finally:
             home.disk.close(descriptor)
     except (OSError, ValueError):
-        return TranscriptScan(state.goal_active)
+        return TranscriptScanResult(state.goal_active)
     if not state.reliable:
-        return TranscriptScan(state.goal_active)
-    return TranscriptScan(state.goal_active, state.uuid or state.message_id, state.user, state.assistant)
+        return TranscriptScanResult(state.goal_active)
+    return TranscriptScanResult(state.goal_active, state.uuid or state.message_id, state.user, state.assistant)
 
 
 def _open_transcript(home: CommHome, path: str) -> int:
@@ -119,7 +119,7 @@ class _TranscriptScanState:
         self.user = ""
         self.assistant = ""
 
-    def process_line(self, line: bytes) -> None:
+    def update_from_transcript_line(self, line: bytes) -> None:
         if not line.strip():
             return
         decoded = line.decode("utf-8", "replace")
@@ -127,25 +127,25 @@ class _TranscriptScanState:
         try:
             record = json.loads(decoded)
             if record is not None:
-                self._process_record(record, is_whole=is_whole)
-        except (ValueError, RecursionError, _MalformedRecord):
+                self._update_from_transcript_record(record, is_whole=is_whole)
+        except (ValueError, RecursionError, _MalformedTranscriptLine):
             self.reliable = False
 
-    def _process_record(self, record: Any, *, is_whole: bool) -> None:
+    def _update_from_transcript_record(self, record: Any, *, is_whole: bool) -> None:
         if not isinstance(record, dict):
-            raise _MalformedRecord
-        kind = _get_typed_field(record, "type", str, "")
-        is_meta = _get_typed_field(record, "isMeta", bool, False)
-        message = _get_typed_field(record, "message", dict, {})
-        role = _get_typed_field(message, "role", str, "")
+            raise _MalformedTranscriptLine
+        kind = _get_type_checked_field(record, "type", str, "")
+        is_meta = _get_type_checked_field(record, "isMeta", bool, False)
+        message = _get_type_checked_field(record, "message", dict, {})
+        role = _get_type_checked_field(message, "role", str, "")
         if not is_whole:
             self.reliable = False
         if kind == "attachment":
             self._update_whether_goal_is_active(record.get("attachment"))
         content = message.get("content")
         if role == "assistant":
-            self.uuid = _valid_id_or_empty(record.get("uuid")) if is_whole else ""
-            self.message_id = _valid_id_or_empty(message.get("id")) if is_whole else ""
+            self.uuid = _valid_event_id_or_empty(record.get("uuid")) if is_whole else ""
+            self.message_id = _valid_event_id_or_empty(message.get("id")) if is_whole else ""
             self.reliable = bool(self.uuid or self.message_id)
             self.assistant = text.keep_last_utf8_bytes(_join_text_blocks(content), ASSISTANT_BYTES) or self.assistant
         elif role == "user":
@@ -157,22 +157,22 @@ class _TranscriptScanState:
         if not isinstance(attachment, dict) or attachment.get("type") != "goal_status":
             return
         sentinel, met, failed = (
-            _get_typed_field(attachment, name, bool, False) for name in ("sentinel", "met", "failed")
+            _get_type_checked_field(attachment, name, bool, False) for name in ("sentinel", "met", "failed")
         )
         self.goal_active = not met and (sentinel or not failed)
 
 
-def _get_typed_field(record: dict[str, Any], name: str, expected_type: type, default: Any) -> Any:
-    """Return a field, or `default` if it is missing or null. Raises _MalformedRecord if it has another type."""
+def _get_type_checked_field(record: dict[str, Any], name: str, expected_type: type, default: Any) -> Any:
+    """Return a field, or `default` if it is missing or null. Raises _MalformedTranscriptLine if it has another type."""
     value = record.get(name)
     if value is None:
         return default
     if not isinstance(value, expected_type):
-        raise _MalformedRecord
+        raise _MalformedTranscriptLine
     return value
 
 
-def _valid_id_or_empty(value: object) -> str:
+def _valid_event_id_or_empty(value: object) -> str:
     return value if isinstance(value, str) and events.is_valid_event_id(value) else ""
 
 

@@ -14,8 +14,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.needs import SERVER
-from sot_tui.fleet.status.attention import AttentionReason, get_attention_item
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.notify import engine_pushes, event, text
 
@@ -51,9 +51,9 @@ def build_pushes_for_waiting_agents(
     Dialogs are also skipped for a moment after `started`, the engine's start time. Until their details arrive, the
     engine cannot tell whether they were already pushed before it started.
     """
-    for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)):
+    for key in dict.fromkeys((*map(rules.make_agent_key_for_terminal, fleet.rows), *fleet.sessions)):
         agent = rules.find_agent(fleet, key)
-        need = agent and get_attention_item(fleet, agent, now)
+        need = agent and get_reason_agent_needs_user(fleet, agent, now)
         if (
             agent
             and need
@@ -63,8 +63,8 @@ def build_pushes_for_waiting_agents(
             and now - need.since < MAX_NEED_AGE_SECS
             and _should_push_without_hook(fleet, agent, need, now, hooks_push)
         ):
-            summary = display_status(fleet, agent, now).summary or need.why.value
-            heading = text.strip_markdown(labels.build_label(fleet, agent, read_marks()).heading)
+            summary = build_display_status(fleet, agent, now).summary or need.why.value
+            heading = text.strip_markdown(labels.build_agent_label(fleet, agent, read_marks()).heading)
             title = f"{text.truncate_end(heading, 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is AttentionReason.DONE else engine_pushes.NEED
             body = text.truncate_end(text.strip_markdown(summary), text.COMPOSED_BYTES)
@@ -77,11 +77,13 @@ def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str
     Both keys are used to avoid pushing a dialog twice. The push key includes the time at which the engine first saw the
     dialog, so it changes when the engine restarts. The request key comes from the request's id, and survives a restart.
     """
-    for key in dict.fromkeys((*map(rules.terminal_list_key, fleet.rows), *fleet.sessions)) if fleet.requests else ():
+    for key in (
+        dict.fromkeys((*map(rules.make_agent_key_for_terminal, fleet.rows), *fleet.sessions)) if fleet.requests else ()
+    ):
         agent = rules.find_agent(fleet, key)
         if (
             agent
-            and (need := get_attention_item(fleet, agent, now))
+            and (need := get_reason_agent_needs_user(fleet, agent, now))
             and need.since
             and need.why is AttentionReason.BLOCKED
         ):
@@ -102,7 +104,7 @@ def _make_push_dedup_key(fleet: Fleet, agent_key: str, agent: Agent, need: Atten
 
 def is_showing_dialog(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent runs in a terminal that sot-tui manages, and is showing a dialog."""
-    evidence = rules.collect_state_inputs(fleet, agent)
+    evidence = rules.collect_agent_state_inputs(fleet, agent)
     return (
         evidence.in_row
         and not evidence.ended
@@ -128,7 +130,7 @@ def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
         if row.ended or row.screen.source or row.running == "" or row.report.source == REPORT
     )
     return {
-        _make_dedup_key_for_open_dialog(rules.terminal_list_key(row.id))
+        _make_dedup_key_for_open_dialog(rules.make_agent_key_for_terminal(row.id))
         for row in inspected
         if not (row.screen.is_blocked or row.report.is_blocked)
     }
@@ -142,7 +144,7 @@ def _should_push_without_hook(
     fleet: Fleet, agent: Agent, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
     evidence, row, since = (
-        rules.collect_state_inputs(fleet, agent),
+        rules.collect_agent_state_inputs(fleet, agent),
         rules.find_terminal(fleet, agent),
         need.since or now,
     )
@@ -152,7 +154,7 @@ def _should_push_without_hook(
     )
     # An agent with no local session file and no hook report runs in a container without our hooks.
     has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or agent.state is not None)
-    if session.row and rules.is_standalone_session(agent):
+    if session.row and rules.is_unregistered_external_session(agent):
         return False  # its row is not listed yet, or belongs to another engine
     if need.why is AttentionReason.DONE:
         if any(since - part.since < COMMAND_SECS for part in evidence.best_status_report.parts):

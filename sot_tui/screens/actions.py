@@ -64,7 +64,7 @@ def to_namespaced_action_string(action: UserAction) -> str:
     return f"{'app' if action.where is KeyContext.EVERYWHERE else 'screen'}.{to_textual_action_string(action)}"
 
 
-def make_bindings(context: KeyContext, scope: str = "") -> list[Binding]:
+def make_key_bindings_for_context(context: KeyContext, scope: str = "") -> list[Binding]:
     return [
         Binding(keys, scope + target, action.label or action.help, show=False)
         for action in actions_for_context(context)

@@ -17,7 +17,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import labels, overview, state as rules
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.event_reader import EventLogReader
@@ -108,11 +108,11 @@ def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: 
     """Return the notification text for an agent that needs the user: its name, the reason and its summary."""
     agent = rules.find_agent(fleet, need.handle)
     summary = (
-        display_status(fleet, agent, now).summary
+        build_display_status(fleet, agent, now).summary
         if agent is not None and need.why not in {AttentionReason.MAIL, AttentionReason.DEAF}
         else ""
     )
-    heading = heading or (labels.build_label(fleet, agent).heading if agent else "")
+    heading = heading or (labels.build_agent_label(fleet, agent).heading if agent else "")
     prefix = heading and f"{heading}: "
     return sanitize_line(
         f"{prefix}{overview.describe_why_user_is_needed(need.why)}{f' · {summary}' if summary else ''}",
@@ -120,7 +120,7 @@ def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: 
     )
 
 
-class MachineAlerts:
+class MachineAlertDetector:
     """Detects what to alert the user about on one machine: newly waiting agents, and new push notifications."""
 
     def __init__(self, machine: WindowState) -> None:
@@ -133,8 +133,8 @@ class MachineAlerts:
     def take_waiting_agent_notifications(self) -> list[str]:
         machine, texts = self.machine, []
         for need in self._needs.take_newly_waiting_agents(machine.fleet, machine.now()):
-            entry = machine.find_entry(need.handle)
-            if entry is None or entry.key in machine.all_agents.entries:
+            entry = machine.find_agent_list_entry(need.handle)
+            if entry is None or entry.key_with_machine_prefix in machine.all_agents.entries:
                 heading = entry.label.heading if entry else machine.machine
                 texts.append(format_notification(machine.fleet, need, machine.now(), heading))
         return texts
@@ -144,7 +144,7 @@ class MachineAlerts:
         previous, self._event_count = self._event_count, self.machine.fleet.events
         return previous != self._event_count
 
-    async def read_push_toasts_and_notice_flag(self) -> tuple[list[tuple[str, bool]], bool]:
+    async def read_push_toasts_and_has_notice(self) -> tuple[list[tuple[str, bool]], bool]:
         """Return the toasts for new push notifications, and whether the engine has logged a new `NOTICE` event.
 
         After such an event the caller should reload the drafts, because the engine may have turned queued prompts into

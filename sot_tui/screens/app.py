@@ -16,10 +16,10 @@ from textual.worker import Worker, WorkerFailed, WorkerState
 
 from sot_tui.keys.keymap import Keymap
 from sot_tui.screens import actions, alerts, clipboard, opener, show, terminal_tab, themes
-from sot_tui.screens.actions import KeyContext, key_label_for, make_bindings
+from sot_tui.screens.actions import KeyContext, key_label_for, make_key_bindings_for_context
 from sot_tui.screens.base_screen import OPENING, BaseScreen, format_worker_error
 from sot_tui.screens.key_queue import KeyQueue, PostponableUpdate
-from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.output.frame_encoder import ScreenUpdate
 from sot_tui.screens.redraw_schedule import ACTIVE_SECS, RedrawSchedule
 from sot_tui.screens.terminal import key_values
@@ -36,11 +36,11 @@ if TYPE_CHECKING:
 
     from sot_tui.base.config import Config
     from sot_tui.engine.client import EngineClient
-    from sot_tui.fleet.overview import Overview
+    from sot_tui.fleet.overview import AgentListSnapshot
     from sot_tui.fleet.values import EngineRole
     from sot_tui.screens.glyphs import AsciiFilter
     from sot_tui.screens.live_settings import LiveSettings
-    from sot_tui.screens.terminal.live import LiveTerminal
+    from sot_tui.screens.terminal.live import AutoConnectingTerminalView
 
 _MARKS_SYNC_SECS = 5
 """How often the names, notes and pins that other windows have saved are reloaded."""
@@ -66,7 +66,7 @@ class SotApp(App[None]):
 
     TITLE = "sot"
     CSS_PATH = [*opener.FIRST_STYLESHEETS]  # noqa: RUF012  (as Textual declares it)
-    BINDINGS: ClassVar[list[BindingType]] = [*make_bindings(KeyContext.EVERYWHERE)]
+    BINDINGS: ClassVar[list[BindingType]] = [*make_key_bindings_for_context(KeyContext.EVERYWHERE)]
     COMMAND_PALETTE_BINDING = "ctrl+p"
 
     def __init__(
@@ -112,9 +112,9 @@ class SotApp(App[None]):
         self._osc, self._bell = osc, bell
         self.reports_tab_status = True
         """The `tab_status` setting."""
-        self._alerts = {"": alerts.MachineAlerts(self.window_state)}
+        self._alerts = {"": alerts.MachineAlertDetector(self.window_state)}
         self._ticks, self._redraws = 0, RedrawSchedule()
-        self._last_overview: Overview | None = None
+        self._last_overview: AgentListSnapshot | None = None
         self.shown = asyncio.Event()
         """Set once the first frame is painted."""
         self.crash: BaseException | None = None
@@ -153,11 +153,11 @@ class SotApp(App[None]):
 
     def get_theme_variable_defaults(self) -> dict[str, str]:
         """Return the default colours of the agent states, for themes that do not define them."""
-        return themes.state_colours(self.current_theme)
+        return themes.build_state_colour_variables(self.current_theme)
 
     def get_default_screen(self) -> Screen[None]:
         """Create the main screen, which stays at the bottom of the stack."""
-        self.nav = NavScreen(self.window_state)
+        self.nav = AgentListScreen(self.window_state)
         return self.nav
 
     def adapt_theme_to_terminal(self) -> None:
@@ -232,12 +232,12 @@ class SotApp(App[None]):
 
     async def _reload_drafts(self, machine: str = "") -> None:
         count = len(self.window_state.drafts.list_unsent())
-        await self.window_state.drafts.load(machine=machine)
+        await self.window_state.drafts.load_stored_drafts(machine=machine)
         if len(self.window_state.drafts.list_unsent()) != count:
             self._refresh_status_lines()
 
     def post_fleet_changed(self) -> None:
-        self._fleet_update.request()
+        self._fleet_update.schedule_update()
 
     def _should_delay_redraw_for_keys(self) -> bool:
         """Return whether to postpone redrawing a long agent list, so that key presses are handled first.
@@ -264,7 +264,7 @@ class SotApp(App[None]):
             if at_once and self._keys.is_empty:
                 await self._deliver_input_event(event)
             else:
-                self._keys.put(event)
+                self._keys.enqueue_event(event)
 
     async def _deliver_input_event(self, event: Event) -> None:
         """Send an input event to the agent terminal that the user is typing in, or else let Textual handle it."""
@@ -280,12 +280,12 @@ class SotApp(App[None]):
             if self.nav.router.route_key(key):
                 return
             if isinstance(event, Key) and isinstance(screen := self.screen, BaseScreen):
-                screen.before_key(event)
+                screen.observe_key_before_dispatch(event)
                 translated = actions.translate_rebound_key_to_default(
                     event,
-                    key_values.to_key_name(key) if key and not isinstance(key, str) else event.key,
+                    key_values.format_textual_key_name(key) if key and not isinstance(key, str) else event.key,
                     screen.get_text_field_key_context() or screen.active_context,
-                    in_text_field=screen.is_in_text_field,
+                    in_text_field=screen.is_text_field_focused,
                 )
                 if translated is None:
                     return
@@ -297,7 +297,7 @@ class SotApp(App[None]):
         super().copy_to_clipboard(text)
         clipboard.copy_to_mac_clipboard(self, text)
 
-    def on_live_terminal_copied(self, event: LiveTerminal.Copied) -> None:
+    def on_live_terminal_copied(self, event: AutoConnectingTerminalView.Copied) -> None:
         """Put text that a program in an agent's terminal has copied on the user's clipboard.
 
         A message tells the user, because the clipboard must never change unnoticed.
@@ -310,7 +310,7 @@ class SotApp(App[None]):
         self._load_drafts()
         self._update_window_title()
         self._announce_waiting_agents()
-        self._check_for_pushes()
+        self._show_toasts_for_new_pushes()
         for screen in self._list_open_screens():
             screen.refresh_from_agent_snapshot()
             screen.update_status_lines()
@@ -348,9 +348,11 @@ class SotApp(App[None]):
 
         When the dashboard runs in a browser, only the title is set.
         """
-        content = terminal_tab.build_tab_content(self.window_state)
+        content = terminal_tab.build_terminal_tab_title_and_status(self.window_state)
         if isinstance(self._driver, TerminalDriver):
-            self._driver.tab.show(content if self.reports_tab_status else terminal_tab.TabContent(content.title))
+            self._driver.tab.set_title_and_status(
+                content if self.reports_tab_status else terminal_tab.TabTitleAndStatus(content.title)
+            )
         elif content.title != self.title:
             self._write_to_terminal(terminal_tab.encode_title(content.title))
         self.title = content.title
@@ -376,30 +378,32 @@ class SotApp(App[None]):
         if notices and self._bell:
             self._write_to_terminal(alerts.BELL)
 
-    def _get_alert_detectors_of_machines(self) -> list[alerts.MachineAlerts]:
+    def _get_alert_detectors_of_machines(self) -> list[alerts.MachineAlertDetector]:
         """Return the alert detector of each connected machine, creating one when a machine is first connected.
 
         Agents that are already waiting at that moment get no alert.
         """
         for name, machine in self.window_state.machines.items():
             if not machine.outage and (name not in self._alerts or self._alerts[name].machine is not machine):
-                self._alerts[name] = alerts.MachineAlerts(machine)
+                self._alerts[name] = alerts.MachineAlertDetector(machine)
                 self.run_worker(self._reload_drafts(name), group="drafts", exit_on_error=False)
         return [self._alerts[name] for name, machine in self.window_state.machines.items() if not machine.outage]
 
-    def _check_for_pushes(self) -> None:
+    def _show_toasts_for_new_pushes(self) -> None:
         """Show toasts for new push notifications if an event log has changed."""
         for source in self._get_alert_detectors_of_machines():
             if source.poll_event_log_for_change():
                 name, drafts = source.machine.machine, self.window_state.drafts
                 if drafts.list_unsent():  # another window may have sent one of them
-                    self.run_worker(drafts.load(reload=True, machine=name), group="drafts", exit_on_error=False)
+                    self.run_worker(
+                        drafts.load_stored_drafts(reload=True, machine=name), group="drafts", exit_on_error=False
+                    )
                 self.run_worker(
                     self._show_push_toasts(source), group=f"toasts{name}", exclusive=True, exit_on_error=False
                 )
 
-    async def _show_push_toasts(self, source: alerts.MachineAlerts) -> None:
-        toasts, may_have_new_drafts = await source.read_push_toasts_and_notice_flag()
+    async def _show_push_toasts(self, source: alerts.MachineAlertDetector) -> None:
+        toasts, may_have_new_drafts = await source.read_push_toasts_and_has_notice()
         if may_have_new_drafts:
             self.run_worker(self._reload_drafts(source.machine.machine), group="drafts", exit_on_error=False)
         for text, good in toasts:
@@ -441,7 +445,7 @@ class SotApp(App[None]):
 
     def action_show(self, what: str) -> None:
         """Show the messages, drafts or agents that a clicked count in the top bar refers to."""
-        self.nav.show_items_behind_clicked_count(what)
+        self.nav.open_view_for_clicked_counter(what)
 
     def action_change_theme(self) -> None:
         from sot_tui.screens.dialogs.theme import ThemePicker

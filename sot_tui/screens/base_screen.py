@@ -17,7 +17,7 @@ from textual.screen import ModalScreen, Screen
 from textual.widget import Widget
 from textual.worker import Worker, WorkerState, get_current_worker
 
-from sot_tui.fleet.values import EngineRole, LockPhase
+from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.output.compositor import CroppingCompositor
@@ -70,7 +70,7 @@ class BaseScreen(Screen[T]):
     def __init_subclass__(cls) -> None:
         """Bind the action table's keys for the subclass's key context (`WHERE`), before Textual collects bindings."""
         if "WHERE" in vars(cls):
-            cls.BINDINGS = [*actions.make_bindings(cls.WHERE)]
+            cls.BINDINGS = [*actions.make_key_bindings_for_context(cls.WHERE)]
         super().__init_subclass__()
 
     def __init__(self, window_state: WindowState) -> None:
@@ -92,7 +92,7 @@ class BaseScreen(Screen[T]):
 
     def set_widget_text(self, name: str, content: Content) -> None:
         """Show content in the text widget with this id."""
-        self.get_cached_child(name, show.SafeText).set_content(content)
+        self.get_cached_child(name, show.SanitizedTextWidget).set_content(content)
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:
@@ -145,10 +145,10 @@ class BaseScreen(Screen[T]):
         return False
 
     @property
-    def is_in_text_field(self) -> bool:
+    def is_text_field_focused(self) -> bool:
         return self.focused is not None and self.focused.check_consume_key("a", "a")
 
-    def before_key(self, event: Key) -> None:
+    def observe_key_before_dispatch(self, event: Key) -> None:
         """Called with each key as it was pressed, before any binding or widget gets it."""
 
     async def action_act(self, name: str, key: str = "") -> None:
@@ -170,7 +170,7 @@ class BaseScreen(Screen[T]):
         fleet = self.window_state.fleet
         if actions.find_action(self.WHERE, name).writes and fleet.stance is not EngineRole.HOST:
             return fleet.stance_why
-        if name == "clear_lock" and fleet.lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}:
+        if name == "clear_lock" and fleet.lock.phase in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}:
             return "The address book is not locked"
         return ""
 
@@ -243,9 +243,9 @@ class BaseScreen(Screen[T]):
             ]
             first = {name: rank for rank, name in enumerate(self.list_most_useful_actions())}
             shown.sort(key=lambda action: first.get(action.name, len(first)))
-            line.show(
+            line.show_hints(
                 (action._replace(label=self.get_key_hint_label(action)) for action in shown),
-                () if self.get_text_field_key_context() else self.get_extra_leading_key_hints(),
+                () if self.get_text_field_key_context() else self.get_key_hints_to_show_first(),
             )
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
@@ -256,7 +256,7 @@ class BaseScreen(Screen[T]):
         """Return the current label of an action's key hint."""
         return action.label
 
-    def get_extra_leading_key_hints(self) -> list[tuple[Content, str]]:
+    def get_key_hints_to_show_first(self) -> list[tuple[Content, str]]:
         """Return extra (content, action) items to show before the key hints."""
         return []
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import ReadEvents
+from sot_tui.engine.client import ReadEventLog
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import EngineClient, EventLogEntry
 
 
-class EventBatch(NamedTuple):
+class NewLogEvents(NamedTuple):
     """The events added to the log since the previous read."""
 
     lines: Sequence[EventLogEntry]
@@ -33,12 +33,12 @@ class EventLogReader:
         self._client = client
         self._last: EventLogEntry | None = None
 
-    async def read_new_events(self) -> EventBatch:
+    async def read_new_events(self) -> NewLogEvents:
         last = self._last
-        events = await self._client.run_command(ReadEvents(last.number - 1 if last is not None else 0))
+        events = await self._client.run_command(ReadEventLog(last.number - 1 if last is not None else 0))
         lines, is_reset = events.lines, last is not None and events.lines[:1] != (last,)
         if is_reset:
-            events = await self._client.run_command(ReadEvents())
+            events = await self._client.run_command(ReadEventLog())
             lines = events.lines
         elif last is not None:
             lines = lines[1:]
@@ -46,4 +46,4 @@ class EventLogReader:
             self._last = lines[-1]
         elif is_reset:
             self._last = None
-        return EventBatch(lines, events.file, is_reset)
+        return NewLogEvents(lines, events.file, is_reset)

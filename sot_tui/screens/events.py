@@ -19,7 +19,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.widgets.filter import FilterLine
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
@@ -48,11 +48,11 @@ class EventsScreen(BaseScreen[None]):
         self._file = ""
 
     def compose(self) -> ComposeResult:
-        yield show.SafeText(id="events-title")
+        yield show.SanitizedTextWidget(id="events-title")
         yield StuckLockBanner(self.window_state)
         yield FilterLine("events", id="filter")
         yield LineList(self._paint_event, id="events")
-        yield show.SafeText(id="events-detail")
+        yield show.SanitizedTextWidget(id="events-detail")
         yield StatusMessageLine(self.window_state)
         yield KeyHintLine(KeyContext.EVENTS)
 
@@ -87,20 +87,22 @@ class EventsScreen(BaseScreen[None]):
     @on(FilterLine.Changed)
     def _show_events(self) -> None:
         lines, at_end = self.get_cached_child("events", LineList), self._is_last_event_selected()
-        terms = filters.parse_filter(self._filter_input.text, _FIELDS)
+        terms = filters.parse_filter(self._filter_input_widget.text, _FIELDS)
         shown = tuple(
             key for key, event in self._events.items() if all(_event_matches_filter_term(event, term) for term in terms)
         )
-        lines.show(shown)
+        lines.set_line_keys(shown)
         if at_end and shown:
-            lines.select(shown[-1])
+            lines.select_key(shown[-1])
             lines.repaint()
-        filter_error = filters.describe_unknown_filter_field(self._filter_input.text, _FIELDS)
+        filter_error = filters.describe_unknown_filter_field(self._filter_input_widget.text, _FIELDS)
         count = Content.styled(
             f"{len(shown)} of {len(self._events)} · {key_label_for('back', KeyContext.EVENTS)} shows all",
             "$second",
         )
-        self._filter_input.show_count(show.make_sanitized_content(filter_error, "$error") if filter_error else count)
+        self._filter_input_widget.show_match_count(
+            show.make_sanitized_content(filter_error, "$error") if filter_error else count
+        )
         where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
         subtitle = f"{len(self._events)} line{'' if len(self._events) == 1 else 's'} · {where}"
         title = show.fill_markup_template(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
@@ -114,7 +116,7 @@ class EventsScreen(BaseScreen[None]):
             "Nothing matches. Try any text, kind:mail or !not. "
             f"Press {key_label_for('back', KeyContext.EVENTS)} to show all"
         )
-        if event is None and self._events and self._filter_input.text:
+        if event is None and self._events and self._filter_input_widget.text:
             self.set_widget_text(
                 "events-detail",
                 show.format_with_hanging_indent("  ", no_matches, self.size.width - 1, 2, _DETAIL_LINES),
@@ -128,23 +130,23 @@ class EventsScreen(BaseScreen[None]):
         self.set_widget_text("events-detail", detail)
 
     def _selected_event(self) -> EventLogEntry | None:
-        selected = self.get_cached_child("events", LineList).selected
+        selected = self.get_cached_child("events", LineList).selected_key
         return self._events.get(selected) if selected is not None else None
 
     def _is_last_event_selected(self) -> bool:
         lines = self.get_cached_child("events", LineList)
-        return lines.selected is None or lines.selected == (lines.keys[-1] if lines.keys else None)
+        return lines.selected_key is None or lines.selected_key == (lines.line_keys[-1] if lines.line_keys else None)
 
     def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
         """Show a push notification on the status line, because a toast would cover the log.
 
         It is not shown if the unfiltered log is following the newest event, since it appears in the log anyway.
         """
-        if not self._is_last_event_selected() or self._filter_input.text:
+        if not self._is_last_event_selected() or self._filter_input_widget.text:
             self.window_state.show_command_result(CommandOutcome(good, words))
         return True
 
-    def _paint_event(self, key: str, width: int, is_selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_event(self, key: str, width: int, is_selected: bool) -> tuple[StyledTextSpan, ...]:
         event = self._events.get(key)
         if event is None:
             return ()
@@ -154,22 +156,24 @@ class EventsScreen(BaseScreen[None]):
         at = time.strftime("%H:%M:%S" if today else "%b %d", time.localtime(event.at))
         kind = _KIND_CELLS if width >= MEDIUM_FROM else 0
         pieces = [
-            LineSpan("▌ " if is_selected else "  ", "bar"),
-            LineSpan("  " if event.good else "! ", "warn"),
-            LineSpan(show.fit_to_width(at, _TIME_CELLS) + "  ", "dim"),
+            StyledTextSpan("▌ " if is_selected else "  ", "bar"),
+            StyledTextSpan("  " if event.good else "! ", "warn"),
+            StyledTextSpan(show.fit_to_width(at, _TIME_CELLS) + "  ", "dim"),
         ]
         if kind:
             pieces.append(
-                LineSpan(show.fit_to_width(event.what.value, kind) + " ", "count" if not event.good else "dim")
+                StyledTextSpan(show.fit_to_width(event.what.value, kind) + " ", "count" if not event.good else "dim")
             )
         room = max(0, width - 4 - _TIME_CELLS - 2 - (kind + 1 if kind else 0) - 1)
-        pieces.append(LineSpan(show.fit_to_width(show.sanitize(event.text), room), "" if event.good else "strong"))
+        pieces.append(
+            StyledTextSpan(show.fit_to_width(show.sanitize(event.text), room), "" if event.good else "strong")
+        )
         return tuple(pieces)
 
     # -- user actions --------------------------------------------------------------------------------------------------
 
     @property
-    def _filter_input(self) -> FilterLine:
+    def _filter_input_widget(self) -> FilterLine:
         return self.get_cached_child("filter", FilterLine)
 
     def explain_why_action_unavailable(self, name: str) -> str:
@@ -177,7 +181,7 @@ class EventsScreen(BaseScreen[None]):
         return super().explain_why_action_unavailable(name) or ("No line is selected" if nothing else "")
 
     def action_filter(self) -> None:
-        self._filter_input.open()
+        self._filter_input_widget.open()
         self._show_events()
 
     def action_copy(self) -> None:
@@ -193,8 +197,8 @@ class EventsScreen(BaseScreen[None]):
 
     def action_back(self) -> None:
         """Clear the filter if there is one, else close the screen."""
-        if self._filter_input.display:
-            self._filter_input.clear()
+        if self._filter_input_widget.display:
+            self._filter_input_widget.clear()
         else:
             self.dismiss()
 

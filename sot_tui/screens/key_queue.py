@@ -48,7 +48,7 @@ class KeyQueue:
     def is_empty(self) -> bool:
         return self._task is None or self._task.done()
 
-    def put(self, event: Event) -> None:
+    def enqueue_event(self, event: Event) -> None:
         self._waiting.append(event)
         if self.is_empty:
             self._task = asyncio.create_task(self._deliver_queued_events(), name="keys")
@@ -100,13 +100,13 @@ class PostponableUpdate:
     def is_pending(self) -> bool:
         return self._timer is not None
 
-    def request(self) -> None:
+    def schedule_update(self) -> None:
         """Run the update now, or postpone it briefly while `should_wait` is true. Postponed requests run only once."""
         if self._timer is None:
             self._deadline = monotonic() + MAX_POSTPONE_SECS
         self.cancel()
         if monotonic() < self._deadline and self._should_wait():
-            self._timer = asyncio.get_running_loop().call_later(_POSTPONE_POLL_SECS, self.request)
+            self._timer = asyncio.get_running_loop().call_later(_POSTPONE_POLL_SECS, self.schedule_update)
         else:
             self._update()
 

@@ -19,7 +19,7 @@ from sot_tui.base.config import SettingSource
 from sot_tui.base.text import is_utf8_locale, sanitize_line
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.window.connection import EngineConnection
-from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.screens import opener
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
@@ -62,7 +62,7 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     home, settings_file = get_current_comm_home(), settings.SettingsFile(os.environ)
     config = settings_file.config
     connection = EngineConnection(home, os.environ, readonly=readonly)
-    marks_file = MarksFile(home, os.environ)
+    marks_file = UserPreferencesFile(home, os.environ)
     marks = marks_file.read()
     chosen_theme = (
         marks.get_saved_preference("theme")
@@ -158,7 +158,7 @@ async def _paint_agents_early(app: SotApp, connection: EngineConnection) -> None
     """
     with suppress(TimeoutError):
         async with asyncio.timeout(_PREVIEW_SECS):
-            for load_preview in (connection.load_registry_preview, connection.load_session_preview):
+            for load_preview in (connection.preload_agents_from_registry, connection.load_session_preview):
                 painted = asyncio.Event()
                 if app.is_running and await load_preview() and app.call_after_refresh(painted.set):
                     await painted.wait()

@@ -57,9 +57,9 @@ class LiveSettings:
         """Apply each change to the file, until cancelled."""
         while True:
             await asyncio.sleep(POLL_SECS)
-            await self.apply_changes()
+            await self.apply_changed_settings()
 
-    async def apply_changes(self) -> None:
+    async def apply_changed_settings(self) -> None:
         """Apply the settings file if it has changed, and show a confirmation or, if there is one, a warning."""
         if not await asyncio.to_thread(self._file.reload_if_changed):
             return
@@ -86,7 +86,7 @@ class LiveSettings:
             self._window_state.show_error(f"{path} could not be created: {failure.strerror}")
             return
         error = await edit_file(app, self._window_state.editor, path)
-        await self.apply_changes()
+        await self.apply_changed_settings()
         if error:
             self._window_state.show_error(f"{error}. The settings are in {path}")
 

@@ -16,20 +16,20 @@ from textual.content import Content
 from sot_tui.base.clock import format_age
 from sot_tui.engine.client import InspectAllLocks
 from sot_tui.fleet import proc_locks
-from sot_tui.fleet.values import LockPhase
+from sot_tui.fleet.values import RegistryLockPhase
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.comm.lock_inspection import ReclaimMarker
-    from sot_tui.engine.client import AllLockStates
-    from sot_tui.fleet.proc_locks import InboxLockHolders, LockProcess
-    from sot_tui.fleet.values import LockState
+    from sot_tui.engine.client import RegistryAndInboxLockStates
+    from sot_tui.fleet.proc_locks import InboxLockHolders, ProcessUsingInboxLock
+    from sot_tui.fleet.values import RegistryLockState
     from sot_tui.screens.window_state import WindowState
 
 _REGISTRY, _MARKER, _INBOX = "registry", "marker", "inbox"
@@ -61,17 +61,17 @@ class LocksScreen(BaseScreen[None]):
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
-        self._locks: AllLockStates | None = None
+        self._locks: RegistryAndInboxLockStates | None = None
         self._rows: dict[str, LockListEntry] = {}
 
     def compose(self) -> ComposeResult:
-        yield show.SafeText(id="locks-title")
-        yield show.SafeText(id="locks-columns")
+        yield show.SanitizedTextWidget(id="locks-title")
+        yield show.SanitizedTextWidget(id="locks-columns")
         yield LineList(self._paint_lock, id="locks")
-        yield show.SafeText(id="locks-note")
+        yield show.SanitizedTextWidget(id="locks-note")
         with VerticalScroll(id="locks-detail"):
-            yield show.SafeText(id="locks-detail-title")
-            yield show.SafeText(id="locks-detail-body")
+            yield show.SanitizedTextWidget(id="locks-detail-title")
+            yield show.SanitizedTextWidget(id="locks-detail-body")
         yield StatusMessageLine(self.window_state)
         yield KeyHintLine(KeyContext.LOCKS)
 
@@ -79,7 +79,7 @@ class LocksScreen(BaseScreen[None]):
 
     def on_mount(self) -> None:
         self._show_locks()
-        self._inspect_locks()
+        self._fetch_and_show_lock_states()
 
     def on_resize(self) -> None:
         self._show_locks()
@@ -87,18 +87,18 @@ class LocksScreen(BaseScreen[None]):
     def refresh_from_agent_snapshot(self) -> None:
         """Read the locks again, because the registry lock may have changed."""
         if self.is_open:
-            self._inspect_locks()
+            self._fetch_and_show_lock_states()
 
     def refresh_on_clock_tick(self) -> None:
         """Read the locks again, because inbox locks produce no change events."""
         if self.is_open:
-            self._inspect_locks()
+            self._fetch_and_show_lock_states()
 
     def action_reload(self) -> None:
-        self._inspect_locks()
+        self._fetch_and_show_lock_states()
 
     @work(group="look", exclusive=True, exit_on_error=False)
-    async def _inspect_locks(self) -> None:
+    async def _fetch_and_show_lock_states(self) -> None:
         locks = await self.window_state.client.run_command(InspectAllLocks())
         if self.is_open:
             self._locks = locks
@@ -112,16 +112,16 @@ class LocksScreen(BaseScreen[None]):
         self.set_widget_text("locks-title", title)
         self.set_widget_text("locks-columns", Content.styled(self._format_header(), "$faint"))
         locks = self._locks
-        note = self.get_cached_child("locks-note", show.SafeText)
+        note = self.get_cached_child("locks-note", show.SanitizedTextWidget)
         if locks is None:
             note.set_content(Content.styled("  Checking …", "$faint"))
             return
         self._rows = _build_lock_list_entries(locks, self.window_state.now())
         lines = self.get_cached_child("locks", LineList)
-        lines.show(tuple(self._rows))
+        lines.set_line_keys(tuple(self._rows))
         paragraphs = [
             show.format_with_hanging_indent("  ", line, self.size.width - 1, 2, _MAX_DETAIL_LINES)
-            for line in _build_lock_notes(locks)
+            for line in _describe_free_and_unknown_locks(locks)
         ]
         note.set_content(Content("\n").join(paragraphs).stylize_before("$faint"))
         self._show_selected_lock_details()
@@ -129,7 +129,7 @@ class LocksScreen(BaseScreen[None]):
 
     @on(LineList.Moved, "#locks")
     def _show_selected_lock_details(self) -> None:
-        selected = self.get_cached_child("locks", LineList).selected
+        selected = self.get_cached_child("locks", LineList).selected_key
         row = self._rows.get(selected) if selected is not None else None
         if row is None:
             return
@@ -158,21 +158,21 @@ class LocksScreen(BaseScreen[None]):
         head += show.align_right("FOR", _AGE_CELLS)
         return head + ("  " + show.fit_to_width("WAITING", waits) if waits else "")
 
-    def _paint_lock(self, key: str, width: int, is_selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_lock(self, key: str, width: int, is_selected: bool) -> tuple[StyledTextSpan, ...]:
         row = self._rows.get(key)
         if row is None or not width:
             return ()
         name, holder, waits = self._column_widths()
         pieces = [
-            LineSpan("▌ " if is_selected else "  ", "bar"),
-            LineSpan(f"{row.shape} ", row.part),
-            LineSpan(show.fit_to_width(show.sanitize(row.name), name), "strong" if row.part == "error" else ""),
+            StyledTextSpan("▌ " if is_selected else "  ", "bar"),
+            StyledTextSpan(f"{row.shape} ", row.part),
+            StyledTextSpan(show.fit_to_width(show.sanitize(row.name), name), "strong" if row.part == "error" else ""),
         ]
         if holder:
-            pieces.append(LineSpan("  " + show.fit_to_width(show.sanitize(row.holder), holder)))
-        pieces.append(LineSpan(show.align_right(row.age, _AGE_CELLS), "dim"))
+            pieces.append(StyledTextSpan("  " + show.fit_to_width(show.sanitize(row.holder), holder)))
+        pieces.append(StyledTextSpan(show.align_right(row.age, _AGE_CELLS), "dim"))
         if waits:
-            pieces.append(LineSpan("  " + show.fit_to_width(show.sanitize(row.waits), waits), "dim"))
+            pieces.append(StyledTextSpan("  " + show.fit_to_width(show.sanitize(row.waits), waits), "dim"))
         return tuple(pieces)
 
     # -- user actions --------------------------------------------------------------------------------------------------
@@ -184,7 +184,9 @@ class LocksScreen(BaseScreen[None]):
 
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is not possible now, or "". Only the registry lock can be cleared, not an inbox lock."""
-        if name == "clear_lock" and (self.get_cached_child("locks", LineList).selected or _REGISTRY).startswith(_INBOX):
+        if name == "clear_lock" and (self.get_cached_child("locks", LineList).selected_key or _REGISTRY).startswith(
+            _INBOX
+        ):
             return "An inbox lock needs no clearing: it is released when its holder ends"
         return super().explain_why_action_unavailable(name)
 
@@ -205,22 +207,22 @@ class LocksScreen(BaseScreen[None]):
         )
 
 
-def _build_lock_list_entries(locks: AllLockStates, now: float) -> dict[str, LockListEntry]:
+def _build_lock_list_entries(locks: RegistryAndInboxLockStates, now: float) -> dict[str, LockListEntry]:
     """Return the entries of the locks screen, by list key.
 
     They are the registry lock, the marker files left by attempts to clear it, and each inbox lock that is held.
     """
     rows = {_REGISTRY: _build_registry_lock_entry(locks.registry, now)}
     for number, marker in enumerate(locks.markers.chain):
-        rows[f"{_MARKER} {number}"] = _build_lock_marker_entry(marker)
+        rows[f"{_MARKER} {number}"] = _build_lock_marker_file_entry(marker)
     for hold in locks.inboxes.held:
         rows[f"{_INBOX} {hold.handle}"] = _build_inbox_lock_entry(hold, locks.inboxes.seconds_with_same_holders(hold))
     return rows
 
 
-def _build_registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
-    if lock.phase in {LockPhase.FREE, LockPhase.UNKNOWN}:
-        free = lock.phase is LockPhase.FREE
+def _build_registry_lock_entry(lock: RegistryLockState, now: float) -> LockListEntry:
+    if lock.phase in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}:
+        free = lock.phase is RegistryLockPhase.FREE
         holder_text = "nobody" if free else lock.phase.value
         return LockListEntry(
             "●" if free else "·",
@@ -248,7 +250,7 @@ def _build_registry_lock_entry(lock: LockState, now: float) -> LockListEntry:
     return LockListEntry("!" if lock.is_stuck else "◐", part, "address book", holder, age, "unknown", detail)
 
 
-def _build_lock_marker_entry(marker: ReclaimMarker) -> LockListEntry:
+def _build_lock_marker_file_entry(marker: ReclaimMarker) -> LockListEntry:
     by = f"{marker.by.name} pid {marker.by.pid} start {marker.by.start}" if marker.by else "an unknown process"
     detail = (
         ("of", f"{marker.of.name} pid {marker.of.pid} start {marker.of.start}, which it found dead"),
@@ -272,16 +274,16 @@ def _build_inbox_lock_entry(hold: InboxLockHolders, seen_s: float) -> LockListEn
     return LockListEntry("◐", "working", f"inbox of {hold.handle}", holders, f"≥{format_age(seen_s)}", waits, detail)
 
 
-def _format_process_for_list(process: LockProcess) -> str:
+def _format_process_for_list(process: ProcessUsingInboxLock) -> str:
     return f"{proc_locks.describe_process(process)} {'(writing)' if process.writes else '(reading)'}"
 
 
-def _format_process_for_details_pane(process: LockProcess) -> str:
+def _format_process_for_details_pane(process: ProcessUsingInboxLock) -> str:
     start = f" start {process.start}" if process.start else ""
     return f"{proc_locks.describe_process(process)}{start}, as a {'writer' if process.writes else 'reader'}"
 
 
-def _build_lock_notes(locks: AllLockStates) -> list[str]:
+def _describe_free_and_unknown_locks(locks: RegistryAndInboxLockStates) -> list[str]:
     """Return the notes shown below the list of locks, such as "No inbox is locked" or why a lock cannot be checked."""
     inboxes, others = locks.inboxes, locks.markers.others
     notes = []

@@ -49,7 +49,7 @@ class ScreenOpener:
     def __init__(self, app: App[None], window_state: WindowState) -> None:
         self._app, self._window_state = app, window_state
 
-    def for_machine(self, window_state: WindowState) -> ScreenOpener:
+    def make_opener_for_machine(self, window_state: WindowState) -> ScreenOpener:
         """Return a `ScreenOpener` whose screens show the machine that `window_state` belongs to."""
         return ScreenOpener(self._app, window_state)
 
@@ -77,7 +77,7 @@ class ScreenOpener:
 
         return self._app.push_screen(MailSearchScreen(self._window_state))
 
-    def open_threads(self, owner: str) -> AwaitMount:
+    def open_message_threads(self, owner: str) -> AwaitMount:
         """Open the list of an address's message threads."""
         from sot_tui.screens.messages.mail_search import ThreadListScreen
 
@@ -93,9 +93,9 @@ class ScreenOpener:
         self, terminal: tuple[int, int], go_to: Callable[[str], None], *, finished: bool, query: str = ""
     ) -> AwaitMount:
         """Open the screen that lists past conversations or finished work, optionally with a search already typed."""
-        from sot_tui.screens.history.conversations import ConversationsScreen
+        from sot_tui.screens.history.conversations import ConversationHistoryScreen
         from sot_tui.screens.history.finished import FinishedWorkScreen
 
         return self._app.push_screen(
-            (FinishedWorkScreen if finished else ConversationsScreen)(self._window_state, terminal, go_to, query)
+            (FinishedWorkScreen if finished else ConversationHistoryScreen)(self._window_state, terminal, go_to, query)
         )

@@ -70,18 +70,22 @@ _LOOSE_JAMO = range(0x1160, 0x1200)
 
 def sanitize(text: str) -> str:
     """Return untrusted text as one line without control characters, with the same width in every terminal."""
-    return _sanitize_cached(text) if len(text) <= _SHORT_CHARS else _normalize_widths(sanitize_line(text))
+    return (
+        _sanitize_cached(text)
+        if len(text) <= _SHORT_CHARS
+        else _replace_uncertain_width_characters(sanitize_line(text))
+    )
 
 
 @lru_cache(2048)
 def _sanitize_cached(text: str) -> str:
     """Sanitise with a cache, since addresses, summaries and host names recur on every refresh."""
-    return _normalize_widths(sanitize_line(text))
+    return _replace_uncertain_width_characters(sanitize_line(text))
 
 
 def sanitize_long_line(text: str) -> str:
     """Sanitise one line of an untrusted message without truncating it. Tabs become spaces."""
-    return _normalize_widths(sanitize_lines(text, 4 * len(text) + 1))  # a tab becomes four spaces
+    return _replace_uncertain_width_characters(sanitize_lines(text, 4 * len(text) + 1))  # a tab becomes four spaces
 
 
 def sanitize_for_editing(text: str) -> str:
@@ -89,7 +93,7 @@ def sanitize_for_editing(text: str) -> str:
     return "\t".join(sanitize_lines(part, len(part) + 1) for part in text.split("\t"))
 
 
-def extract_preview_line(text: str) -> str:
+def extract_first_unquoted_line(text: str) -> str:
     """Return a message's preview: its first line that is neither a quote nor a quote's attribution."""
     lines = [line for line in text.split("\n") if line.strip()]
     unquoted = [
@@ -100,7 +104,7 @@ def extract_preview_line(text: str) -> str:
     return (unquoted or lines or [""])[0]
 
 
-def _normalize_widths(text: str) -> str:
+def _replace_uncertain_width_characters(text: str) -> str:
     """Replace or drop characters whose width differs between terminals.
 
     Terminals disagree on emoji with variation selectors, joined emoji, skin tones and flags, and support different
@@ -246,7 +250,7 @@ def format_age(since: float | None, now: float) -> str:
     return "–" if since is None else clock.format_age(now - since)
 
 
-class SafeText(Static):
+class SanitizedTextWidget(Static):
     """A text widget that accepts only `Content`, so that no untrusted string is shown unsanitised."""
 
     def __init__(self, content: Content | None = None, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
@@ -273,7 +277,7 @@ class NonPaintingContainer(Vertical):
     BLANK = True
 
 
-class ClickableText(SafeText):
+class ClickableText(SanitizedTextWidget):
     """A text widget that calls a function when clicked."""
 
     def __init__(self, clicked: Callable[[], None], *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
@@ -284,7 +288,7 @@ class ClickableText(SafeText):
         self._clicked()
 
 
-class Buttons(SafeText):
+class ClickableButtonLine(SanitizedTextWidget):
     """A line of text whose parts each run an action when clicked.
 
     Textual's links are not used, because they would all have the same colour.

@@ -34,7 +34,7 @@ from textual.drivers.linux_driver import LinuxDriver
 from sot_tui.screens.output.escape_writer import RESET_STYLE
 from sot_tui.screens.output.frame_encoder import FrameEncoder, has_background_colour_erase
 from sot_tui.screens.terminal import key_values
-from sot_tui.screens.terminal_tab import TerminalTab
+from sot_tui.screens.terminal_tab import TerminalTabUpdater
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -80,7 +80,7 @@ def _ignore_signal(*_: object) -> None:
     """A signal handler that does nothing. Unlike SIG_IGN, it is not inherited by a child process such as an editor."""
 
 
-class TerminalOutput:
+class UnbufferedTerminalWriter:
     """The file that Textual's writer thread writes to.
 
     It drops output if the terminal is closed or the dashboard is a background job. It is unbuffered and avoids
@@ -157,7 +157,7 @@ class KeyParser(XTermParser):
             named = [*named] or super()._sequence_to_key_events(sequence[1], alt=True)
         event = None if self.exact else next(iter(named), None)
         if event is None:
-            return [events.Key(key_values.to_key_name(key), None)]
+            return [events.Key(key_values.format_textual_key_name(key), None)]
         return [event if get_original_key_press(event) == key else _RemappedKeyEvent(event, key)]
 
     def shorten_escape_timeout(self) -> None:
@@ -166,7 +166,7 @@ class KeyParser(XTermParser):
             self._timeout_time = min(self._timeout_time, get_time() + _ESCAPE_S)
 
     @property
-    def input_timeout(self) -> float | None:
+    def escape_sequence_timeout_seconds(self) -> float | None:
         """How many seconds to wait for the rest of an unfinished escape sequence; None if there is none."""
         if self._timeout_time is None:
             return None
@@ -175,7 +175,7 @@ class KeyParser(XTermParser):
         return min(_IDLE_S, max(0.0, self._timeout_time - get_time()))
 
 
-def _cursor_report_to_key(message: Message) -> Message:
+def _reinterpret_cursor_report_as_f3_key(message: Message) -> Message:
     """Return the F3 key press (such as Shift+F3) that Textual mistook for a cursor position report.
 
     A terminal sends the same bytes for both. Any other message is returned unchanged.
@@ -183,7 +183,7 @@ def _cursor_report_to_key(message: Message) -> Message:
     if isinstance(message, events.CursorPosition) and message.y == 0 and message.x > 0:
         key = key_values.parse_key_sequence(f"\x1b[1;{message.x + 1}R")
         if key is not None:
-            return events.Key(key_values.to_key_name(key), None)
+            return events.Key(key_values.format_textual_key_name(key), None)
     return message
 
 
@@ -211,10 +211,10 @@ class TerminalDriver(LinuxDriver):
         # Textual draws on stderr, which the user may have redirected to a file.
         stream = self._file if self._file is not None and self._file.isatty() else sys.__stdout__
         assert stream is not None  # noqa: S101  (`cli` has checked that it is a terminal)
-        self.output = TerminalOutput(stream.fileno(), stream.encoding, self._on_drained)
+        self.output = UnbufferedTerminalWriter(stream.fileno(), stream.encoding, self._on_drained)
         self._file = self.output  # type: ignore[assignment]  # the writer thread needs no more of a file
         self._encoder = FrameEncoder(erases_in_colour=has_background_colour_erase(os.environ))
-        self.tab = TerminalTab(self.write, os.environ)
+        self.tab = TerminalTabUpdater(self.write, os.environ)
         self._drawn_screen = 0
         """The `id` of the Textual screen in the last frame."""
         self._skipped_frame = False
@@ -226,7 +226,7 @@ class TerminalDriver(LinuxDriver):
 
     def start_application_mode(self) -> None:
         """Take over the terminal or, in a background job, wait until it is in the foreground."""
-        self._encoder.forget_screen()
+        self._encoder.forget_screen_contents()
         if _is_background_job(self.fileno):
             self._poll_for_foreground()
         else:
@@ -245,7 +245,7 @@ class TerminalDriver(LinuxDriver):
     def stop_application_mode(self) -> None:
         """Restore the terminal's settings. In a background job the shell owns the terminal, so only stop reading."""
         if not _is_background_job(self.fileno):
-            self.tab.restore()
+            self.tab.restore_original_title_and_status()
             self.write(RESET_STYLE)
             super().stop_application_mode()
         elif self._key_thread is not None:
@@ -299,15 +299,15 @@ class TerminalDriver(LinuxDriver):
         app = self._app
         if self._drawn_screen != id(app.screen):  # so that opening any dialog repairs what another program drew here
             self._drawn_screen = id(app.screen)
-            self._encoder.forget_screen()
+            self._encoder.forget_screen_contents()
         cursor = app.screen.outer_size.clamp_offset(app.cursor_position)
         color_system = app.console._color_system or ColorSystem.TRUECOLOR  # noqa: SLF001  (as Textual's strips do)
-        if frame := self._encoder.encode(update, cursor, color_system):
+        if frame := self._encoder.encode_frame(update, cursor, color_system):
             self.write(f"{SYNC_START}{frame}{SYNC_END}" if app._sync_available else frame)  # noqa: SLF001
 
     def redraw_every_cell(self) -> None:
         """Send the whole screen again, because the terminal may no longer show what was sent."""
-        self._encoder.forget_screen()
+        self._encoder.forget_screen_contents()
         self._app.refresh()
 
     def _should_skip_frame(self) -> bool:
@@ -347,7 +347,7 @@ class TerminalDriver(LinuxDriver):
             selector.register(self.fileno, selectors.EVENT_READ)
             selector.register(self._stop.readable, selectors.EVENT_READ)
             while not self.exit_event.is_set():
-                ready = [key.fd for key, _ in selector.select(parser.input_timeout)]
+                ready = [key.fd for key, _ in selector.select(parser.escape_sequence_timeout_seconds)]
                 if self._stop.readable in ready:
                     os.read(self._stop.readable, _READ_BYTES)
                 elif ready and _is_background_job(self.fileno):
@@ -383,7 +383,7 @@ class TerminalDriver(LinuxDriver):
                 return KeyParser(self._debug)
             if message is None:
                 return parser
-            self.process_message(_cursor_report_to_key(message) if parser.exact else message)
+            self.process_message(_reinterpret_cursor_report_as_f3_key(message) if parser.exact else message)
 
     def write(self, data: str) -> None:
         """Queue output without waiting. It is dropped while an external editor has the terminal."""

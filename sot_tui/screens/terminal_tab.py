@@ -13,56 +13,56 @@ from sot_tui.agents import report
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import overview
-from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_escape_for_tmux_passthrough
-from sot_tui.screens.machines.outage import describe_machines_of_unknown_state
+from sot_tui.screens.machines.outage import describe_machines_with_stale_data
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.fleet.overview import Overview
+    from sot_tui.fleet.overview import AgentListSnapshot
     from sot_tui.screens.window_state import WindowState
 
 _PUSH_TITLES, _POP_TITLES = "\x1b[22;0t", "\x1b[23;0t"
 
 
-class ProgramStatus(NamedTuple):
+class TabStatusReport(NamedTuple):
     """A status for the terminal to show on its tab, sent with the escape sequence OSC 7501."""
 
     state: str
     message: str = ""
 
 
-NO_STATUS = ProgramStatus("clear")
+NO_STATUS = TabStatusReport("clear")
 
 
-class TabContent(NamedTuple):
+class TabTitleAndStatus(NamedTuple):
     """The title and status to show on the terminal's tab."""
 
     title: str = ""
-    status: ProgramStatus = NO_STATUS
+    status: TabStatusReport = NO_STATUS
 
 
-def build_tab_content(window_state: WindowState) -> TabContent:
+def build_terminal_tab_title_and_status(window_state: WindowState) -> TabTitleAndStatus:
     """Return the title and status for the terminal's tab, summarizing the agents and messages of all machines."""
     agents, connections = window_state.all_agents, window_state.connections
     fleet = window_state.machines.get(window_state.only_machine, window_state).fleet
-    unseen_machines = describe_machines_of_unknown_state(window_state)
-    messages = sum(machine.unseen_messages for machine in window_state.machines.values())
+    unseen_machines = describe_machines_with_stale_data(window_state)
+    messages = sum(machine.unopened_message_count for machine in window_state.machines.values())
     sees_all_agents = (
         not unseen_machines
         and fleet.registry.reading not in {RegistryReadStatus.NOT_YET, RegistryReadStatus.UNREADABLE}
         and (connections is None or connections.is_loaded)
     )
-    return TabContent(
+    return TabTitleAndStatus(
         sanitize_line(overview.format_window_title(fleet, agents, unseen_machines, messages)),
-        choose_program_status(agents, sees_all_agents=sees_all_agents),
+        choose_status_for_terminal_tab(agents, sees_all_agents=sees_all_agents),
     )
 
 
-def choose_program_status(agents: Overview, *, sees_all_agents: bool) -> ProgramStatus:
+def choose_status_for_terminal_tab(agents: AgentListSnapshot, *, sees_all_agents: bool) -> TabStatusReport:
     """Return the status to show on the terminal's tab, which is that of the most urgent agent.
 
     `idle` is reported only if `sees_all_agents` is set. While an agent needs the user, the message leaves out ages and
@@ -75,10 +75,10 @@ def choose_program_status(agents: Overview, *, sees_all_agents: bool) -> Program
             message = f"{overview.format_need_you_count(agents.needs)} · {first.label.heading}: {message}"
         failed = first.why in overview.STOPPED_REASONS
         state = report.BLOCKED if first.why is AttentionReason.BLOCKED else report.ERROR if failed else report.DONE
-        return ProgramStatus(state, sanitize_line(message, MAX_NOTIFICATION_CHARS))
-    if working := sum(entry.sort_key[0] is ListSection.WORKING for entry in agents.entries.values()):
-        return ProgramStatus(report.WORKING, f"{working} working")
-    return ProgramStatus(report.IDLE, overview.format_need_you_count(0)) if sees_all_agents else NO_STATUS
+        return TabStatusReport(state, sanitize_line(message, MAX_NOTIFICATION_CHARS))
+    if working := sum(entry.sort_key[0] is AgentListSection.WORKING for entry in agents.entries.values()):
+        return TabStatusReport(report.WORKING, f"{working} working")
+    return TabStatusReport(report.IDLE, overview.format_need_you_count(0)) if sees_all_agents else NO_STATUS
 
 
 def encode_title(title: str) -> str:
@@ -86,12 +86,12 @@ def encode_title(title: str) -> str:
     return f"\x1b]1;{title}\x07\x1b]2;{title}\x07"
 
 
-def _encode_status(status: ProgramStatus) -> str:
+def _encode_status(status: TabStatusReport) -> str:
     message = status.message and f":msg={base64.b64encode(status.message.encode()).decode()}"
     return f"\x1b]7501;state={status.state}:app={report.DASHBOARD_APP}{message}\x1b\\"
 
 
-class TerminalTab:
+class TerminalTabUpdater:
     """Shows the dashboard's title and status on the tab of the user's terminal, and keeps them up to date.
 
     Both are removed while the dashboard is suspended and another program uses the terminal.
@@ -99,12 +99,12 @@ class TerminalTab:
 
     def __init__(self, write: Callable[[str], None], environ: Mapping[str, str]) -> None:
         self._write, self._environ = write, environ
-        self._wanted = TabContent()
+        self._wanted = TabTitleAndStatus()
         self._has_sent_status = False
-        self._sent: TabContent | None = None
+        self._sent: TabTitleAndStatus | None = None
         """None while the dashboard does not have the terminal."""
 
-    def show(self, content: TabContent) -> None:
+    def set_title_and_status(self, content: TabTitleAndStatus) -> None:
         """Update the terminal tab's title and status, sending only what has changed.
 
         While the dashboard is suspended, nothing is sent until `take_over_title_and_status` is called.
@@ -122,10 +122,10 @@ class TerminalTab:
         """Save the terminal tab's current title for later, and replace it with the dashboard's title and status."""
         if self._sent is None:
             self._write(_PUSH_TITLES)
-            self._sent = TabContent()
-            self.show(self._wanted)
+            self._sent = TabTitleAndStatus()
+            self.set_title_and_status(self._wanted)
 
-    def restore(self) -> None:
+    def restore_original_title_and_status(self) -> None:
         """Clear the status and restore the saved title. A terminal that cannot restore it shows an empty one."""
         sent, self._sent = self._sent, None
         if sent is not None:
@@ -141,6 +141,6 @@ class TerminalTab:
         if self._sent is not None and self._has_sent_status and self._environ.get("TMUX"):
             self._send_status(self._sent.status)
 
-    def _send_status(self, status: ProgramStatus) -> None:
+    def _send_status(self, status: TabStatusReport) -> None:
         self._has_sent_status = True
         self._write(wrap_escape_for_tmux_passthrough(_encode_status(status), self._environ))

@@ -143,13 +143,13 @@ CUSTOM_THEMES = (_DARK, _LIGHT, _ANSI, _MONO)
 """The themes that are registered beside Textual's own."""
 
 
-def terminal_palette(theme: Theme) -> colours.TerminalPalette | None:
+def get_terminal_palette_for_theme(theme: Theme) -> colours.TerminalPalette | None:
     """Return the palette for agent terminals in a theme, or None if the theme uses the user's terminal colours."""
     if theme.ansi:
         return None
     if theme.name not in _PALETTES:
         variables = theme.to_color_system().generate()
-        _PALETTES[theme.name] = colours.make_palette(
+        _PALETTES[theme.name] = colours.make_terminal_palette(
             variables["background"], variables["foreground"], variables["panel"], dark=theme.dark
         )
     return _PALETTES[theme.name]
@@ -158,9 +158,9 @@ def terminal_palette(theme: Theme) -> colours.TerminalPalette | None:
 _PALETTES: dict[str, colours.TerminalPalette] = {}
 
 
-def state_colours(theme: Theme) -> dict[str, str]:
+def build_state_colour_variables(theme: Theme) -> dict[str, str]:
     """Return the dashboard's colour variables for any theme, adjusted to be readable on its background."""
-    palette = terminal_palette(theme)
+    palette = get_terminal_palette_for_theme(theme)
     if palette is None:
         return {name: f"ansi_{_ANSI_NAMES.get(name.removeprefix('state-'), 'default')}" for name in _NAMES}
     custom = {

@@ -17,16 +17,16 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import labels, overview, state as rules
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
-from sot_tui.fleet.overview import Overview
-from sot_tui.fleet.user_marks import CONVERSATION, MarksFile, UserMarks
+from sot_tui.fleet.overview import AgentListSnapshot
+from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list.overview_cache import OverviewCache
-from sot_tui.screens.merging.progress_text import format_queue_status
+from sot_tui.screens.merging.progress_text import format_merge_queue_status
 from sot_tui.screens.messages.drafts import DraftStore
 from sot_tui.screens.prompts.sending import PromptSender
 from sot_tui.screens.requests.ticks import TickedOptions
-from sot_tui.screens.terminal.reserved_keys import ReservedKeys
+from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
     from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.machines.outage import Outage
+    from sot_tui.screens.machines.outage import MachineOutage
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.opener import ScreenOpener
 
@@ -68,11 +68,11 @@ class _PerMachineState:
 
     __slots__ = ("__dict__", "_overview_cache", "answered", "client", "machine", "open", "outage")
 
-    def _bind_to_machine(self, machine: str, client: EngineClient) -> None:
+    def _init_state_for_machine(self, machine: str, client: EngineClient) -> None:
         self.machine, self.client = machine, client
         self.answered: dict[str, tuple[object, float]] = {}
         """For each blocked handle that the user has answered: its verdict at that time, and the time."""
-        self.outage: Outage | None = None
+        self.outage: MachineOutage | None = None
         """Set while there is no connection to this machine."""
         self._overview_cache = OverviewCache(machine)
 
@@ -95,7 +95,7 @@ class WindowState(_PerMachineState):
     unsent_answers: dict[str, str] = field(default_factory=dict)
     """Answer text that was typed but not sent, by request id."""
     ticks: TickedOptions = field(default_factory=TickedOptions)
-    keys: ReservedKeys = field(default_factory=ReservedKeys)
+    keys: KeysReservedForDashboard = field(default_factory=KeysReservedForDashboard)
     key_warnings: tuple[str, ...] = ()
     """The key settings that are not used. They stay on the message line until they are fixed."""
     typed_at: float = 0.0
@@ -106,7 +106,7 @@ class WindowState(_PerMachineState):
     configured_theme: str = ""
     """The theme named in the settings."""
     marks: UserMarks = field(default_factory=UserMarks)
-    marks_file: MarksFile | None = None
+    marks_file: UserPreferencesFile | None = None
     home: CommHome | None = None
     """Set only in the real dashboard, which can therefore set up hooks and pushes."""
     connections: MachineConnections | None = None
@@ -127,20 +127,22 @@ class WindowState(_PerMachineState):
     _removed_machines: dict[str, WindowState] = field(default_factory=dict)
     _saving: asyncio.Task[None] | None = None
     _unsaved: list[tuple[str, dict[str, object]]] = field(default_factory=list)
-    _combined: tuple[Sequence[Overview], Overview] = ((), Overview({}, 0))
+    _combined: tuple[Sequence[AgentListSnapshot], AgentListSnapshot] = ((), AgentListSnapshot({}, 0))
 
     def __post_init__(self) -> None:
-        self._bind_to_machine("", self.client)
+        self._init_state_for_machine("", self.client)
         self.machines = {"": self}
-        self.drafts = DraftStore(self.client, self.show_command_result, self.record_answer, self._reachable_clients)
+        self.drafts = DraftStore(
+            self.client, self.show_command_result, self.record_user_answered_agent, self._reachable_clients
+        )
         self.prompts = PromptSender(self)
 
     def add_machine(self, name: str, client: EngineClient) -> WindowState:
         """Put another machine's agents in the list, and return the state for screens about them."""
         state = self.machines[name] = object.__new__(WindowState)
         state.__dict__ = self.__dict__
-        state._bind_to_machine(name, client)
-        state.open = self.open.for_machine(state)
+        state._init_state_for_machine(name, client)
+        state.open = self.open.make_opener_for_machine(state)
         return state
 
     def remove_machine(self, name: str) -> None:
@@ -152,7 +154,7 @@ class WindowState(_PerMachineState):
         return {name: state.client for name, state in self.machines.items() if not (name and state.outage)}
 
     @property
-    def local(self) -> WindowState:
+    def local_machine_state(self) -> WindowState:
         """The `WindowState` of the machine that runs the dashboard."""
         return self.machines[""]
 
@@ -164,7 +166,7 @@ class WindowState(_PerMachineState):
         name = entry.machine if entry else self.only_machine
         return self.machines.get(name) or self._removed_machines[name]
 
-    def resolve_machine_and_key(self, key: str) -> tuple[WindowState | None, str]:
+    def split_key_into_machine_state_and_key(self, key: str) -> tuple[WindowState | None, str]:
         """Return the `WindowState` of the machine that an agent list key belongs to, and the key without that prefix.
 
         The state is None if that machine has been removed. The state of a remote machine always returns itself, because
@@ -184,7 +186,11 @@ class WindowState(_PerMachineState):
 
         Keys of the local machine, and keys that already have the prefix, are returned unchanged.
         """
-        return prefix_key_with_machine(self.machine, self.resolve_machine_and_key(key)[1]) if self.machine else key
+        return (
+            prefix_key_with_machine(self.machine, self.split_key_into_machine_state_and_key(key)[1])
+            if self.machine
+            else key
+        )
 
     @property
     def fleet(self) -> Fleet:
@@ -204,32 +210,33 @@ class WindowState(_PerMachineState):
 
     def local_machine_time(self) -> float:
         """Return the time on the machine that runs the dashboard."""
-        return self.local.client.now()
+        return self.local_machine_state.client.now()
 
     @property
-    def overview(self) -> Overview:
+    def agents_on_this_machine(self) -> AgentListSnapshot:
         """The agent list of this machine alone, in display order. Its keys do not start with the machine's name."""
-        return self._overview_cache.get(self.fleet, self.marks, self.now())
+        return self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
 
     def get_agent_inputs_token(self, handle: str) -> object:
         """Return an object that is replaced whenever anything known about an agent changes, except its git status."""
-        self._overview_cache.get(self.fleet, self.marks, self.now())
+        self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
         return self._overview_cache.get_inputs_token(handle)
 
     @property
-    def all_agents(self) -> Overview:
-        """The agents of all machines in list order, by `AgentListEntry.key`."""
+    def all_agents(self) -> AgentListSnapshot:
+        """The agents of all machines in list order, by `AgentListEntry.key_with_machine_prefix`."""
         local, *remote = self.machines.values()
         if not remote:
-            return local.overview
-        parts = [state.overview for state in self.machines.values()]
+            return local.agents_on_this_machine
+        parts = [state.agents_on_this_machine for state in self.machines.values()]
         previous, combined = self._combined
         if len(previous) != len(parts) or any(map(operator.is_not, previous, parts)):
             others = (
-                (state.fleet, state.overview, round(self.local_machine_time() - state.client.now())) for state in remote
+                (state.fleet, state.agents_on_this_machine, round(self.local_machine_time() - state.client.now()))
+                for state in remote
             )
-            own = Overview({}, 0) if self.only_machine else parts[0]
-            self._combined = _, combined = parts, overview.combine_overviews(own, others)
+            own = AgentListSnapshot({}, 0) if self.only_machine else parts[0]
+            self._combined = _, combined = parts, overview.combine_agent_lists(own, others)
         return combined
 
     @property
@@ -238,7 +245,7 @@ class WindowState(_PerMachineState):
         return all(key == self.fleet.operator and not entry.why for key, entry in self.all_agents.entries.items())
 
     @property
-    def unseen_messages(self) -> int:
+    def unopened_message_count(self) -> int:
         """The number of messages on this machine that the user has not opened."""
         is_listed = self.only_machine in {"", self.machine}
         return self.fleet.get_mail(self.fleet.operator).unseen_count if is_listed else 0
@@ -249,16 +256,16 @@ class WindowState(_PerMachineState):
         hints = ", ".join(f"{key_label_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
         return hints and f"Press {hints}"
 
-    def format_names(self, keys: Iterable[str]) -> str:
+    def format_agent_names(self, keys: Iterable[str]) -> str:
         """Return the names of the list entries with these keys, sorted and separated by commas."""
-        return ", ".join(sorted(line.name for line in map(self.find_entry, keys) if line))
+        return ", ".join(sorted(line.name for line in map(self.find_agent_list_entry, keys) if line))
 
-    def find_entry(self, key: str | None) -> AgentListEntry | None:
+    def find_agent_list_entry(self, key: str | None) -> AgentListEntry | None:
         """Return the agent list entry whose `key` or `identity` field matches, or None if the agent is gone."""
-        state, own_key = self.resolve_machine_and_key(key or "")
+        state, own_key = self.split_key_into_machine_state_and_key(key or "")
         if state is None or not own_key:
             return None
-        entries = state.overview.entries
+        entries = state.agents_on_this_machine.entries
         if own_key in entries:
             return entries[own_key]
         agent = rules.find_agent(state.fleet, own_key)
@@ -267,11 +274,11 @@ class WindowState(_PerMachineState):
     def update_agent_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""
         key = self.prefix_key_with_machine(key)
-        if entry := self.find_entry(key):
+        if entry := self.find_agent_list_entry(key):
             fleet = self.machine_state_for_entry(entry).fleet
             key = labels.find_user_marks_key(fleet, entry.agent, self.marks, entry.machine)
             conversation = prefix_key_with_machine(
-                entry.machine, rules.get_external_conversation_key(fleet, entry.agent)
+                entry.machine, rules.get_key_for_external_session(fleet, entry.agent)
             )
             if conversation not in {"", key} and any(values.values()):
                 values[CONVERSATION] = conversation
@@ -283,14 +290,14 @@ class WindowState(_PerMachineState):
     def sync_agent_marks_with_disk(self) -> None:
         """In the background, save this window's marks on agents (such as pins) and load those of other windows."""
         if self.marks_file is not None and (self._saving is None or self._saving.done()):
-            self._saving = asyncio.create_task(self._save_and_load_agent_marks(self.marks_file))
+            self._saving = asyncio.create_task(self._flush_and_reload_agent_marks(self.marks_file))
 
-    async def _save_and_load_agent_marks(self, file: MarksFile) -> None:
+    async def _flush_and_reload_agent_marks(self, file: UserPreferencesFile) -> None:
         while True:
             while self._unsaved:
-                if self.local.fleet.stance is EngineRole.READ_ONLY:
+                if self.local_machine_state.fleet.stance is EngineRole.READ_ONLY:
                     return
-                if error := await asyncio.to_thread(file.update, *self._unsaved[0]):
+                if error := await asyncio.to_thread(file.update_preferences, *self._unsaved[0]):
                     if error != self.marks.error:
                         self.marks = self.marks._replace(error=error)
                         self.show_error(f"Not saved: {error}")
@@ -318,16 +325,16 @@ class WindowState(_PerMachineState):
         fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new") if self.machine else fresh.slot
         return self.drafts.get_or_add_draft(fresh)
 
-    def record_answer(self, key: str) -> None:
+    def record_user_answered_agent(self, key: str) -> None:
         """Record that the user has just answered an agent. Ignored unless the agent is blocked."""
-        state, handle = self.resolve_machine_and_key(key)
+        state, handle = self.split_key_into_machine_state_and_key(key)
         if state and (agent := state.fleet.agents.get(handle)):
             verdict = rules.get_state_with_source(state.fleet, agent, state.now())
             if verdict.state is State.BLOCKED:
                 state.answered[handle] = (verdict, state.now())
                 self.on_answered(state.prefix_key_with_machine(handle))
 
-    def answered_at(self, handle: str) -> float | None:
+    def get_time_user_answered_agent(self, handle: str) -> float | None:
         """Return the time at which the user answered a blocked agent.
 
         None if the user has not answered it, or if its status has changed since the answer.
@@ -358,9 +365,9 @@ class WindowState(_PerMachineState):
 
     async def wait_until_terminal_listed(self, row: str) -> bool:
         """Wait until a newly started agent terminal (row) is in the list, so that the next key press goes to it."""
-        return await self.wait_until(lambda: row in self.fleet.rows)
+        return await self.poll_briefly_until_true(lambda: row in self.fleet.rows)
 
-    async def wait_until(self, condition: Callable[[], bool]) -> bool:
+    async def poll_briefly_until_true(self, condition: Callable[[], bool]) -> bool:
         """Poll briefly until `condition` is true, and return whether it became true.
 
         Used to wait until a command's effect shows in the agent list.
@@ -396,7 +403,7 @@ class WindowState(_PerMachineState):
             more = f" · {len(self.key_warnings) - 1} more: run sot-tui doctor" * (len(self.key_warnings) > 1)
             return CommandOutcome(good=False, sentence=self.key_warnings[0] + more)
         for machine in self.machines.values() if in_list else ():
-            if machine.fleet.merges and (status := format_queue_status(machine.fleet, machine.now())):
+            if machine.fleet.merges and (status := format_merge_queue_status(machine.fleet, machine.now())):
                 return status
         if in_list and self.setup_hints and self.last_outcome is None and not self.has_no_agents:
             return CommandOutcome(good=True, sentence=self.setup_hint_text)

@@ -49,7 +49,7 @@ class AncestorChain(NamedTuple):
     """Whether the walk reached the root within `MAX_ANCESTORS` steps."""
 
 
-class CapsuleCheckResult(Enum):
+class TerminalAncestryCheckResult(Enum):
     """The result of checking that a process runs in the agent terminal that it claims.
 
     The values are the strings that the table of expected results in the tests uses.
@@ -61,7 +61,7 @@ class CapsuleCheckResult(Enum):
     TOP = "top reached, no capsule"
 
 
-class AncestryAnalysis(NamedTuple):
+class AncestorAgentsReport(NamedTuple):
     """The result of inspecting a process's ancestors.
 
     It lists the agents among them, and says whether the process runs in the agent terminal that it claims to.
@@ -69,19 +69,19 @@ class AncestryAnalysis(NamedTuple):
 
     agents: tuple[str, ...]
     """The agents below the first capsule, nearest first. A node wrapper and its native child count as one."""
-    verdict: CapsuleCheckResult
+    verdict: TerminalAncestryCheckResult
 
     def identity_refusal_reason(self, row: str) -> str | None:
         """Return why this process may not use an address for messages, or None if it may.
 
         `row` is the id of the agent terminal that the process claims to run in, or empty.
         """
-        if self.verdict is CapsuleCheckResult.UNREAD:
+        if self.verdict is TerminalAncestryCheckResult.UNREAD:
             return (
                 "this process's ancestors cannot be read in full, so it has no comm identity; "
                 "nothing was read, sent or stamped"
             )
-        if self.verdict is not CapsuleCheckResult.OK:
+        if self.verdict is not TerminalAncestryCheckResult.OK:
             return (
                 f"this process names row {row} but is not shown to run inside that row's capsule, so it has no comm "
                 "identity; nothing was read, sent or stamped; start it inside the row, or as its own row"
@@ -95,7 +95,7 @@ class AncestryAnalysis(NamedTuple):
         return None
 
 
-def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
+def analyze_ancestry(walk: AncestorChain, row: str) -> AncestorAgentsReport:
     """Return the agents among a process's ancestors, and whether the process runs in the agent terminal `row`.
 
     If `row` is empty, no particular terminal is required.
@@ -105,14 +105,15 @@ def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
     last_agent = AncestorProcess(())
     for process in walk.chain:
         name = _program_name(process.args[0]) if process.args else ""
-        if _is_capsule(process):
+        if _is_capsule_process(process):
             is_expected_row = not row or (process.args_complete and _is_capsule_of_row(process.args, row))
-            return AncestryAnalysis(
-                tuple(agents), CapsuleCheckResult.OK if is_expected_row else CapsuleCheckResult.OTHER_CAPSULE
+            return AncestorAgentsReport(
+                tuple(agents),
+                TerminalAncestryCheckResult.OK if is_expected_row else TerminalAncestryCheckResult.OTHER_CAPSULE,
             )
         if name == "node":
             if not process.args_complete:
-                return AncestryAnalysis(tuple(agents), CapsuleCheckResult.UNREAD)
+                return AncestorAgentsReport(tuple(agents), TerminalAncestryCheckResult.UNREAD)
             agent, agent_args = _parse_agent_from_node_args(process.args)
             name = "" if child is not None and _is_agent_binary_of_node_wrapper(child, agent, agent_args) else agent
         if name in AGENTS:
@@ -125,11 +126,13 @@ def analyze_ancestry(walk: AncestorChain, row: str) -> AncestryAnalysis:
             last_agent = process
         child = process
     if not walk.complete:
-        return AncestryAnalysis(tuple(agents), CapsuleCheckResult.UNREAD)
-    return AncestryAnalysis(tuple(agents), CapsuleCheckResult.TOP if row else CapsuleCheckResult.OK)
+        return AncestorAgentsReport(tuple(agents), TerminalAncestryCheckResult.UNREAD)
+    return AncestorAgentsReport(
+        tuple(agents), TerminalAncestryCheckResult.TOP if row else TerminalAncestryCheckResult.OK
+    )
 
 
-def _is_capsule(process: AncestorProcess) -> bool:
+def _is_capsule_process(process: AncestorProcess) -> bool:
     return bool(process.args) and (
         _program_name(process.args[0]) == processes.CAPSULE_PROGRAM or processes.is_capsule_command(process.args)
     )
@@ -207,7 +210,7 @@ def read_ancestors(home: CommHome, pid: int) -> AncestorChain:
 
 def read_process_and_ancestors(home: CommHome, pid: int) -> AncestorChain:
     """Return the process `pid` and all its ancestors up to the root. `read_ancestors` may stop before the root."""
-    ancestors, status = _walk_ancestors(home, pid, to_the_root=True), home.procs.status(pid)
+    ancestors, status = _walk_ancestors(home, pid, to_the_root=True), home.procs.read_process_status(pid)
     process = _read_command_line(home, pid, status) if status else None
     if process is None:
         return AncestorChain(ancestors.chain, complete=False)
@@ -225,9 +228,9 @@ def explain_why_process_is_not_user(home: CommHome, pid: int) -> str:
     if analysis.agents:
         return f"it runs below {analysis.agents[0]}, an agent"
     # An empty command line means that the process is in the middle of an exec.
-    if analysis.verdict is CapsuleCheckResult.UNREAD or not all(process.args for process in walk.chain):
+    if analysis.verdict is TerminalAncestryCheckResult.UNREAD or not all(process.args for process in walk.chain):
         return "its ancestors cannot be read in full"
-    if any(map(_is_capsule, walk.chain)):
+    if any(map(_is_capsule_process, walk.chain)):
         return "it runs in a terminal that sot-tui started"
     if not all(process.args_complete for process in walk.chain) and processes.has_uninspectable_ancestor(pid):
         return "its ancestors cannot be read in full"
@@ -237,7 +240,7 @@ def explain_why_process_is_not_user(home: CommHome, pid: int) -> str:
         return HIDDEN_ENVIRONMENT
     if any(variables.values()):
         return f"it has {processes.ROW_VARIABLE} in its environment"
-    return MAY_HAVE_DETACHED if processes.may_have_detached_from_agent(pid) else ""
+    return MAY_HAVE_DETACHED if processes.may_be_orphan_of_agent_terminal(pid) else ""
 
 
 def read_parent_program_name(home: CommHome, pid: int) -> str:
@@ -248,19 +251,19 @@ def read_parent_program_name(home: CommHome, pid: int) -> str:
 
 def _walk_ancestors(home: CommHome, pid: int, *, to_the_root: bool = False) -> AncestorChain:
     chain: list[AncestorProcess] = []
-    child = home.procs.status(pid)
+    child = home.procs.read_process_status(pid)
     while child:
         if child.parent == 0:
             return AncestorChain(tuple(chain), complete=True)
         if len(chain) == MAX_ANCESTORS:
             break
-        ancestor, parent = None, home.procs.status(child.parent)
+        ancestor, parent = None, home.procs.read_process_status(child.parent)
         # A parent that started after its child is a different process that reused the pid.
         if parent and parent.start_tick <= child.start_tick:
             ancestor = _read_command_line(home, child.parent, parent)
         if ancestor is None or not parent:
             # The parent may have just exited. Retry only if the child has been reparented.
-            reread = home.procs.status(pid)
+            reread = home.procs.read_process_status(pid)
             if reread and reread.parent == child.parent:
                 break
             child = reread
@@ -276,7 +279,7 @@ def _walk_ancestors(home: CommHome, pid: int, *, to_the_root: bool = False) -> A
 
 def _read_command_line(home: CommHome, pid: int, status: ProcessStatus) -> AncestorProcess | None:
     """Return a process's arguments, or only its name if they are hidden (SUB-10); None if it has exited."""
-    arguments = home.procs.arguments(pid)
+    arguments = home.procs.read_process_arguments(pid)
     if arguments is processes.UNKNOWN:
         return AncestorProcess((status.name,), args_complete=False)
-    return AncestorProcess(tuple(arguments)) if arguments or home.procs.status(pid) else None
+    return AncestorProcess(tuple(arguments)) if arguments or home.procs.read_process_status(pid) else None

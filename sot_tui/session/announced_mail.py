@@ -22,14 +22,14 @@ NOTICE = "[sot-comm] You have new mail. Run sot-tui poll (or comm-poll.sh) and a
 _WAIT_SECS = 0.05
 
 
-def notice_file_name(session: str) -> str:
+def mail_notice_record_file_name(session: str) -> str:
     """Return the name of the file that records the last mail notice to a session."""
-    return f"mail-{scratch.file_safe_key(session)}.tick"
+    return f"mail-{scratch.make_id_safe_for_file_name(session)}.tick"
 
 
 def has_mail_since_last_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
     """Return whether the session has unread mail that arrived after it was last notified of new mail."""
-    announced = scratch.read(home, notice_file_name(session))[:18]
+    announced = scratch.read_file(home, mail_notice_record_file_name(session))[:18]
     return bool(count.unread) and not (announced.isdecimal() and count.newest <= int(announced) <= count.total)
 
 
@@ -42,18 +42,20 @@ def count_unread_if_notice_is_due(home: CommHome, handle: str, session: str) -> 
     return count if isinstance(count, inbox.UnreadCount) and has_mail_since_last_notice(home, session, count) else None
 
 
-def claim_right_to_send_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
+def try_claim_unread_mail_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
     """Mark the unread mail as announced, and return whether the caller should now notify the session.
 
     False if another process marked it first.
     """
     try:
         paths.make_folder(home.disk, home.state_folder)
-        descriptor = home.disk.open(f"{home.state_folder}/{notice_file_name(session)}", os.O_RDWR | os.O_CREAT)
+        descriptor = home.disk.open(
+            f"{home.state_folder}/{mail_notice_record_file_name(session)}", os.O_RDWR | os.O_CREAT
+        )
         try:
             home.disk.lock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return has_mail_since_last_notice(home, session, count) and scratch.write(
-                home, notice_file_name(session), str(count.total)
+            return has_mail_since_last_notice(home, session, count) and scratch.write_file(
+                home, mail_notice_record_file_name(session), str(count.total)
             )
         finally:
             home.disk.close(descriptor)
@@ -63,10 +65,10 @@ def claim_right_to_send_notice(home: CommHome, session: str, count: inbox.Unread
 
 def copy_last_notice_record(home: CommHome, previous_session: str, session: str) -> None:
     """Copy the record of which mail was announced from an old session id to the session that replaces it."""
-    if announced := scratch.read(home, notice_file_name(previous_session)):
-        scratch.write(home, notice_file_name(session), announced)
+    if announced := scratch.read_file(home, mail_notice_record_file_name(previous_session)):
+        scratch.write_file(home, mail_notice_record_file_name(session), announced)
 
 
 def forget_last_mail_notice(home: CommHome, session: str) -> None:
     """Forget the last notice, for example if it could not be delivered, so that the mail is announced again."""
-    scratch.remove(home, notice_file_name(session))
+    scratch.remove_file(home, mail_notice_record_file_name(session))

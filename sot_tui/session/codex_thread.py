@@ -37,7 +37,7 @@ _INHERITED_VARIABLES = (
 
 def nearest_agent_argv(pid: int) -> list[str]:
     """Return the command line of the nearest ancestor that is an agent."""
-    command_lines = map(processes.read_cmdline, processes.iter_ancestors(pid))
+    command_lines = map(processes.read_arguments_or_process_name, processes.iter_ancestors(pid))
     return next(
         (argv for argv in command_lines if catalog.find_agent_by_program(catalog.program_name_from_argv(argv))), []
     )
@@ -67,7 +67,7 @@ def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bo
 
     False if it holds an address that the user registered by hand.
     """
-    project = identity.find_project(home, environ, identity.working_folder())
+    project = identity.find_project(home, environ, identity.get_working_folder())
     slot = identity.shared_self_file_path(home, environ, names.get_configured_host_name(environ, home.procs), project)
     handle = identity.read_self_file_handle(home, slot)
     return names.is_file_safe_handle(handle) and handle_links.is_handle_used_by_other_agent(home, environ, handle)

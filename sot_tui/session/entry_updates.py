@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, registry
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.session import identity
-from sot_tui.session.identity import HandleOwnership
+from sot_tui.session.identity import HandleOwnerKind
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -31,7 +31,7 @@ class EntryUpdated(NamedTuple):
     """The result of an update that succeeded: the registry entry is up to date."""
 
 
-class UpdateDiscarded(NamedTuple):
+class EntryUpdateDiscarded(NamedTuple):
     """The registry was not updated, because the entry is missing or belongs to another agent terminal (row)."""
 
     reason: str
@@ -56,7 +56,7 @@ def get_own_registry_entry(context: SessionIdentity) -> dict[str, Any] | None:
 
 def apply_status_updates(
     home: CommHome, handle: str, row: str | None, updates: Sequence[StatusUpdate], wait: RegistryLockTimeout
-) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
+) -> EntryUpdated | EntryUpdateDiscarded | RegistryWriteFailed:
     """Apply status updates to the registry entry of the address `handle`, in a single write.
 
     The updates are discarded if the entry belongs to an agent terminal other than `row`. `row` is the terminal that
@@ -73,7 +73,7 @@ def apply_status_updates(
 
 def edit_registry_entry(
     home: CommHome, handle: str, row: str | None, edit: EntryEditor, wait: RegistryLockTimeout
-) -> EntryUpdated | UpdateDiscarded | RegistryWriteFailed:
+) -> EntryUpdated | EntryUpdateDiscarded | RegistryWriteFailed:
     """Edit the registry entry of the address `handle`, under the registry lock.
 
     The edit is discarded if the entry belongs to an agent terminal other than `row`. None skips this check.
@@ -88,16 +88,16 @@ def edit_registry_entry(
             return False
         if row is not None:
             binding, other_row = identity.classify_handle_ownership(snapshot, handle, row)
-            if binding is HandleOwnership.OTHER:
+            if binding is HandleOwnerKind.OTHER:
                 discarded = f"@{handle} belongs to row {other_row}; stamp discarded"
                 return False
         updated = edit(entry, format_timestamp(home.clock.now()))
         if updated is None:
             return False
-        snapshot.agents[handle] = updated
+        snapshot.entries_by_handle[handle] = updated
         return True
 
     written = registry.update_registry(home, apply_edit_to_registry, wait)
     if isinstance(written, RegistryWriteFailed):
         return written
-    return UpdateDiscarded(discarded) if discarded else EntryUpdated()
+    return EntryUpdateDiscarded(discarded) if discarded else EntryUpdated()

@@ -14,22 +14,27 @@ if TYPE_CHECKING:
 _POLL_SECS = 0.2
 
 
-def queue_task_as_prompt(daemon: rows.DaemonTarget, row: str, task: str) -> None:
+def queue_task_as_prompt(daemon: rows.DaemonRequestSettings, row: str, task: str) -> None:
     """Queue the task as the user's first prompt; raises SotError. Repeating this does not queue it twice."""
-    failure = rows.send_prompt(daemon, row, task, f"first-task-{row}"[-64:])
+    failure = rows.queue_first_prompt(daemon, row, task, f"first-task-{row}"[-64:])
     if failure:
         raise SotError(f"{failure.reason}{' (it may be queued all the same)' if failure.outcome_unknown else ''}")
 
 
 def send_task_as_mail(
-    daemon: rows.DaemonTarget, context: SessionIdentity, handle: str, task: str, non_user_reason: str, timeout: float
+    daemon: rows.DaemonRequestSettings,
+    context: SessionIdentity,
+    handle: str,
+    task: str,
+    non_user_reason: str,
+    timeout: float,
 ) -> None:
     """Send a new agent its first task as a message from this session. Raises SotError.
 
     `non_user_reason` explains why the task cannot be sent as a prompt. A new address accepts mail only once its agent
     has registered or the daemon has marked it as running, so this waits up to `timeout` seconds.
     """
-    if identity.send_refusal_reason(context):
+    if identity.explain_why_cannot_send(context):
         raise SotError(
             f"only the user can give a prompt ({non_user_reason}), and this process has no address to send mail from "
             "(run `sot-tui join`)"

@@ -72,7 +72,7 @@ def _start_session_with_retries(
     A retry is made only if it can finish within `START_SECS` of the first attempt.
     """
     # Written first, because the agent may kill this hook while it waits.
-    scratch.write(home, scratch.pending_join_marker_name(context.row), environ.get("SOT_COMM_NAME", ""))
+    scratch.write_file(home, scratch.pending_join_marker_name(context.row), environ.get("SOT_COMM_NAME", ""))
     last_attempt_at = home.clock.monotonic() + START_SECS - RegistryLockTimeout.RULED.seconds
     started = session_start.start_session(home, environ, cwd)
     for _ in range(_MAX_JOIN_ATTEMPTS - 1):
@@ -82,7 +82,7 @@ def _start_session_with_retries(
     return started
 
 
-def retry_pending_join(home: CommHome, environ: Mapping[str, str], cwd: str, row: str) -> tuple[str, ...]:
+def retry_pending_registration(home: CommHome, environ: Mapping[str, str], cwd: str, row: str) -> tuple[str, ...]:
     """Retry a session's unfinished registration (join). Returns lines for stderr.
 
     It waits only briefly for the lock, since the calling hook has other work.
@@ -93,12 +93,12 @@ def retry_pending_join(home: CommHome, environ: Mapping[str, str], cwd: str, row
     if (
         entry_updates.get_own_registry_entry(context) is not None
     ):  # joining again would erase the facts of the current turn
-        scratch.remove(home, scratch.pending_join_marker_name(row))
+        scratch.remove_file(home, scratch.pending_join_marker_name(row))
         return ()
     request = joining.JoinRequest(
-        scratch.read(home, scratch.pending_join_marker_name(row)), wait=RegistryLockTimeout.TOUCH
+        scratch.read_file(home, scratch.pending_join_marker_name(row)), wait=RegistryLockTimeout.TOUCH
     )
-    return joining.join(home, environ, cwd, request).notes
+    return joining.register_session(home, environ, cwd, request).notes
 
 
 def _format_messaging_instructions(context: SessionIdentity, handle: str) -> str:

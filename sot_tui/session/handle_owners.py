@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 UNKNOWN_PROJECT = "an unknown project"
 
 
-class AddressOwnership:
+class AddressOwnerLookup:
     """Tells a project which addresses it may use, by looking up which project owns each one.
 
     The constructor reads files, so create it before locking the registry.
@@ -39,11 +39,11 @@ class AddressOwnership:
         self._home, self._environ, self.project = home, environ, project
         claims = (
             self_files.parse_self_file(data)
-            for path, data in _read_files_with_suffix(home, home.identity_folder, ".txt")
+            for path, data in _read_files_with_suffix(home, home.session_identity_files_folder, ".txt")
             if path != own_slot
         )
         self._self_file_claims = [(claim.handle, claim.root) for claim in claims if claim.root.startswith("/")]
-        self._row_claims = list(_read_row_handles(home, environ))
+        self._row_claims = list(_iter_terminal_addresses_and_roots(home, environ))
         self._inbox_names: list[str] = []
         with suppress(OSError):
             self._inbox_names = [name.removesuffix(".jsonl") for name in home.disk.listdir(home.inbox_folder)]
@@ -65,12 +65,12 @@ class AddressOwnership:
         if snapshot.entry(handle) is not None:
             return None
         reserved = [name for name, _ in (*self._row_claims, *self._self_file_claims)]
-        known = (*snapshot.agents, *reserved, *self._inbox_names)
+        known = (*snapshot.entries_by_handle, *reserved, *self._inbox_names)
         return next(
             (
                 other
                 for other in letter_case.find_handles_sharing_inbox(self._home, handle, known)
-                if other in snapshot.agents
+                if other in snapshot.entries_by_handle
                 or set(self._list_owning_project_roots(snapshot, other)) - {self.project.root}
             ),
             None,
@@ -106,10 +106,10 @@ class AddressOwnership:
         last_owner = self_files.find_last_owning_project(self._home, self._environ, snapshot, handle)
         if last_owner != self.project.root:  # otherwise, other projects' self files predate this project's join
             roots += [root for name, root in self._self_file_claims if name == handle]
-        return [*roots, last_owner] if last_owner and has_mail(self._home, handle) else roots
+        return [*roots, last_owner] if last_owner and is_inbox_non_empty(self._home, handle) else roots
 
 
-def has_mail(home: CommHome, handle: str) -> bool:
+def is_inbox_non_empty(home: CommHome, handle: str) -> bool:
     """Return whether an address's inbox is non-empty, or cannot be checked."""
     try:
         return home.disk.stat(home.inbox_path(handle)).st_size > 0
@@ -117,7 +117,7 @@ def has_mail(home: CommHome, handle: str) -> bool:
         return not isinstance(error, FileNotFoundError)
 
 
-def _read_row_handles(home: CommHome, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+def _iter_terminal_addresses_and_roots(home: CommHome, environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield (address, project root) from the config file of each agent terminal, running or ended. Needs no daemon."""
     folder = f"{paths.config_folder(environ)}/workspaces-{names.get_configured_host_name(environ, home.procs)}"
     for _, data in _read_files_with_suffix(home, folder, ".toml"):

@@ -22,16 +22,18 @@ if TYPE_CHECKING:
 def resolve_handle_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, text: str) -> str:
     """Return a typed address (handle) as it is spelled in the registry. Raises UsageError if several match."""
     name = user_input.parse_handle(text)
-    if not isinstance(snapshot, Registry) or name in snapshot.agents:
+    if not isinstance(snapshot, Registry) or name in snapshot.entries_by_handle:
         return name
     try:  # compare with the folder listing, because some file systems ignore case
         was_used = os.path.basename(home.inbox_path(name)) in home.disk.listdir(home.inbox_folder)
     except OSError as error:
         was_used = not isinstance(error, FileNotFoundError)
-    return name if was_used else user_input.parse_handle(text, snapshot.agents)
+    return name if was_used else user_input.parse_handle(text, snapshot.entries_by_handle)
 
 
-def resolve_spelling_for_join(home: CommHome, context: SessionIdentity, text: str) -> tuple[str, tuple[str, ...]]:
+def resolve_handle_spelling_for_join(
+    home: CommHome, context: SessionIdentity, text: str
+) -> tuple[str, tuple[str, ...]]:
     """Return the address to register for the name `text` that was typed, and any warnings.
 
     If one of this project's addresses differs from it only in letter case, that address is used. If another project's
@@ -41,6 +43,6 @@ def resolve_spelling_for_join(home: CommHome, context: SessionIdentity, text: st
     known = resolve_handle_spelling(home, context.registry_snapshot, text) if text and not context.row else name
     if not known or known == name or not isinstance(context.registry_snapshot, Registry):
         return name, ()
-    if identity.registered_project_root(context.registry_snapshot, known) == context.project.root:
+    if identity.get_registered_project_root(context.registry_snapshot, known) == context.project.root:
         return known, ()
     return name, (f"comm-join.sh: WARNING — @{name} differs only in letter case from another project's @{known}",)

@@ -49,7 +49,7 @@ class Project(NamedTuple):
     """The project's display name."""
 
 
-class PinnedIdentity(NamedTuple):
+class FixedSelfFileAndProject(NamedTuple):
     """An explicit identity file and project, with which the dashboard acts as the user when it handles mail."""
 
     self_file: str
@@ -88,7 +88,7 @@ class SelfFile(NamedTuple):
         return self.repo not in {"", project.repo}
 
 
-class HandleOwnership(Enum):
+class HandleOwnerKind(Enum):
     """Who holds an address, according to the registry: this process's agent terminal, another one, or none."""
 
     OWNER = "owner"
@@ -130,7 +130,12 @@ class SessionIdentity(NamedTuple):
 
 
 def resolve_identity(
-    home: CommHome, environ: Mapping[str, str], cwd: str, pin: PinnedIdentity | None = None, *, rebind: bool = False
+    home: CommHome,
+    environ: Mapping[str, str],
+    cwd: str,
+    pin: FixedSelfFileAndProject | None = None,
+    *,
+    rebind: bool = False,
 ) -> SessionIdentity:
     """Return this process's project, agent terminal and address. Creates the message folder if it is missing.
 
@@ -159,32 +164,34 @@ def resolve_identity(
     slot = _load_self_file(home, slot, raw_host, project)
     started_in = slot.root or environ.get("SOT_WORKSPACE_ROOT", "")
     if slot.row and not pin and is_claude_worktree_of(project.root, started_in):
-        context = context._replace(project=make_project(started_in))  # it keeps its address there (decision 0072)
-    return _resolve_handle(home, environ, context._replace(self_file=slot), rebind=rebind)
+        context = context._replace(
+            project=build_project_for_folder(started_in)
+        )  # it keeps its address there (decision 0072)
+    return _add_stored_handle_if_valid(home, environ, context._replace(self_file=slot), rebind=rebind)
 
 
 def classify_handle_ownership(
     snapshot: Registry | RegistryReadFailed, handle: str, row: str
-) -> tuple[HandleOwnership, str]:
+) -> tuple[HandleOwnerKind, str]:
     """Return who holds the address `handle` according to the registry, and the id of the terminal that holds it.
 
     The holder is the agent terminal `row`, another terminal, or none. Pass an empty `row` for a process that runs
     outside any agent terminal.
     """
     if isinstance(snapshot, RegistryReadFailed):
-        return HandleOwnership.UNREADABLE, ""
+        return HandleOwnerKind.UNREADABLE, ""
     bound_row = get_str(snapshot.entry(handle) or {}, "workspace_id")
     if not bound_row:
-        return HandleOwnership.UNBOUND, ""
-    return (HandleOwnership.OWNER if bound_row == row else HandleOwnership.OTHER), bound_row
+        return HandleOwnerKind.UNBOUND, ""
+    return (HandleOwnerKind.OWNER if bound_row == row else HandleOwnerKind.OTHER), bound_row
 
 
-def registered_project_root(snapshot: Registry, handle: str) -> str:
+def get_registered_project_root(snapshot: Registry, handle: str) -> str:
     """Return the project root in the registry entry of an address; empty if there is none."""
     return get_str(snapshot.entry(handle) or {}, "root")
 
 
-def send_refusal_reason(context: SessionIdentity) -> str | None:
+def explain_why_cannot_send(context: SessionIdentity) -> str | None:
     """Return why this process may not send messages, or None if it may. Sending requires a verified address."""
     if context.refusal:
         return context.refusal
@@ -238,12 +245,12 @@ def find_project(home: CommHome, environ: Mapping[str, str], cwd: str) -> Projec
     real = real_paths.realpath_with_on_disk_case(cwd)
     top = _find_work_tree(home, real)
     if top is not None:
-        return make_project(top)
+        return build_project_for_folder(top)
     pwd = environ.get("PWD", "")
-    return make_project(real, pwd if pwd.startswith("/") and _is_same_folder(home, pwd, real) else "")
+    return build_project_for_folder(real, pwd if pwd.startswith("/") and _is_same_folder(home, pwd, real) else "")
 
 
-def make_project(folder: str, alias_path: str = "") -> Project:
+def build_project_for_folder(folder: str, alias_path: str = "") -> Project:
     """Build a Project for `folder`, a path with its symlinks resolved.
 
     The project is named after the last part of `alias_path` (such as a symlink to the folder), or else of `folder`.
@@ -258,9 +265,9 @@ def make_project(folder: str, alias_path: str = "") -> Project:
 def _find_work_tree(home: CommHome, folder: str) -> str | None:
     """Return the nearest folder at or above `folder` that has a `.git` folder or file."""
     try:
-        device = home.disk.target_stat(folder).st_dev
-        while home.disk.target_stat(folder).st_dev == device:
-            if _is_git_marker(home, f"{folder.rstrip('/')}/.git"):
+        device = home.disk.stat_following_links(folder).st_dev
+        while home.disk.stat_following_links(folder).st_dev == device:
+            if _is_valid_dot_git(home, f"{folder.rstrip('/')}/.git"):
                 return folder
             if folder == "/":
                 return None
@@ -270,10 +277,10 @@ def _find_work_tree(home: CommHome, folder: str) -> str | None:
     return None
 
 
-def _is_git_marker(home: CommHome, path: str) -> bool:
+def _is_valid_dot_git(home: CommHome, path: str) -> bool:
     """Return whether `path` is a valid `.git`: a folder with a HEAD, or a `gitdir:` file."""
     try:
-        mode = home.disk.target_stat(path).st_mode
+        mode = home.disk.stat_following_links(path).st_mode
         if stat.S_ISDIR(mode):
             home.disk.stat(f"{path}/HEAD")
             return True
@@ -284,7 +291,7 @@ def _is_git_marker(home: CommHome, path: str) -> bool:
 
 def _is_same_folder(home: CommHome, path: str, other_path: str) -> bool:
     try:
-        first, second = home.disk.target_stat(path), home.disk.target_stat(other_path)
+        first, second = home.disk.stat_following_links(path), home.disk.stat_following_links(other_path)
     except OSError:
         return False
     return (first.st_dev, first.st_ino) == (second.st_dev, second.st_ino)
@@ -314,7 +321,7 @@ def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host
     if row and not names.is_file_safe_handle(row):
         raise UsageError(f"SOT_WORKSPACE_ID={row!r} is no row id")
     if row:
-        return SelfFile(f"{home.identity_folder}/{host}__{row}.txt", row, shared=False, pinned=False)
+        return SelfFile(f"{home.session_identity_files_folder}/{host}__{row}.txt", row, shared=False, pinned=False)
     terminal_file = terminal_self_files.find_private_self_file(home, environ, host, project.root)
     return SelfFile(
         terminal_file or shared_self_file_path(home, environ, host, project),
@@ -329,10 +336,11 @@ def shared_self_file_path(home: CommHome, environ: Mapping[str, str], host: str,
 
     Normally they all share one file. If another project has taken that file over, return this project's own file.
     """
-    shared = f"{home.identity_folder}/{host}__{NO_ROW}.txt"
+    shared = f"{home.session_identity_files_folder}/{host}__{NO_ROW}.txt"
     project_file = terminal_self_files.project_self_file_path(home, environ, host, project.root)
     is_displaced = (
-        os.path.exists(project_file) and parse_self_file(_read_self_file(home, shared) or b"").root != project.root
+        os.path.exists(project_file)
+        and parse_self_file(_read_self_file_bytes(home, shared) or b"").root != project.root
     )
     return project_file if is_displaced else shared
 
@@ -356,19 +364,19 @@ def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Proj
     If the file is missing, a legacy file named after the host name `raw_host` is read instead, provided that it names
     this project.
     """
-    data = _read_self_file(home, slot.path)
+    data = _read_self_file_bytes(home, slot.path)
     if data is not None:
         return _populate_self_file_from_bytes(slot, data)
-    legacy_path = f"{home.identity_folder}/{raw_host}__{slot.row or NO_ROW}.txt"
+    legacy_path = f"{home.session_identity_files_folder}/{raw_host}__{slot.row or NO_ROW}.txt"
     if slot.pinned or legacy_path == slot.path or "/" in raw_host:
         return slot
-    data = _read_self_file(home, legacy_path)
+    data = _read_self_file_bytes(home, legacy_path)
     if data is None or (parsed := _populate_self_file_from_bytes(slot, data)).root != project.root:
         return slot
     return parsed._replace(legacy_path=legacy_path)
 
 
-def _read_self_file(home: CommHome, path: str) -> bytes | None:
+def _read_self_file_bytes(home: CommHome, path: str) -> bytes | None:
     """Return the bytes of an identity (self) file; None if it does not exist."""
     try:
         return read_first_bytes(home.disk, path, MAX_SELF_FILE_BYTES)
@@ -383,7 +391,7 @@ def _read_self_file(home: CommHome, path: str) -> bytes | None:
 
 def read_self_file_handle(home: CommHome, path: str) -> str:
     """Return the address stored in an identity (self) file; empty if there is none. Raises UnreadableError."""
-    data = _read_self_file(home, path) or b""
+    data = _read_self_file_bytes(home, path) or b""
     return "" if is_self_file_damaged(data) else parse_self_file(data).handle
 
 
@@ -397,21 +405,21 @@ def _populate_self_file_from_bytes(slot: SelfFile, data: bytes) -> SelfFile:
 # -- The handle --------------------------------------------------------------------------------------------------------
 
 
-def _resolve_handle(
+def _add_stored_handle_if_valid(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, *, rebind: bool
 ) -> SessionIdentity:
     """Return `context` with the address from its identity file filled in, if this process may use that address."""
     slot = context.self_file
     if slot.damaged:
-        return _add_stderr_note(context, f"self-file {slot.path} is damaged — discarding; join again")
+        return _add_warning_to_identity(context, f"self-file {slot.path} is damaged — discarding; join again")
     if not slot.handle:
         return context
     if not names.is_file_safe_handle(slot.handle):
-        return _add_stderr_note(context, f"self-file {slot.path} names no valid handle — discarding")
+        return _add_warning_to_identity(context, f"self-file {slot.path} names no valid handle — discarding")
     context = context._replace(registry_snapshot=registry.read_registry(home))
     reason = _project_mismatch_reason(slot, context.project, context.registry_snapshot)
     if reason:
-        return _add_stderr_note(context, reason)
+        return _add_warning_to_identity(context, reason)
     owner = (
         ""
         if isinstance(context.registry_snapshot, RegistryReadFailed)
@@ -421,14 +429,14 @@ def _resolve_handle(
     if not slot.root and not is_lost:
         context = _upgrade_legacy_self_file(home, context)
     binding, row = classify_handle_ownership(context.registry_snapshot, slot.handle, context.row)
-    if binding is HandleOwnership.OTHER and not (rebind and context.row):
+    if binding is HandleOwnerKind.OTHER and not (rebind and context.row):
         carried = context.row or "no row id"
-        return _add_stderr_note(
+        return _add_warning_to_identity(
             context._replace(held_by_row=row),
             f"@{slot.handle} belongs to row {row}; this process carries {carried}, so it is not this row's inbox",
         )
-    if is_lost and binding is not HandleOwnership.OTHER:
-        return _add_stderr_note(
+    if is_lost and binding is not HandleOwnerKind.OTHER:
+        return _add_warning_to_identity(
             context._replace(taken_by_project=owner), f"@{slot.handle} was taken by {owner} — discarding; join again"
         )
     return context._replace(name=slot.handle)
@@ -459,7 +467,7 @@ def _project_mismatch_reason(slot: SelfFile, project: Project, snapshot: Registr
             f"could not read/parse the sot-comm registry while validating {subject} — refusing to trust or heal a "
             "basename match with no verifiable registry evidence; discarding"
         )
-    registry_root = registered_project_root(snapshot, slot.handle)
+    registry_root = get_registered_project_root(snapshot, slot.handle)
     if registry_root == project.root:
         return None
     if registry_root:
@@ -490,22 +498,22 @@ def _upgrade_legacy_self_file(home: CommHome, context: SessionIdentity) -> Sessi
     try:
         write_self_file(home, slot.path, slot.handle, project)
     except OSError as error:
-        return _add_stderr_note(
+        return _add_warning_to_identity(
             context, f"the legacy self-file for '{slot.handle}' could not be completed: {describe_error(error)}"
         )
     context = context._replace(self_file=slot._replace(repo=project.repo, root=project.root))
-    return _add_stderr_note(
+    return _add_warning_to_identity(
         context,
         f"self-healed legacy self-file for '{slot.handle}' (pre-#148 format had no root=) — added "
         f"root='{project.root}'; every read after this one is fully validated",
     )
 
 
-def _add_stderr_note(context: SessionIdentity, line: str) -> SessionIdentity:
+def _add_warning_to_identity(context: SessionIdentity, line: str) -> SessionIdentity:
     return context._replace(notes=(*context.notes, f"comm-context: {line}"))
 
 
-def working_folder() -> str:
+def get_working_folder() -> str:
     """Return the current working folder. Raises RefusedError if it has been deleted."""
     try:
         return os.getcwd()

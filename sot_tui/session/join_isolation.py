@@ -15,7 +15,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.session import identity, terminal_self_files
-from sot_tui.session.handle_owners import AddressOwnership
+from sot_tui.session.handle_owners import AddressOwnerLookup
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -41,7 +41,7 @@ def prepare_join_environment(
     with ExitStack() as stack:
         prepared = environ
         with suppress(OSError, SotError):
-            if _uses_default_self_file(environ) and _needs_private_self_file(home, environ, cwd):
+            if _may_choose_self_file_path(environ) and _needs_private_self_file(home, environ, cwd):
                 stack.enter_context(
                     terminal_self_files.hold_join_lock(
                         home, environ, names.get_configured_host_name(environ, home.procs)
@@ -79,7 +79,7 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
     snapshot = registry.read_registry(home)
     if not isinstance(snapshot, registry.Registry):
         return ""
-    owners = AddressOwnership(home, environ, context.project, context.self_file.path)
+    owners = AddressOwnerLookup(home, environ, context.project, context.self_file.path)
     project, host = (
         names.sanitize_name_for_handle(context.project.repo, names.BASE_LIMIT),
         names.build_handle_host_suffix(context.handle_host),
@@ -96,7 +96,7 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
     return ""
 
 
-def _uses_default_self_file(environ: Mapping[str, str]) -> bool:
+def _may_choose_self_file_path(environ: Mapping[str, str]) -> bool:
     """Return whether sot-tui may choose this session's identity file, which stores its address.
 
     False if the user has set the file's path, or if the session runs in an agent terminal, which has its own file.
@@ -135,7 +135,7 @@ def _switch_to_private_self_file(
         project_file = terminal_self_files.project_self_file_path(home, environ, context.host, slot.root)
         identity.write_self_file(home, project_file, slot.handle, identity.Project(slot.root, slot.root, slot.repo))
         identity.remove_self_file(home, slot.path)
-    default = context.name or AddressOwnership(home, environ, context.project, slot.path).first_free_handle(
+    default = context.name or AddressOwnerLookup(home, environ, context.project, slot.path).first_free_handle(
         snapshot, context.handle_host
     )
     if snapshot.entry(default) is None or not _is_handle_in_use(home, environ, context, default):

@@ -24,8 +24,8 @@ from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, self_files, turns
-from sot_tui.session.handle_owners import UNKNOWN_PROJECT, AddressOwnership
-from sot_tui.session.identity import HandleOwnership, SessionIdentity
+from sot_tui.session.handle_owners import UNKNOWN_PROJECT, AddressOwnerLookup
+from sot_tui.session.identity import HandleOwnerKind, SessionIdentity
 from sot_tui.session.row_claims import NO_RULINGS, AddressAvailabilityReport
 from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import PinnedIdentity
+    from sot_tui.session.identity import FixedSelfFileAndProject
 
 
 class JoinRequest(NamedTuple):
@@ -48,9 +48,9 @@ class JoinRequest(NamedTuple):
     """Whether a user is reading the output. Programs get only the protocol's lines, without advice (decision 0040)."""
 
 
-def parse_expertise(text: str) -> list[str]:
+def parse_expertise_topics(text: str) -> list[str]:
     """Split a comma-separated list of a session's areas of expertise."""
-    return [topic for item in facts.truncate_text(text).split(",") if (topic := item.strip())]
+    return [topic for item in facts.truncate_to_registry_limit(text).split(",") if (topic := item.strip())]
 
 
 class JoinSuccess(NamedTuple):
@@ -90,8 +90,12 @@ class _HandleChoice(NamedTuple):
     skipped_live_handle: bool = False
 
 
-def join(
-    home: CommHome, environ: Mapping[str, str], cwd: str, request: JoinRequest, pin: PinnedIdentity | None = None
+def register_session(
+    home: CommHome,
+    environ: Mapping[str, str],
+    cwd: str,
+    request: JoinRequest,
+    pin: FixedSelfFileAndProject | None = None,
 ) -> JoinSuccess | JoinFailure:
     """Register an address (handle) in sot-comm. The rules are the same for agents, terminals and the dashboard user.
 
@@ -99,25 +103,25 @@ def join(
     """
     context = identity.resolve_identity(home, environ, cwd, pin)
     name, warnings = (
-        (request.name, ()) if pin else handle_spelling.resolve_spelling_for_join(home, context, request.name)
+        (request.name, ()) if pin else handle_spelling.resolve_handle_spelling_for_join(home, context, request.name)
     )
     request, context = request._replace(name=name), context._replace(notes=(*warnings, *context.notes))
     if reason := context.refusal or (
-        not pin and operators.explain_operator_handle_refusal(home, request.name or context.name, home.procs.pid())
+        not pin and operators.explain_why_user_address_is_refused(home, request.name or context.name, home.procs.pid())
     ):
         return JoinFailure((f"comm-join.sh: REFUSING to bind: {reason}",), ExitCode.FAILED)
     if context.row.endswith(SIDE_SHELL_SUFFIX):
         return JoinFailure((f"comm-join.sh: REFUSING to bind: {SIDE_SHELL_HAS_NO_HANDLE}",), ExitCode.FAILED)
     outcome = _register_handle(home, environ, context, request, is_session=pin is None)
     if context.row and isinstance(outcome, JoinSuccess):
-        scratch.remove(home, scratch.pending_join_marker_name(context.row))
+        scratch.remove_file(home, scratch.pending_join_marker_name(context.row))
     elif (
         context.row
         and isinstance(outcome, JoinFailure)
         and outcome.code is ExitCode.FAILED
         and not _has_registry_entry(context)
     ):
-        scratch.write(home, scratch.pending_join_marker_name(context.row), request.name)
+        scratch.write_file(home, scratch.pending_join_marker_name(context.row), request.name)
     return outcome
 
 
@@ -135,7 +139,7 @@ def _register_handle(
         return refused._replace(notes=(*earlier_notes, *refused.notes))
     choice = _HandleChoice("")
     clearance = NO_RULINGS
-    owners = AddressOwnership(home, environ, context.project, context.self_file.path)
+    owners = AddressOwnerLookup(home, environ, context.project, context.self_file.path)
 
     def choose_handle_and_add_entry(snapshot: Registry) -> bool:
         nonlocal choice
@@ -143,12 +147,12 @@ def _register_handle(
         if not choice.handle:
             return False
         entry = _build_registry_entry(context, request, format_timestamp(home.clock.now()))
-        turn = turns.get_running_turn(home, context.self_file, scratch.session_key(environ))
+        turn = turns.get_running_turn(home, context.self_file, scratch.get_file_safe_session_id(environ))
         if turn:  # the turn's prompt was not recorded, or only in the entry that this join replaces
             entry = facts.apply_status_to_registry_entry(
                 entry, StatusSubcommand.PROMPT, None, turn.origin, entry["joined"]
             )
-        snapshot.agents[choice.handle] = entry
+        snapshot.entries_by_handle[choice.handle] = entry
         return True
 
     if not request.name and not context.name and isinstance(registry.read_registry(home), registry.RegistryReadFailed):
@@ -167,11 +171,13 @@ def _register_handle(
     if isinstance(joined, JoinFailure):
         return joined
     if is_session:  # the dashboard's operator has no session
-        if displaced := _find_handle_other_session_loses(
+        if displaced := _find_handle_taken_from_other_session(
             home, environ, joined, written.registry, watched=request.interactive
         ):
             suggested = (
-                owners.first_free_handle(written.registry, context.handle_host, exclude=written.registry.agents)
+                owners.first_free_handle(
+                    written.registry, context.handle_host, exclude=written.registry.entries_by_handle
+                )
                 if displaced == choice.handle
                 else ""
             )
@@ -184,7 +190,7 @@ def _register_handle(
     return joined._replace(skipped_live_handle=choice.skipped_live_handle, notes=(*joined.notes, *warning.splitlines()))
 
 
-def _find_handle_other_session_loses(
+def _find_handle_taken_from_other_session(
     home: CommHome, environ: Mapping[str, str], joined: JoinSuccess, snapshot: Registry, *, watched: bool
 ) -> str:
     """Return the address that another session can no longer use now that this one has registered; empty if none.
@@ -198,7 +204,7 @@ def _find_handle_other_session_loses(
     if entry is None or slot.handle == joined.handle or joined.context.held_by_row or joined.context.taken_by_project:
         return ""
     with suppress(OSError):
-        if home.disk.target_stat(_private_self_file_path(home, slot.handle)).st_mtime + 1 >= (
+        if home.disk.stat_following_links(_private_self_file_path(home, slot.handle)).st_mtime + 1 >= (
             parse_timestamp(entry.get("joined")) or 0
         ):
             return ""  # that session followed the advice and has its own self file
@@ -207,7 +213,7 @@ def _find_handle_other_session_loses(
 
 def _private_self_file_path(home: CommHome, handle: str) -> str:
     # Hashed, because `__` in a self file's name would imply a row.
-    return f"{home.identity_folder}/own-{names.short_name_hash(handle)}.txt"
+    return f"{home.session_identity_files_folder}/own-{names.short_name_hash(handle)}.txt"
 
 
 def _format_lost_handle_warning(home: CommHome, displaced: str, suggested: str) -> tuple[str, ...]:
@@ -272,7 +278,7 @@ class _HandleChoiceInputs(NamedTuple):
     """The inputs for choosing which address a session registers."""
 
     snapshot: Registry
-    owners: AddressOwnership
+    owners: AddressOwnerLookup
     clearance: AddressAvailabilityReport
     now: float
 
@@ -295,7 +301,7 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
         return _choose_derived_handle(state, context)
     # A handle known only from the self file is not pinned, so it is skipped like a derived one (HLD-11).
     if _find_terminal_holding_address(snapshot, previous, context, clearance):
-        skip = _SkippedAddressNote(
+        skip = _AddressUnavailableMessage(
             f"comm: @{previous} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}"
         )
     elif (
@@ -307,7 +313,7 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
     else:
         return _HandleChoice(previous)
     derived = _choose_derived_handle(state, context)
-    return skip.to_choice(derived.handle) if derived.handle else derived
+    return skip.make_handle_choice_with_warnings(derived.handle) if derived.handle else derived
 
 
 def _format_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...]:
@@ -327,15 +333,15 @@ def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity)
     this process also runs in an agent terminal.
     """
     handle = row = ""
-    first_skip: _SkippedAddressNote | None = None
+    first_skip: _AddressUnavailableMessage | None = None
     for handle in state.owners.candidate_handles(state.snapshot, context.handle_host):
         row = _find_terminal_holding_address(state.snapshot, handle, context, state.clearance)
         if row:
-            first_skip = first_skip or _SkippedAddressNote(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
+            first_skip = first_skip or _AddressUnavailableMessage(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
         elif state.owners.find_other_owning_project(state.snapshot, handle):
             first_skip = first_skip or _describe_handle_collision(state, handle)
         else:
-            return first_skip.to_choice(handle) if first_skip else _HandleChoice(handle)
+            return first_skip.make_handle_choice_with_warnings(handle) if first_skip else _HandleChoice(handle)
     if row:
         return _HandleChoice("", (_format_address_in_use_error(handle, row),))
     return _HandleChoice(
@@ -346,7 +352,7 @@ def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity)
 _FROM_OUTSIDE = "a session outside any row joins as @"
 
 
-class _SkippedAddressNote(NamedTuple):
+class _AddressUnavailableMessage(NamedTuple):
     """A note for the user that an address was taken. Its text is `before`, the address chosen instead, then `after`."""
 
     before: str
@@ -354,22 +360,24 @@ class _SkippedAddressNote(NamedTuple):
     live_handle: str = ""
     """The skipped handle, if it is live. It may be this session's own earlier handle."""
 
-    def to_choice(self, handle: str) -> _HandleChoice:
+    def make_handle_choice_with_warnings(self, handle: str) -> _HandleChoice:
         line = f"{self.before}{handle}{self.after}"
         return (
-            _HandleChoice(handle, (line, _format_live_handle_warning(self.live_handle, handle)), True)
+            _HandleChoice(handle, (line, _format_handle_still_in_use_warning(self.live_handle, handle)), True)
             if self.live_handle
             else _HandleChoice(handle, (line,))
         )
 
 
-def _describe_handle_collision(state: _HandleChoiceInputs, handle: str) -> _SkippedAddressNote:
+def _describe_handle_collision(state: _HandleChoiceInputs, handle: str) -> _AddressUnavailableMessage:
     holder = state.owners.find_other_owning_project(state.snapshot, handle)
     live = handle if registry.is_entry_recently_seen(state.snapshot.entry(handle), state.now) else ""
-    return _SkippedAddressNote(f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live)
+    return _AddressUnavailableMessage(
+        f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live
+    )
 
 
-def _format_live_handle_warning(live: str, taken: str) -> str:
+def _format_handle_still_in_use_warning(live: str, taken: str) -> str:
     return (
         f"comm-join.sh: WARNING — @{live} is live, so what is sent to it does not come here. If it was this session's "
         f"own and nobody else's, take it back: comm-leave.sh --name {taken}, then comm-join.sh --name {live}"
@@ -378,7 +386,7 @@ def _format_live_handle_warning(live: str, taken: str) -> str:
 
 def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionIdentity) -> bool:
     """Return whether an address's registry entry names another project."""
-    return identity.registered_project_root(snapshot, handle) not in {"", context.project.root}
+    return identity.get_registered_project_root(snapshot, handle) not in {"", context.project.root}
 
 
 def _find_terminal_holding_address(
@@ -431,9 +439,9 @@ def _create_inbox_and_self_file(
             f"{describe_error(error)}; join again"
         )
         return JoinFailure((*notes, line), ExitCode.FAILED)
-    if snapshot.version != PROTOCOL_VERSION:
-        notes = (*notes, _format_protocol_mismatch(snapshot.version))
-    others = tuple(name for name in snapshot.agents if name != handle)
+    if snapshot.protocol_version != PROTOCOL_VERSION:
+        notes = (*notes, _format_protocol_mismatch(snapshot.protocol_version))
+    others = tuple(name for name in snapshot.entries_by_handle if name != handle)
     return JoinSuccess(handle, context._replace(name=handle), inbox, others, notes)
 
 
@@ -463,13 +471,13 @@ class LeaveFailure(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
-def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailure:
+def unregister_session(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailure:
     """Remove this session's registry entry and then its identity file. The inbox and read cursor are kept.
 
     An entry that another project or agent terminal (row) has since taken over is left alone.
     """
     if context.row:
-        scratch.remove(home, scratch.pending_join_marker_name(context.row))
+        scratch.remove_file(home, scratch.pending_join_marker_name(context.row))
     if context.taken_by_project:
         context = context._replace(name=context.self_file.handle)
     if not context.name:
@@ -479,10 +487,10 @@ def leave(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailu
     _record_handle_owner(home, os.environ, context.registry_snapshot, context.name)
 
     def remove_own_entry(snapshot: Registry) -> bool:
-        other_row = identity.classify_handle_ownership(snapshot, context.name, context.row)[0] is HandleOwnership.OTHER
+        other_row = identity.classify_handle_ownership(snapshot, context.name, context.row)[0] is HandleOwnerKind.OTHER
         if other_row or _belongs_to_other_project(snapshot, context.name, context):
             return False
-        return snapshot.agents.pop(context.name, None) is not None
+        return snapshot.entries_by_handle.pop(context.name, None) is not None
 
     written = registry.update_registry(home, remove_own_entry, RegistryLockTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):
@@ -511,16 +519,16 @@ def remove_other_sessions_entry(
     def remove_entry_unless_held(snapshot: Registry) -> bool:
         nonlocal row, existed
         row = row_claims.find_terminal_holding_address(snapshot, handle, context, clearance)
-        existed = handle in snapshot.agents
-        return not row and snapshot.agents.pop(handle, None) is not None
+        existed = handle in snapshot.entries_by_handle
+        return not row and snapshot.entries_by_handle.pop(handle, None) is not None
 
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return LeaveFailure(_NOTHING_REMOVED)
-    if reason := operators.explain_operator_handle_refusal(home, handle, home.procs.pid()):
+    if reason := operators.explain_why_user_address_is_refused(home, handle, home.procs.pid()):
         return LeaveFailure(f"comm-leave.sh: REFUSING: {reason}")
     _record_handle_owner(home, environ, snapshot, handle)
-    if identity.classify_handle_ownership(snapshot, handle, context.row)[0] is HandleOwnership.OTHER:
+    if identity.classify_handle_ownership(snapshot, handle, context.row)[0] is HandleOwnerKind.OTHER:
         clearance = row_claims.query_handle_availability(home, environ, context, (handle,))
     written = registry.update_registry(home, remove_entry_unless_held, RegistryLockTimeout.RULED)
     if isinstance(written, RegistryWriteFailed):
@@ -541,7 +549,7 @@ def _record_handle_owner(home: CommHome, environ: Mapping[str, str], snapshot: R
 
     The record may not exist yet if an older version or another client registered the address.
     """
-    if names.is_file_safe_handle(handle) and (root := identity.registered_project_root(snapshot, handle)):
+    if names.is_file_safe_handle(handle) and (root := identity.get_registered_project_root(snapshot, handle)):
         self_files.record_owning_project(home, environ, handle, root)
 
 

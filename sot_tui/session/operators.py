@@ -24,11 +24,13 @@ def is_operator_handle(home: CommHome, handle: str) -> bool:
     try:
         slots = [
             name
-            for name in home.disk.listdir(home.identity_folder)
+            for name in home.disk.listdir(home.session_identity_files_folder)
             if name.startswith(PREFIX) and name.endswith(".txt") and "__" not in name
         ]
         claims = [
-            parse_self_file(read_first_bytes(home.disk, f"{home.identity_folder}/{name}", MAX_SELF_FILE_BYTES))
+            parse_self_file(
+                read_first_bytes(home.disk, f"{home.session_identity_files_folder}/{name}", MAX_SELF_FILE_BYTES)
+            )
             for name in slots
         ]
     except FileNotFoundError:
@@ -40,7 +42,7 @@ def is_operator_handle(home: CommHome, handle: str) -> bool:
     return any(claim.handle.lower() == handle.lower() for claim in claims)
 
 
-def explain_operator_handle_refusal(home: CommHome, handle: str, pid: int) -> str:
+def explain_why_user_address_is_refused(home: CommHome, handle: str, pid: int) -> str:
     """Return why process `pid` may not use a human user's address.
 
     The result is empty if it may, or if the address does not belong to a human user.

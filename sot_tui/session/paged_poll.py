@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.comm.poll_pages import MessageOutputPage
+    from sot_tui.comm.poll_pages import PollOutputPage
 
 
 def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
@@ -26,7 +26,7 @@ def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
         return True
     tables = custom_agents.load_agent_definitions(home.disk, environ).tables
     for pid in processes.iter_ancestors(home.procs.pid()):
-        name = catalog.program_name_from_argv(processes.read_cmdline(pid))
+        name = catalog.program_name_from_argv(processes.read_arguments_or_process_name(pid))
         if name.rstrip("0123456789.") not in catalog.INTERPRETERS:  # skip shells that only run a command line
             return catalog.find_agent_by_program(name, tables) is not None
     return False
@@ -34,12 +34,12 @@ def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 def build_next_poll_page(
     home: CommHome, environ: Mapping[str, str], handle: str, start: int, entries: Sequence[bytes], page_size: int
-) -> MessageOutputPage:
+) -> PollOutputPage:
     """Return the next page of mail for `poll` to print. `entries` are the inbox's lines from line `start` on.
 
     A long message continues where this session's last page ended. A different session sees it from its beginning.
     """
-    position, _, offset = scratch.read(home, _position_file_name(handle)).rpartition(" ")
+    position, _, offset = scratch.read_file(home, _position_file_name(handle)).rpartition(" ")
     is_continuation = (
         position == _make_read_position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
     )
@@ -54,19 +54,19 @@ def save_read_position(
     handle: str,
     start: int,
     entries: Sequence[bytes],
-    page: MessageOutputPage,
+    page: PollOutputPage,
 ) -> bool:
     """After `poll` has printed a page, save how far the session has read in a long message. Return False on failure.
 
     If more mail remains, it is marked as not yet announced, so that an agent that stops reading is notified again.
     """
-    if page.entries < len(entries) and (session := _session_key(environ)):
+    if page.entries < len(entries) and (session := _get_file_safe_session_id(environ)):
         announced_mail.forget_last_mail_notice(home, session)
     if not page.offset:
-        scratch.remove(home, _position_file_name(handle))
+        scratch.remove_file(home, _position_file_name(handle))
         return True
     position = _make_read_position_key(environ, start + page.entries, entries[page.entries])
-    return scratch.write(home, _position_file_name(handle), f"{position} {page.offset}")
+    return scratch.write_file(home, _position_file_name(handle), f"{position} {page.offset}")
 
 
 def _position_file_name(handle: str) -> str:
@@ -74,10 +74,10 @@ def _position_file_name(handle: str) -> str:
 
 
 def _make_read_position_key(environ: Mapping[str, str], line: int, entry: bytes) -> str:
-    return f"{_session_key(environ)} {line} {cursor.compute_line_checksum(entry)}"
+    return f"{_get_file_safe_session_id(environ)} {line} {cursor.compute_line_checksum(entry)}"
 
 
-def _session_key(environ: Mapping[str, str]) -> str:
-    return scratch.file_safe_key(
+def _get_file_safe_session_id(environ: Mapping[str, str]) -> str:
+    return scratch.make_id_safe_for_file_name(
         next(filter(None, (environ.get(agent.session_variable) for agent in catalog.BUILT_IN.values())), "")
     )

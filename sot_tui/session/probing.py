@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
-    from sot_tui.session.rows import DaemonTarget
+    from sot_tui.session.rows import DaemonRequestSettings
 
 ORIGIN = "comm-probe"
 """The sender that the daemon records for input typed into a probe."""
@@ -49,7 +49,7 @@ def run_in_probe_shell(
     not_ready = row if isinstance(row, TerminalRequestFailure) else rows.wait_until_terminal_ready(daemon, row, timeout)
     if isinstance(row, TerminalRequestFailure) or not_ready is not None:
         return _make_probe_failure(not_ready or TerminalRequestFailure(""), daemon.notes)
-    message = f"Probe terminal {row} (@{handle}) at {probe_shell_folder(home, handle)}."
+    message = f"Probe terminal {row} (@{handle}) at {get_probe_shell_working_folder(home, handle)}."
     if not line:
         return TerminalCommandSuccess(message, daemon.notes)
     typed = rows.type_line_into_terminal(daemon, row, line, ORIGIN)
@@ -58,17 +58,19 @@ def run_in_probe_shell(
     return TerminalCommandSuccess(f"{message} Typed; Enter: {typed or 'unknown'}.", daemon.notes)
 
 
-def probe_shell_folder(home: CommHome, handle: str) -> str:
+def get_probe_shell_working_folder(home: CommHome, handle: str) -> str:
     """Return the folder in which a scratch shell (probe) runs."""
     return f"{home.path}/probe/{handle}"
 
 
-def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonTarget, handle: str) -> str | TerminalRequestFailure:
+def _find_or_create_probe_terminal(
+    home: CommHome, daemon: DaemonRequestSettings, handle: str
+) -> str | TerminalRequestFailure:
     """Return the id of the terminal (row) that runs a scratch shell (probe), creating it if needed."""
-    existing_rows = rows.list_rows(daemon)
+    existing_rows = rows.list_terminals(daemon)
     if isinstance(existing_rows, TerminalRequestFailure):
         return existing_rows._replace(outcome_unknown=False)
-    folder = probe_shell_folder(home, handle)
+    folder = get_probe_shell_working_folder(home, handle)
     real = os.path.realpath(folder)
     row_id = next((row.id for row in existing_rows if os.path.realpath(row.root) == real), "")
     if row_id:
@@ -88,7 +90,7 @@ def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonTarget, handle:
         "task": "",
         "boot": True,
     }
-    return rows.create_row(daemon, request)
+    return rows.create_terminal(daemon, request)
 
 
 def _make_probe_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:

@@ -21,13 +21,13 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.comm.questions import MailQuestion, QuestionReply
+    from sot_tui.comm.questions import AgentToAgentQuestion, QuestionReply
 
 LOCK_SECS = 20.0
 
 
-def send_reply(
-    home: CommHome, environ: Mapping[str, str], repo: str, question: MailQuestion, reply: QuestionReply
+def send_reply_to_mail_question(
+    home: CommHome, environ: Mapping[str, str], repo: str, question: AgentToAgentQuestion, reply: QuestionReply
 ) -> str:
     """Send `reply` to whoever asked `question`, and return a confirmation to print.
 
@@ -55,7 +55,9 @@ def send_reply(
             home.disk.flush(marks)
     if effective_reply is not reply:
         raise too_late
-    return f"sent {f'“{reply.text}”' if reply.choice else 'your words'} to @{question.asker} ({question.title})"
+    return (
+        f"sent {f'“{reply.text}”' if reply.choice else 'your words'} to @{question.asker} ({question.one_line_title})"
+    )
 
 
 @contextmanager

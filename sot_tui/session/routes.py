@@ -90,7 +90,7 @@ def send_message(
         return _send_via_daemon(home, environ, message, listed=False)
     if not registry.is_entry_recently_seen(entry, home.clock.now()):
         return _make_send_failure(to, f"no live session holds @{to}")
-    manager = mounts.get_lock_manager_if_append_allowed(home)
+    manager = mounts.get_lock_manager_if_may_write_inbox(home)
     if manager is None:
         return _send_via_daemon(home, environ, message, listed=True)
     line = frames.encode_frame(sender, "" if broadcast else to, repo, msg, format_timestamp(home.clock.now()))
@@ -118,7 +118,7 @@ def _send_via_daemon(
         return _make_send_failure(message.to, NO_LOCK_HERE if listed else NO_DAEMON, note)
     caller = wire.build_client_identity(environ, host, message.sender, home.path)
     request = {"from": message.sender, "to": message.to, "text": message.text, "broadcast": message.broadcast}
-    timeout = inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) + ANSWER_SECS
+    timeout = inbox_lock.read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) + ANSWER_SECS
     answer = wire.send_request(home.clock, lookup.endpoint, caller, "comm.file", request, timeout)
     if reason := wire.describe_response_error(answer):
         return _make_send_failure(message.to, reason, note)

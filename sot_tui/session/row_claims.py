@@ -13,7 +13,7 @@ from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.session import identity
-from sot_tui.session.identity import HandleOwnership
+from sot_tui.session.identity import HandleOwnerKind
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ def query_handle_availability(
         if answer.error_code == "held_by_row":
             row_ids = (get_str(answer.payload, key) for key in ("held_by_row", "row", "workspace_id"))
             rulings[handle] = AddressAvailability(held=True, row=next(filter(None, row_ids), ""), prior_binding=None)
-        elif answer.payload.get("ok") is True and not answer.error:
+        elif answer.payload.get("ok") is True and not answer.error_message:
             rulings[handle] = AddressAvailability(
                 held=False, row="", prior_binding=_registration_fingerprint(snapshot, handle)
             )
@@ -87,7 +87,7 @@ def find_terminal_holding_address(
     binding, row = identity.classify_handle_ownership(snapshot, handle, context.row)
     if ruling is not None and ruling.held:
         return ruling.row or row or _UNKNOWN_ROW
-    if binding is not HandleOwnership.OTHER:
+    if binding is not HandleOwnerKind.OTHER:
         return ""
     if (
         ruling is None
@@ -112,10 +112,10 @@ def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context:
     )
     if isinstance(answer, wire.NoResponse):
         return f"{warning}{answer.reason}; {consequence}"
-    if answer.error or answer.payload.get("ok") is not True:
+    if answer.error_message or answer.payload.get("ok") is not True:
         return (
             f"{warning}the daemon did not take it: "
-            f"{answer.error or wire.format_payload_for_error(answer.payload)}; {consequence}"
+            f"{answer.error_message or wire.format_payload_for_error(answer.payload)}; {consequence}"
         )
     return ""
 

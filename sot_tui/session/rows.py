@@ -38,7 +38,7 @@ POLL_SECS = 1.0
 """The interval between checks on a starting row."""
 
 
-class DaemonTarget(NamedTuple):
+class DaemonRequestSettings(NamedTuple):
     """What is needed to send requests to a daemon: its endpoint, the caller's identity and a timeout."""
 
     home: CommHome
@@ -49,7 +49,7 @@ class DaemonTarget(NamedTuple):
     """Lines for stderr."""
 
 
-class ListedTerminal(NamedTuple):
+class DaemonTerminalInfo(NamedTuple):
     id: str
     slug: str
     label: str
@@ -71,16 +71,16 @@ class TerminalRequestFailure(NamedTuple):
 
 def find_daemon(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, explicit: str = ""
-) -> DaemonTarget | TerminalRequestFailure:
+) -> DaemonRequestSettings | TerminalRequestFailure:
     """Locate this machine's daemon, or the one at an explicit endpoint."""
     lookup = endpoints.find_local_daemon(home, environ, explicit)
     if not lookup.endpoint:
         return TerminalRequestFailure("; ".join((*lookup.warnings, NO_DAEMON)))
     asker = wire.build_client_identity(environ, context.host, context.name, home.path)
-    return DaemonTarget(home, lookup.endpoint, asker, wire.read_response_timeout(environ), lookup.warnings)
+    return DaemonRequestSettings(home, lookup.endpoint, asker, wire.read_response_timeout(environ), lookup.warnings)
 
 
-def query_daemon_host_name(daemon: DaemonTarget) -> str | TerminalRequestFailure:
+def query_daemon_host_name(daemon: DaemonRequestSettings) -> str | TerminalRequestFailure:
     """Ask a daemon for the name of the machine that it runs on."""
     response = _send_daemon_request(daemon, "version.query", {})
     if isinstance(response, TerminalRequestFailure):
@@ -104,7 +104,9 @@ class RemoteProject(NamedTuple):
     comm_home: str
 
 
-def query_project_for_folder(daemon: DaemonTarget, folder: str) -> RemoteProject | TerminalRequestFailure | None:
+def query_project_for_folder(
+    daemon: DaemonRequestSettings, folder: str
+) -> RemoteProject | TerminalRequestFailure | None:
     """Ask a daemon which project a folder belongs to. Return None if the daemon does not support this request."""
     response = _send_daemon_request(daemon, "tui.project", {"folder": folder})
     if isinstance(response, TerminalRequestFailure):
@@ -113,14 +115,14 @@ def query_project_for_folder(daemon: DaemonTarget, folder: str) -> RemoteProject
     return project if project.root.startswith("/") and project.repo else None
 
 
-def supports_agent_arguments(daemon: DaemonTarget) -> bool:
+def supports_agent_arguments(daemon: DaemonRequestSettings) -> bool:
     """Return whether the daemon passes extra arguments to an agent. An older one would silently ignore them."""
     response = _send_daemon_request(daemon, "version.query", {})
     daemon_info = None if isinstance(response, TerminalRequestFailure) else response.get("daemon")
     return isinstance(daemon_info, dict) and daemon_info.get("row_arguments") is True
 
 
-def list_rows(daemon: DaemonTarget) -> list[ListedTerminal] | TerminalRequestFailure:
+def list_terminals(daemon: DaemonRequestSettings) -> list[DaemonTerminalInfo] | TerminalRequestFailure:
     response = _send_daemon_request(daemon, "workspace.list", {})
     if isinstance(response, TerminalRequestFailure):
         return response
@@ -128,7 +130,7 @@ def list_rows(daemon: DaemonTarget) -> list[ListedTerminal] | TerminalRequestFai
     if not isinstance(rows, list) or not all(isinstance(row, dict) and get_str(row, "workspace_id") for row in rows):
         return TerminalRequestFailure("the daemon's list of terminals could not be read")
     return [
-        ListedTerminal(
+        DaemonTerminalInfo(
             get_str(row, "workspace_id"),
             get_str(row, "slug"),
             get_str(row, "label"),
@@ -141,24 +143,24 @@ def list_rows(daemon: DaemonTarget) -> list[ListedTerminal] | TerminalRequestFai
     ]
 
 
-def create_row(daemon: DaemonTarget, request: Mapping[str, Any]) -> str | TerminalRequestFailure:
+def create_terminal(daemon: DaemonRequestSettings, request: Mapping[str, Any]) -> str | TerminalRequestFailure:
     """Ask the daemon to create an agent terminal (row), and return its id."""
     timeout = max(daemon.timeout, DESTROY_SECS) if request.get("replace_ended") else daemon.timeout
-    return _request_terminal_change(daemon._replace(timeout=timeout), "workspace.create", request)
+    return _send_terminal_change_request(daemon._replace(timeout=timeout), "workspace.create", request)
 
 
-def destroy_row(daemon: DaemonTarget, row: str) -> str | TerminalRequestFailure:
+def destroy_terminal(daemon: DaemonRequestSettings, row: str) -> str | TerminalRequestFailure:
     """Ask the daemon to stop an agent and remove its terminal (row). Returns the row's id."""
     with_long_timeout = daemon._replace(timeout=max(daemon.timeout, DESTROY_SECS))
-    return _request_terminal_change(with_long_timeout, "workspace.destroy", {"workspace_id": row})
+    return _send_terminal_change_request(with_long_timeout, "workspace.destroy", {"workspace_id": row})
 
 
-def wait_until_terminal_ready(daemon: DaemonTarget, row: str, timeout: float) -> TerminalRequestFailure | None:
+def wait_until_terminal_ready(daemon: DaemonRequestSettings, row: str, timeout: float) -> TerminalRequestFailure | None:
     """Wait until an agent terminal (row) is ready. Returns None on success, or the failure."""
     clock = daemon.home.clock
     deadline = clock.monotonic() + timeout
     while True:
-        rows = list_rows(daemon)
+        rows = list_terminals(daemon)
         if isinstance(rows, TerminalRequestFailure):
             return rows
         phase = next((candidate.phase for candidate in rows if candidate.id == row), None)
@@ -174,7 +176,9 @@ def wait_until_terminal_ready(daemon: DaemonTarget, row: str, timeout: float) ->
         clock.sleep(min(POLL_SECS, remaining))
 
 
-def type_line_into_terminal(daemon: DaemonTarget, row: str, line: str, origin: str) -> str | TerminalRequestFailure:
+def type_line_into_terminal(
+    daemon: DaemonRequestSettings, row: str, line: str, origin: str
+) -> str | TerminalRequestFailure:
     """Type a line into an agent terminal (row) and press Enter. Returns whether the daemon says Enter was sent."""
     import base64  # noqa: PLC0415  (only needed here)
 
@@ -190,7 +194,9 @@ def type_line_into_terminal(daemon: DaemonTarget, row: str, line: str, origin: s
     )
 
 
-def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> TerminalRequestFailure | None:
+def queue_first_prompt(
+    daemon: DaemonRequestSettings, row: str, text: str, prompt_id: str
+) -> TerminalRequestFailure | None:
     """Queue the user's first task for a new agent. Returns None on success, or the failure."""
     fields = {"to": f"row:{row}", "text": text, "id": prompt_id, "first_task": True}
     request = {"command": "send_prompt", "fields": fields}
@@ -203,7 +209,9 @@ def send_prompt(daemon: DaemonTarget, row: str, text: str, prompt_id: str) -> Te
     return None if outcome.get("good") is True else TerminalRequestFailure(get_str(outcome, "sentence"))
 
 
-def _request_terminal_change(daemon: DaemonTarget, op: str, request: Mapping[str, Any]) -> str | TerminalRequestFailure:
+def _send_terminal_change_request(
+    daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any]
+) -> str | TerminalRequestFailure:
     """Send the daemon a request that changes an agent terminal (row). On success, return the terminal's id."""
     response = _send_daemon_request(daemon, op, request)
     if isinstance(response, TerminalRequestFailure):
@@ -214,9 +222,9 @@ def _request_terminal_change(daemon: DaemonTarget, op: str, request: Mapping[str
 
 
 def _send_daemon_request(
-    daemon: DaemonTarget, op: str, request: Mapping[str, Any]
+    daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any]
 ) -> dict[str, Any] | TerminalRequestFailure:
     answer = wire.send_request(daemon.home.clock, daemon.endpoint, daemon.caller, op, request, daemon.timeout)
     if isinstance(answer, wire.NoResponse):
         return TerminalRequestFailure(answer.reason, outcome_unknown=not answer.unsent)
-    return TerminalRequestFailure(answer.error) if answer.error else answer.payload
+    return TerminalRequestFailure(answer.error_message) if answer.error_message else answer.payload

@@ -29,17 +29,17 @@ _MAX_READ_BYTES = 1 << 18
 _SAFE_CHARS = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")
 
 
-def file_safe_key(text: str) -> str:
+def make_id_safe_for_file_name(text: str) -> str:
     """Make an id safe for use in a file name, replacing unusual characters with underscores."""
     return "".join(char if char in _SAFE_CHARS else "_" for char in text[:_MAX_KEY_CHARS])
 
 
-def session_key(environ: Mapping[str, str], fallback_id: str = "") -> str:
+def get_file_safe_session_id(environ: Mapping[str, str], fallback_id: str = "") -> str:
     """Return the agent's session id, made safe for a file name; empty if unknown.
 
     The id comes from the environment, or else from `fallback_id`.
     """
-    return file_safe_key(environ.get(SESSION_ID_VARIABLE, "") or fallback_id)
+    return make_id_safe_for_file_name(environ.get(SESSION_ID_VARIABLE, "") or fallback_id)
 
 
 def question_marker_name(tool_use_id: str) -> str:
@@ -47,7 +47,7 @@ def question_marker_name(tool_use_id: str) -> str:
 
     `tool_use_id` is the id of the tool call that asked the question.
     """
-    return f"askq-{file_safe_key(tool_use_id)}.marker"
+    return f"askq-{make_id_safe_for_file_name(tool_use_id)}.marker"
 
 
 def pending_join_marker_name(row: str) -> str:
@@ -55,10 +55,10 @@ def pending_join_marker_name(row: str) -> str:
 
     The file holds the address that the terminal asked for.
     """
-    return f"join-{file_safe_key(row)}.marker"
+    return f"join-{make_id_safe_for_file_name(row)}.marker"
 
 
-def read(home: CommHome, name: str) -> str:
+def read_file(home: CommHome, name: str) -> str:
     """Return a scratch file's contents; empty if it is missing or unreadable."""
     try:
         return read_first_bytes(home.disk, f"{home.state_folder}/{name}", _MAX_READ_BYTES).decode("utf-8", "replace")
@@ -66,11 +66,11 @@ def read(home: CommHome, name: str) -> str:
         return ""
 
 
-def exists(home: CommHome, name: str) -> bool:
-    return age_seconds(home, name) is not None
+def file_exists(home: CommHome, name: str) -> bool:
+    return get_file_age_seconds(home, name) is not None
 
 
-def age_seconds(home: CommHome, name: str) -> float | None:
+def get_file_age_seconds(home: CommHome, name: str) -> float | None:
     """Return the seconds since a scratch file was last written; None if unknown."""
     try:
         return home.clock.now() - home.disk.stat(f"{home.state_folder}/{name}").st_mtime
@@ -78,17 +78,17 @@ def age_seconds(home: CommHome, name: str) -> float | None:
         return None
 
 
-def write(home: CommHome, name: str, text: str = "") -> bool:
+def write_file(home: CommHome, name: str, text: str = "") -> bool:
     """Overwrite a scratch file and return whether that succeeded. Readers treat a partial write as missing."""
     return _write_file(home, f"{home.state_folder}/{name}", os.O_TRUNC, text)
 
 
-def append(home: CommHome, name: str, line: str) -> bool:
+def append_line(home: CommHome, name: str, line: str) -> bool:
     """Append a line to a scratch file and return whether that succeeded."""
     return _write_file(home, f"{home.state_folder}/{name}", os.O_APPEND, line + "\n")
 
 
-def remove(home: CommHome, name: str) -> None:
+def remove_file(home: CommHome, name: str) -> None:
     with suppress(OSError):  # it is already gone, or stays as a harmless leftover
         home.disk.unlink(f"{home.state_folder}/{name}")
 
@@ -100,8 +100,8 @@ class StagedScratchFile(NamedTuple):
     target: str
 
 
-def stage_file(home: CommHome, name: str, text: str) -> StagedScratchFile | None:
-    """Write a temp file that `commit_staged_file` can rename into place; None if the write fails."""
+def write_staged_temp_file(home: CommHome, name: str, text: str) -> StagedScratchFile | None:
+    """Write a temp file that `rename_staged_file_into_place` can rename into place; None if the write fails."""
     target = f"{home.state_folder}/{name}"
     staged = StagedScratchFile(
         f"{home.state_folder}/.{name}.{home.procs.pid()}.{home.procs.next_temp_file_number()}", target
@@ -112,8 +112,8 @@ def stage_file(home: CommHome, name: str, text: str) -> StagedScratchFile | None
     return None
 
 
-def commit_staged_file(home: CommHome, staged: StagedScratchFile) -> None:
-    """Rename a temporary file written by `stage_file` to its final name. If that fails, delete it."""
+def rename_staged_file_into_place(home: CommHome, staged: StagedScratchFile) -> None:
+    """Rename a temporary file written by `write_staged_temp_file` to its final name. If that fails, delete it."""
     try:
         home.disk.rename(staged.path, staged.target)
     except OSError:

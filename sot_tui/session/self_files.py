@@ -29,7 +29,7 @@ MAX_SELF_FILE_BYTES = 1 << 16
 """The most bytes read from a self file. A valid one has only three lines."""
 
 
-class SlugMatch(Enum):
+class SlugProjectMatchKind(Enum):
     """How the terminal name (slug) in an identity file's name compares with the project named inside the file."""
 
     AGREES = "agree"
@@ -42,7 +42,7 @@ class SlugMatch(Enum):
     NOT_KEYED = "not workspace-keyed"
 
 
-class SelfFileAudit(NamedTuple):
+class SelfFileProjectCheckResult(NamedTuple):
     """The result of checking that one identity (self) file names the right project."""
 
     key: str
@@ -51,7 +51,7 @@ class SelfFileAudit(NamedTuple):
     """The slug part of the row id."""
     handle: str
     repo: str
-    finding: SlugMatch
+    finding: SlugProjectMatchKind
 
 
 class SelfFileContents(NamedTuple):
@@ -92,7 +92,7 @@ def find_last_owning_project(home: CommHome, environ: Mapping[str, str], snapsho
 def read_owning_project(home: CommHome, environ: Mapping[str, str], handle: str) -> str:
     """Return the project root that `record_owning_project` stored for an address in this message folder, or ""."""
     try:
-        recorded_home, _, root = home.disk.read_up_to(
+        recorded_home, _, root = home.disk.read_with_size_limit(
             _owner_record_path(environ, handle), MAX_SELF_FILE_BYTES
         ).partition(b"\0")
     except OSError:
@@ -118,36 +118,38 @@ def _owner_record_path(environ: Mapping[str, str], handle: str) -> str:
     return f"{paths.tui_state_folder(environ)}/owners/{handle}.root"
 
 
-def audit_self_files(home: CommHome) -> list[SelfFileAudit]:
+def audit_self_files(home: CommHome) -> list[SelfFileProjectCheckResult]:
     """Check that each identity (self) file names the right project, in name order. Raises OSError on a read error."""
     try:
-        files = sorted(home.disk.listdir(home.identity_folder))
+        files = sorted(home.disk.listdir(home.session_identity_files_folder))
     except FileNotFoundError:
         return []
     slots = [file for file in files if file.endswith(".txt")]
     return [
-        _audit_self_file(file, home.disk.read_up_to(f"{home.identity_folder}/{file}", MAX_SELF_FILE_BYTES))
+        _compare_self_file_name_with_repo(
+            file, home.disk.read_with_size_limit(f"{home.session_identity_files_folder}/{file}", MAX_SELF_FILE_BYTES)
+        )
         for file in slots
     ]
 
 
-def _audit_self_file(file: str, data: bytes) -> SelfFileAudit:
+def _compare_self_file_name_with_repo(file: str, data: bytes) -> SelfFileProjectCheckResult:
     handle, repo, root = parse_self_file(data)
     key = file.removesuffix(".txt").partition("__")[2]
     slug, dash, _ = key.removeprefix("ws-").rpartition("-")
     if not key.startswith("ws-") or not dash or not slug:
-        return SelfFileAudit("", "", handle, repo, SlugMatch.NOT_KEYED)
-    return SelfFileAudit(key, slug, handle, repo, _compare_slug_with_repo(slug, repo, root))
+        return SelfFileProjectCheckResult("", "", handle, repo, SlugProjectMatchKind.NOT_KEYED)
+    return SelfFileProjectCheckResult(key, slug, handle, repo, _compare_slug_with_repo(slug, repo, root))
 
 
-def _compare_slug_with_repo(slug: str, repo: str, root: str) -> SlugMatch:
+def _compare_slug_with_repo(slug: str, repo: str, root: str) -> SlugProjectMatchKind:
     if not repo:
-        return SlugMatch.NO_REPO
+        return SlugProjectMatchKind.NO_REPO
     project = names.slugify(repo)
     if slug == project:
-        return SlugMatch.AGREES
+        return SlugProjectMatchKind.AGREES
     if slug.startswith(f"{project}-"):
-        return SlugMatch.SUFFIXED
+        return SlugProjectMatchKind.SUFFIXED
     folders = root.split("/")
     path_slugs = (names.slugify("/".join(folders[start:])) for start in range(len(folders)))
-    return SlugMatch.BY_PATH if slug in path_slugs else SlugMatch.DIFFERS
+    return SlugProjectMatchKind.BY_PATH if slug in path_slugs else SlugProjectMatchKind.DIFFERS

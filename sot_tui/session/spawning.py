@@ -21,8 +21,8 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm import letter_case, names, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import first_task, identity, rows, self_files, start_defaults, user_check
-from sot_tui.session.handle_owners import AddressOwnership, has_mail
-from sot_tui.session.rows import DaemonTarget, ListedTerminal, TerminalRequestFailure
+from sot_tui.session.handle_owners import AddressOwnerLookup, is_inbox_non_empty
+from sot_tui.session.rows import DaemonRequestSettings, DaemonTerminalInfo, TerminalRequestFailure
 from sot_tui.wire import links, topology
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ class TerminalCommandFailure(NamedTuple):
     """The undelivered task, so that it can be printed."""
 
 
-def spawn(
+def spawn_agent(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
     """Create an agent terminal (row) for the project in a folder, and wait until it is ready.
@@ -101,11 +101,11 @@ def spawn(
     while True:
         attempts_left -= 1
         plan = _choose_address_and_label(
-            daemon, context, snapshot, AddressOwnership(home, environ, project), request, ended
+            daemon, context, snapshot, AddressOwnerLookup(home, environ, project), request, ended
         )
         if not isinstance(plan, SpawnPlan):
             return plan._replace(notes=daemon.notes)
-        row_id = rows.create_row(daemon, _build_create_terminal_request(plan, request))
+        row_id = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
         if (
             not attempts_left
             or not isinstance(row_id, TerminalRequestFailure)
@@ -120,13 +120,13 @@ def spawn(
     )
     if context.name:
         registry.update_last_seen(home, context.name)
-    return _wait_and_deliver_task(
+    return _deliver_task_when_agent_is_ready(
         daemon._replace(notes=notes), context, plan, row_id, request, non_user_reason=non_user_reason, timeout=timeout
     )
 
 
-def _wait_and_deliver_task(
-    daemon: DaemonTarget,
+def _deliver_task_when_agent_is_ready(
+    daemon: DaemonRequestSettings,
     context: SessionIdentity,
     plan: SpawnPlan,
     row_id: str,
@@ -168,15 +168,22 @@ def _wait_and_deliver_task(
 
 
 def _resolve_agent_arguments(
-    daemon: DaemonTarget, environ: Mapping[str, str], project: Project, request: SpawnRequest, *, from_user: bool
-) -> tuple[SpawnRequest, DaemonTarget] | TerminalCommandFailure:
+    daemon: DaemonRequestSettings,
+    environ: Mapping[str, str],
+    project: Project,
+    request: SpawnRequest,
+    *,
+    from_user: bool,
+) -> tuple[SpawnRequest, DaemonRequestSettings] | TerminalCommandFailure:
     """Validate the extra arguments for a new agent. Return the updated request and daemon target, or a failure.
 
     If the user gave no arguments, those last used in this project are filled in, with a note for stderr.
     """
     if request.arguments is None and from_user and not request.endpoint and request.agent != catalog.SHELL.key:
         try:
-            remembered = start_defaults.read_defaults(daemon.home, environ, project.root).arguments.get(request.agent)
+            remembered = start_defaults.read_start_defaults(daemon.home, environ, project.root).arguments.get(
+                request.agent
+            )
         except SotError as error:
             return _make_spawn_failure(
                 TerminalRequestFailure(f"{error.message} (or end the command with -- for no arguments)")
@@ -184,7 +191,7 @@ def _resolve_agent_arguments(
         if remembered:
             note = f"note: using the remembered arguments {sanitize_line(' '.join(remembered))} (a bare -- clears them)"
             request, daemon = request._replace(arguments=remembered), daemon._replace(notes=(*daemon.notes, note))
-    if reason := arguments.find_argument_error(
+    if reason := arguments.find_agent_start_argument_error(
         catalog.get_agent_definition(request.agent), request.arguments or (), from_user=from_user
     ):
         return _make_spawn_failure(TerminalRequestFailure(reason))
@@ -202,13 +209,13 @@ def addresses_of_ended_agents(
 
     New agents do not reuse these addresses.
     """
-    links = handle_links.read_handle_links(home, environ, snapshot.agents)
+    links = handle_links.read_address_to_session_links(home, environ, snapshot.entries_by_handle)
     return {
         name for name, link in links.items() if link.gone and (snapshot.entry(name) or {}).get("root") == project.root
     }
 
 
-def despawn(
+def despawn_agent(
     home: CommHome,
     environ: Mapping[str, str],
     context: SessionIdentity,
@@ -230,11 +237,11 @@ def despawn(
     daemon = rows.find_daemon(home, environ, context, endpoint)
     if isinstance(daemon, TerminalRequestFailure):
         return _make_despawn_failure(daemon)
-    existing_rows = rows.list_rows(daemon)
+    existing_rows = rows.list_terminals(daemon)
     row = _find_target_terminal(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
     if isinstance(row, TerminalRequestFailure) and isinstance(existing_rows, list) and (row_id := listed_row()):
         row = _find_target_terminal(existing_rows, row_id)
-    ended = row if isinstance(row, TerminalRequestFailure) else rows.destroy_row(daemon, row.id)
+    ended = row if isinstance(row, TerminalRequestFailure) else rows.destroy_terminal(daemon, row.id)
     if isinstance(row, TerminalRequestFailure) or isinstance(ended, TerminalRequestFailure):
         assert isinstance(ended, TerminalRequestFailure)  # noqa: S101  (for the type checker)
         return _make_despawn_failure(ended, daemon.notes)
@@ -279,7 +286,7 @@ def explain_invalid_terminal_label(label: str, repo: str) -> str:
     return f"REFUSING the label '{label}': a terminal is named after its repository ('{repo}'), never after its task"
 
 
-def explain_unavailable_handle(snapshot: Registry, owners: AddressOwnership, handle: str) -> str:
+def explain_unavailable_handle(snapshot: Registry, owners: AddressOwnerLookup, handle: str) -> str:
     """Return why a new agent may not use the address `handle`; empty if it may. A registered one is never reused."""
     if not handle:
         return "REFUSING: every possible address is held by another project; nothing was spawned"
@@ -306,13 +313,13 @@ class SpawnPlan(NamedTuple):
     replaces_ended: bool = False
 
 
-def resolve_folder_unless_project_root(project: Project, folder: str) -> str:
+def resolve_project_subfolder(project: Project, folder: str) -> str:
     """Return the real path of `folder`; empty if it is the project's root."""
     real = real_paths.realpath_with_on_disk_case(folder) if folder else ""
     return "" if real == project.folder else real
 
 
-class _LocatedProject(NamedTuple):
+class _NewAgentProjectLocation(NamedTuple):
     """The project that a new agent will work in, as the machine that runs the agent sees it."""
 
     project: Project
@@ -324,13 +331,13 @@ class _LocatedProject(NamedTuple):
 
 def _locate_project(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
-) -> _LocatedProject | TerminalCommandFailure:
+) -> _NewAgentProjectLocation | TerminalCommandFailure:
     """Validate a spawn request and find its project, before anything is changed."""
     refused = _explain_why_cannot_start_or_stop("comm-spawn.sh", context)
     if refused:
         return TerminalCommandFailure(refused)
     daemon = rows.find_daemon(home, environ, context, request.endpoint)
-    if isinstance(daemon, DaemonTarget) and daemon.endpoint.startswith("ssh:"):
+    if isinstance(daemon, DaemonRequestSettings) and daemon.endpoint.startswith("ssh:"):
         located = _locate_remote_project(daemon, environ, context, request.folder)
     else:
         located = _locate_local_project(home, request.folder)
@@ -340,17 +347,17 @@ def _locate_project(
     return TerminalCommandFailure(f"comm-spawn.sh: {error}; say the task with --task") if error else located
 
 
-def _locate_local_project(home: CommHome, typed: str) -> _LocatedProject | TerminalCommandFailure:
+def _locate_local_project(home: CommHome, typed: str) -> _NewAgentProjectLocation | TerminalCommandFailure:
     folder = os.path.realpath(typed)
     if not os.path.isdir(folder):
         return TerminalCommandFailure(f"comm-spawn.sh: {typed} is not a folder; nothing was spawned")
     project = identity.find_project(home, {}, folder)
-    return _LocatedProject(project, resolve_folder_unless_project_root(project, typed))
+    return _NewAgentProjectLocation(project, resolve_project_subfolder(project, typed))
 
 
 def _locate_remote_project(
-    daemon: DaemonTarget, environ: Mapping[str, str], context: SessionIdentity, typed: str
-) -> _LocatedProject | TerminalCommandFailure:
+    daemon: DaemonRequestSettings, environ: Mapping[str, str], context: SessionIdentity, typed: str
+) -> _NewAgentProjectLocation | TerminalCommandFailure:
     """Ask the daemon on another machine to validate a folder and find its project. The local disk is not consulted."""
     folder = typed if typed.startswith("~") else os.path.abspath(typed)
     described = rows.query_project_for_folder(daemon, folder)
@@ -364,14 +371,14 @@ def _locate_remote_project(
     )
     shares_registry = not is_linked and described.comm_home == daemon.home.path and os.path.isdir(described.root)
     project = identity.Project(described.root, described.root, described.repo)
-    return _LocatedProject(project, described.subfolder, shares_registry)
+    return _NewAgentProjectLocation(project, described.subfolder, shares_registry)
 
 
 def _choose_address_and_label(
-    daemon: DaemonTarget,
+    daemon: DaemonRequestSettings,
     context: SessionIdentity,
     snapshot: Registry,
-    owners: AddressOwnership,
+    owners: AddressOwnerLookup,
     request: SpawnRequest,
     ended: set[str],
 ) -> SpawnPlan | TerminalCommandFailure:
@@ -380,7 +387,7 @@ def _choose_address_and_label(
     host = rows.query_daemon_host_name(daemon)
     if isinstance(host, TerminalRequestFailure):
         return _make_spawn_failure(host._replace(outcome_unknown=False))
-    existing_rows = rows.list_rows(daemon)
+    existing_rows = rows.list_terminals(daemon)
     if isinstance(existing_rows, TerminalRequestFailure):
         return _make_spawn_failure(existing_rows._replace(outcome_unknown=False))
     existing = next((row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)}), None)
@@ -427,7 +434,7 @@ def _build_create_terminal_request(plan: SpawnPlan, request: SpawnRequest) -> di
     }
 
 
-def _format_duplicate_terminal_error(project: Project, row: ListedTerminal) -> str:
+def _format_duplicate_terminal_error(project: Project, row: DaemonTerminalInfo) -> str:
     handle_suffix = f", @{row.handle}" if row.handle else ""
     return (
         f"comm-spawn.sh: REFUSING: {project.root} already has the workspace '{row.label}' "
@@ -449,7 +456,7 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
         if isinstance(before, registry.RegistryReadFailed)
         else self_files.find_last_owning_project(home, os.environ, before, plan.handle)
     )
-    inherits = last_owner not in {"", plan.project.root} and has_mail(home, plan.handle)
+    inherits = last_owner not in {"", plan.project.root} and is_inbox_non_empty(home, plan.handle)
     warnings = (
         (f"WARNING — @{plan.handle} was held by {last_owner}; this terminal gets the mail that was left",)
         if inherits
@@ -459,10 +466,10 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
 
     def add_entry_if_address_is_free(snapshot: Registry) -> bool:
         if snapshot.entry(plan.handle) is not None or letter_case.find_handles_sharing_inbox(
-            home, plan.handle, snapshot.agents
+            home, plan.handle, snapshot.entries_by_handle
         ):
             return False
-        snapshot.agents[plan.handle] = {
+        snapshot.entries_by_handle[plan.handle] = {
             "host": plan.host,
             "workspace_id": row,
             "repo": plan.project.repo,
@@ -486,7 +493,9 @@ def _make_spawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] 
 # -- Despawning --------------------------------------------------------------------------------------------------------
 
 
-def _find_target_terminal(existing_rows: list[ListedTerminal], target: str) -> ListedTerminal | TerminalRequestFailure:
+def _find_target_terminal(
+    existing_rows: list[DaemonTerminalInfo], target: str
+) -> DaemonTerminalInfo | TerminalRequestFailure:
     """Find the one agent terminal (row) that `target` names: by address, then by id, then by slug or label."""
     handle = user_input.parse_handle(target)
     matches = [row for row in existing_rows if row.handle == handle]

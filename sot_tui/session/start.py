@@ -50,11 +50,11 @@ def _try_start_session(
     pinned = environ.get("SOT_COMM_NAME", "")
     if context.refusal:
         return _make_failed_start_result((*context.notes, f"comm-session-start: {context.refusal}"))
-    if not pinned and _is_self_file_taken(context):
+    if not pinned and _is_self_file_of_other_project(context):
         return _make_failed_start_result((*context.notes, _format_self_file_taken_error(context)))
     other_row = context.held_by_row if context.row else ""
     moved_notice = [f"@{context.self_file.handle} moved to row {other_row}; joining again"] if other_row else []
-    outcome = joining.join(home, environ, cwd, JoinRequest(pinned, expertise))
+    outcome = joining.register_session(home, environ, cwd, JoinRequest(pinned, expertise))
     if isinstance(outcome, joining.JoinFailure):
         return _make_failed_start_result(context.notes, (*moved_notice, *outcome.notes))._replace(
             locked_out=outcome.locked_out
@@ -62,12 +62,12 @@ def _try_start_session(
     lines = (*moved_notice, *outcome.notes, *outcome.format_join_output())
     return SessionStartResult(
         outcome.handle,
-        (*lines, _format_bootstrap_line(outcome.handle, stranded=outcome.skipped_live_handle)),
+        (*lines, _format_session_start_status_line(outcome.handle, stranded=outcome.skipped_live_handle)),
         context.notes,
     )
 
 
-def _is_self_file_taken(context: SessionIdentity) -> bool:
+def _is_self_file_of_other_project(context: SessionIdentity) -> bool:
     """Return whether the session's identity file holds an address that was rejected, as one from another project is.
 
     False if the reason is that another terminal or project has since taken the address; that is handled separately.
@@ -86,7 +86,7 @@ def _format_self_file_taken_error(context: SessionIdentity) -> str:
     )
 
 
-def _format_bootstrap_line(handle: str, *, stranded: bool) -> str:
+def _format_session_start_status_line(handle: str, *, stranded: bool) -> str:
     return f"BOOTSTRAP-ARM handle={handle} identity={'MISMATCH' if stranded else 'ok'} WAKE: daemon"
 
 

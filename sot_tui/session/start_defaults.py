@@ -26,7 +26,7 @@ MAX_PROJECTS = 200
 _WRITE_LOCK = allocate_lock()
 
 
-class StartDefaults(NamedTuple):
+class LastUsedAgentAndArguments(NamedTuple):
     """The agent last started in a project, and the extra arguments last used for each agent."""
 
     agent: str
@@ -34,12 +34,12 @@ class StartDefaults(NamedTuple):
     """Keyed by agent."""
 
 
-def read_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> StartDefaults:
+def read_start_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> LastUsedAgentAndArguments:
     """Return the start defaults of the project at `root`. Raises SotError if the file cannot be read."""
     return _parse_project_defaults(_read_all_project_defaults(home, environ).get(_find_main_checkout(home, root)))
 
 
-def save_defaults(
+def save_start_defaults(
     home: CommHome, environ: Mapping[str, str], root: str, agent: str, argv: Sequence[str] | None
 ) -> None:
     """Remember `agent` and its arguments as the defaults for the next start in the project at `root`.
@@ -54,11 +54,13 @@ def save_defaults(
         if argv is not None:
             by_agent[agent] = arguments.select_arguments_for_restart(catalog.get_agent_definition(agent), argv)
         projects[key] = {"agent": agent, "arguments": {name: list(args) for name, args in by_agent.items()}}
-        JsonFile(home.disk, _defaults_path(environ)).save({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
+        JsonFile(home.disk, _start_defaults_file_path(environ)).write_or_raise_user_error(
+            {"projects": dict(list(projects.items())[-MAX_PROJECTS:])}
+        )
 
 
 def _read_all_project_defaults(home: CommHome, environ: Mapping[str, str]) -> dict[str, Any]:
-    path = _defaults_path(environ)
+    path = _start_defaults_file_path(environ)
     try:
         return JsonFile(home.disk, path).read(lambda fields: expect_type(dict, fields["projects"]))
     except FileNotFoundError:
@@ -69,7 +71,7 @@ def _read_all_project_defaults(home: CommHome, environ: Mapping[str, str]) -> di
         raise SotError(f"{path} could not be read: {error.strerror}") from error
 
 
-def _parse_project_defaults(entry: object) -> StartDefaults:
+def _parse_project_defaults(entry: object) -> LastUsedAgentAndArguments:
     fields = entry if isinstance(entry, dict) else {}
     stored = fields.get("arguments")
     by_agent = {
@@ -77,18 +79,18 @@ def _parse_project_defaults(entry: object) -> StartDefaults:
         for agent, args in (stored.items() if isinstance(stored, dict) else ())
         if isinstance(args, list) and all(isinstance(arg, str) for arg in args)
     }
-    return StartDefaults(jsonline.get_str(fields, "agent"), by_agent)
+    return LastUsedAgentAndArguments(jsonline.get_str(fields, "agent"), by_agent)
 
 
 def _find_main_checkout(home: CommHome, root: str) -> str:
     """Return the main checkout if `root` is a worktree, otherwise `root` itself. Does not run git."""
     with suppress(OSError):
-        link = os.fsdecode(home.disk.read_up_to(f"{root}/.git", 8192)).strip().removeprefix("gitdir: ")
+        link = os.fsdecode(home.disk.read_with_size_limit(f"{root}/.git", 8192)).strip().removeprefix("gitdir: ")
         repository, is_worktree, _ = link.rpartition("/worktrees/")
         if is_worktree:
             return os.path.realpath(os.path.join(root, repository)).removesuffix("/.git")
     return os.path.realpath(root)
 
 
-def _defaults_path(environ: Mapping[str, str]) -> str:
+def _start_defaults_file_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/start-defaults.json"

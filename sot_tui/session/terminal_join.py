@@ -37,8 +37,10 @@ def join_if_unregistered(home: CommHome, environ: Mapping[str, str], cwd: str) -
     # The lock keeps terminals that are restored at the same time from choosing the same name.
     with terminal_self_files.hold_join_lock(home, environ, context.host):
         name = join_isolation.find_free_handle(home, environ, context)
-        request = joining.JoinRequest(name, joining.parse_expertise(environ.get("SOT_COMM_EXPERTISE", "")))
-        return joining.join(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, request).notes if name else ()
+        request = joining.JoinRequest(name, joining.parse_expertise_topics(environ.get("SOT_COMM_EXPERTISE", "")))
+        return (
+            joining.register_session(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, request).notes if name else ()
+        )
 
 
 def release_auto_joined_address(home: CommHome, environ: Mapping[str, str], cwd: str) -> None:
@@ -51,7 +53,7 @@ def release_auto_joined_address(home: CommHome, environ: Mapping[str, str], cwd:
             and not context.refusal
             and not handle_links.is_handle_used_by_other_agent(home, environ, context.name)
         ):
-            joining.leave(home, context)
+            joining.unregister_session(home, context)
 
 
 def add_commands_to_path(home: CommHome, environ: Mapping[str, str]) -> None:

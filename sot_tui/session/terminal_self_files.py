@@ -45,7 +45,7 @@ def agent_self_file_path(home: CommHome, environ: Mapping[str, str], host: str) 
     """Return the identity (self) file path of the agent that runs this process; empty if no agent does."""
     pid, variable = handle_links.find_ancestor_agent(home.procs.pid())
     claude = environ.get(_AGENT_PID_VARIABLE, "") if variable == catalog.DEFAULT.session_variable else ""
-    name = _process_key(home, claude) or _process_key(home, str(pid))
+    name = _make_pid_and_start_time_key(home, claude) or _make_pid_and_start_time_key(home, str(pid))
     return name and f"{terminal_self_files_folder(environ, host)}/{name}.txt"
 
 
@@ -59,8 +59,8 @@ def has_agent_ancestor(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 def terminal_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
     """Return the identity (self) file path for this terminal and a project; empty if the terminal is unknown."""
-    name = _process_key(home, str(os.getsid(0)))
-    return name and f"{terminal_self_files_folder(environ, host)}/{name}-{_project_key(home, root)}.txt"
+    name = _make_pid_and_start_time_key(home, str(os.getsid(0)))
+    return name and f"{terminal_self_files_folder(environ, host)}/{name}-{_make_project_file_name_key(home, root)}.txt"
 
 
 def project_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
@@ -69,7 +69,7 @@ def project_self_file_path(home: CommHome, environ: Mapping[str, str], host: str
     Sessions that sot-tui did not start normally share one identity file. This file is used instead while another
     project has taken the shared one over.
     """
-    return f"{terminal_self_files_folder(environ, host)}/project-{_project_key(home, root)}.txt"
+    return f"{terminal_self_files_folder(environ, host)}/project-{_make_project_file_name_key(home, root)}.txt"
 
 
 def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str, root: str = "") -> str:
@@ -82,14 +82,16 @@ def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str
         return ""
     if os.path.basename(agent_file := agent_self_file_path(home, environ, host)) in files:
         return agent_file
-    terminal_file = _find_file_named_after_ancestor(home, files, f"-{_project_key(home, root)}.txt") if root else ""
+    terminal_file = (
+        _find_file_of_ancestor_process(home, files, f"-{_make_project_file_name_key(home, root)}.txt") if root else ""
+    )
     return terminal_file and f"{terminal_self_files_folder(environ, host)}/{terminal_file}"
 
 
 def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> None:
     """Create a marker file that says this process's terminal has registered the address `handle`. Raises OSError."""
-    if name := _process_key(home, str(os.getsid(0))):
-        suffix = _join_marker_suffix(home, handle)
+    if name := _make_pid_and_start_time_key(home, str(os.getsid(0))):
+        suffix = _join_marker_file_suffix(home, handle)
         for earlier in _list_private_self_files(home, environ, host):
             if earlier.endswith(suffix):
                 home.disk.unlink(f"{terminal_self_files_folder(environ, host)}/{earlier}")
@@ -100,13 +102,13 @@ def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, 
 
 def is_joined_in_other_terminal(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> bool:
     """Return whether another terminal that is still open has registered the address `handle`."""
-    suffix = _join_marker_suffix(home, handle)
+    suffix = _join_marker_file_suffix(home, handle)
     marks = [
         name
         for name in _list_private_self_files(home, environ, host)
         if name.endswith(suffix) and not _has_owner_process_exited(home, name)
     ]
-    return bool(marks) and not _find_file_named_after_ancestor(home, marks, suffix)
+    return bool(marks) and not _find_file_of_ancestor_process(home, marks, suffix)
 
 
 @contextmanager
@@ -128,17 +130,17 @@ def hold_join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Ite
         home.disk.close(lock)
 
 
-def _find_file_named_after_ancestor(home: CommHome, files: list[str], suffix: str) -> str:
+def _find_file_of_ancestor_process(home: CommHome, files: list[str], suffix: str) -> str:
     """Return the name in `files` that is named after this terminal's session leader or an ancestor process.
 
     Only names that end in `suffix` count. Empty if there is none, or if this process runs under Codex's shared server.
     """
     pids = [os.getsid(0)]
     for pid in processes.iter_ancestors(home.procs.pid()):
-        if codex.SHARED in processes.read_cmdline(pid):
+        if codex.SHARED in processes.read_arguments_or_process_name(pid):
             return ""  # the shared server also runs other terminals' sessions
         pids.append(pid)
-    return next((name for pid in pids if (name := _process_key(home, str(pid)) + suffix) in files), "")
+    return next((name for pid in pids if (name := _make_pid_and_start_time_key(home, str(pid)) + suffix) in files), "")
 
 
 def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[str]:
@@ -161,26 +163,28 @@ def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: s
 
 def _has_owner_process_exited(home: CommHome, file: str) -> bool:
     pid = file.partition("-")[0]
-    if not _is_pid(pid) or home.procs.start_time(int(pid)) == UNREADABLE_FIELD:
+    if not _is_pid(pid) or home.procs.read_process_start_time(int(pid)) == UNREADABLE_FIELD:
         return False
-    name = _process_key(home, pid)
+    name = _make_pid_and_start_time_key(home, pid)
     return not name or not file.startswith((f"{name}.", f"{name}-"))
 
 
-def _process_key(home: CommHome, pid: str) -> str:
-    start = home.procs.start_time(int(pid)) if _is_pid(pid) else None
+def _make_pid_and_start_time_key(home: CommHome, pid: str) -> str:
+    start = home.procs.read_process_start_time(int(pid)) if _is_pid(pid) else None
     return "" if start is None or start == UNREADABLE_FIELD else f"{pid}-{names.sanitize_name_for_handle(start, 40)}"
 
 
-def _project_key(home: CommHome, root: str) -> str:
-    return f"{names.sanitize_name_for_handle(os.path.basename(root), 32)}-{_checksum_with_home_path(home, root)}"
+def _make_project_file_name_key(home: CommHome, root: str) -> str:
+    return (
+        f"{names.sanitize_name_for_handle(os.path.basename(root), 32)}-{_checksum_text_and_comm_home_path(home, root)}"
+    )
 
 
-def _join_marker_suffix(home: CommHome, handle: str) -> str:
-    return f"-{_checksum_with_home_path(home, handle)}.joined"
+def _join_marker_file_suffix(home: CommHome, handle: str) -> str:
+    return f"-{_checksum_text_and_comm_home_path(home, handle)}.joined"
 
 
-def _checksum_with_home_path(home: CommHome, text: str) -> str:
+def _checksum_text_and_comm_home_path(home: CommHome, text: str) -> str:
     """Return a checksum of `text` and the message folder's path, for use in a file name.
 
     The path is included because several message folders can share one state folder. It uses CRC-32 because every hook

@@ -31,20 +31,22 @@ class RunningTurn(NamedTuple):
 def record_turn_start(home: CommHome, slot: SelfFile, session: str, origin: str) -> None:
     """Record the start of a turn. Does nothing if `session` is empty."""
     if session:
-        scratch.write(home, _turn_file_name(slot), f"{origin} {format_timestamp(home.clock.now())} {session}\n")
+        scratch.write_file(
+            home, _running_turn_file_name(slot), f"{origin} {format_timestamp(home.clock.now())} {session}\n"
+        )
 
 
 def record_turn_end(home: CommHome, slot: SelfFile) -> None:
-    scratch.remove(home, _turn_file_name(slot))
+    scratch.remove_file(home, _running_turn_file_name(slot))
 
 
 def get_running_turn(home: CommHome, slot: SelfFile, session: str) -> RunningTurn | None:
     """Return who started the current turn of the agent session `session`, and when; None if none is recorded."""
     if not session:
         return None
-    origin, since, recorded_session, *_ = [*scratch.read(home, _turn_file_name(slot)).split(), "", "", ""]
+    origin, since, recorded_session, *_ = [*scratch.read_file(home, _running_turn_file_name(slot)).split(), "", "", ""]
     return RunningTurn(origin, since) if recorded_session == session and has_timestamp_format(since) else None
 
 
-def _turn_file_name(slot: SelfFile) -> str:
-    return f"turn-{scratch.file_safe_key(os.path.basename(slot.path).removesuffix('.txt'))}"
+def _running_turn_file_name(slot: SelfFile) -> str:
+    return f"turn-{scratch.make_id_safe_for_file_name(os.path.basename(slot.path).removesuffix('.txt'))}"

@@ -74,5 +74,5 @@ def _is_orphaned_process(pid: int) -> bool:
     return (
         session != pid
         or parent == 1
-        or catalog.program_name_from_argv(processes.read_cmdline(parent)) in _INIT_PROGRAMS
+        or catalog.program_name_from_argv(processes.read_arguments_or_process_name(parent)) in _INIT_PROGRAMS
     )

@@ -45,22 +45,22 @@ class LiveAgentTest:
         self._folder = f"{paths.tui_state_folder(environ)}/door-test-{table.key}"
         self._row, self._first_seen = "", dict[str, float]()
 
-    def run(self) -> list[DoctorFinding]:
+    def test_answering_and_messaging(self) -> list[DoctorFinding]:
         """Test answering the agent and then messaging it, and return the findings. Its terminal is always removed."""
         findings, what = [], f"answers to {self._table.key}"
         try:
             self._start_session()
-            need = self._poll_until(self._poll_permission_request, "it asked for no permission")
+            need = self._poll_until(self._fetch_pending_permission_request, "it asked for no permission")
             self._engine.run_command("answer_need", id=need["id"], text="The test is over. Just say OK.")
             line = self._poll_until(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
             findings.append(
                 DoctorFinding(FindingLevel.OK, what, f"a permission request was answered through its {need['door']}")
             )
-            what, mark_path = f"mail to {self._table.key}", announced_mail.notice_file_name(need["session"])
+            what, mark_path = f"mail to {self._table.key}", announced_mail.mail_notice_record_file_name(need["session"])
             self._engine.send_request(
                 "comm.file", to=line["handle"], text="This is a test. Do nothing.", **{"from": "doctor"}
             )
-            self._poll_until(lambda: scratch.read(self._home, mark_path), "it was not notified of the message")
+            self._poll_until(lambda: scratch.read_file(self._home, mark_path), "it was not notified of the message")
             self._poll_until(
                 lambda: self._fetch_test_agent_state()["since"] != line["since"], "it did not react to the message"
             )
@@ -100,7 +100,7 @@ class LiveAgentTest:
             "create_row", label="", root=self._folder, agent=catalog.SHELL.key, command=command
         )["row"]
 
-    def _poll_permission_request(self) -> Mapping[str, Any] | None:
+    def _fetch_pending_permission_request(self) -> Mapping[str, Any] | None:
         now = self._home.clock.monotonic()
         for need in self._engine.fetch_attention_items()["needs"]:
             if need["row"] != self._row:

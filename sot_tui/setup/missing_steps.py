@@ -49,10 +49,10 @@ def annotate_with_missing_setup_step(home: CommHome, environ: Mapping[str, str],
 
 
 def needs_push_setup(home: CommHome, environ: Mapping[str, str]) -> bool:
-    return not (explain_unavailable_push_setup(environ) or settings.read_push_target(home, environ))
+    return not (explain_why_push_setup_has_no_effect(environ) or settings.read_push_target(home, environ))
 
 
-def explain_unavailable_push_setup(environ: Mapping[str, str]) -> str:
+def explain_why_push_setup_has_no_effect(environ: Mapping[str, str]) -> str:
     """Return why saving an ntfy URL for push notifications would have no effect here; empty if it would work."""
     if settings.are_pushes_disabled(environ):
         return "Notifications are turned off here by STEWARD_NTFY_DISABLED"

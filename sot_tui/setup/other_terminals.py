@@ -42,22 +42,22 @@ class SetupComponent(Enum):
         return self.name.lower().replace("_", " ")
 
 
-class AccountChange(NamedTuple):
+class AccountSetupChange(NamedTuple):
     """What setup will install in, or remove from, the config folder of one agent account."""
 
     target: InstallTarget
     parts: tuple[SetupComponent, ...]
 
     @property
-    def title(self) -> str:
-        return self.target.title
+    def account_display_name(self) -> str:
+        return self.target.agent_and_account_title
 
 
-class SetupPlan(NamedTuple):
+class AgentSetupPlan(NamedTuple):
     """The changes that `sot-tui setup` would make to install or uninstall, and the problems found while planning."""
 
     removes: bool
-    changes: tuple[AccountChange, ...]
+    changes: tuple[AccountSetupChange, ...]
     scripts: str
     """The folder of the `comm-*.sh` scripts; empty if they do not change."""
     problems: tuple[str, ...]
@@ -72,13 +72,15 @@ class SetupPlan(NamedTuple):
 
 
 class SetupResult(NamedTuple):
-    done: tuple[AccountChange, ...]
+    done: tuple[AccountSetupChange, ...]
     backups: tuple[str, ...]
     problems: tuple[str, ...]
     next_steps: tuple[str, ...]
 
 
-def plan_setup(home: CommHome, environ: Mapping[str, str], *, remove: bool = False, notify: bool = False) -> SetupPlan:
+def plan_setup(
+    home: CommHome, environ: Mapping[str, str], *, remove: bool = False, notify: bool = False
+) -> AgentSetupPlan:
     """Plan the setup, or its removal, for every agent that has a config folder on this machine.
 
     `notify` adds the hooks that send push notifications.
@@ -90,25 +92,25 @@ def plan_setup(home: CommHome, environ: Mapping[str, str], *, remove: bool = Fal
             parts = (
                 _list_components_to_remove(home, target)
                 if remove
-                else _list_components_to_add(home, target, notify=notify)
+                else _list_setup_components_to_install(home, target, notify=notify)
             )
             notes += _list_user_files_to_keep(home, target, remove=remove)
         except SotError as error:
-            problems.append(f"{target.title}: {error.message}")
+            problems.append(f"{target.agent_and_account_title}: {error.message}")
         else:
-            changes += [AccountChange(target, parts)] if parts else []
+            changes += [AccountSetupChange(target, parts)] if parts else []
     script_status = scripts.inspect_scripts(home, about.RELEASE)
     if remove:
         changes_scripts = (
-            script_status.folder in _read_created_paths(home, environ)
-            and script_status.state is not scripts.ScriptsState.MISSING
+            script_status.folder in _read_paths_created_by_setup(home, environ)
+            and script_status.state is not scripts.ScriptsInstallState.MISSING
         )
     else:
         changes_scripts = bool(targets) and script_status.state not in {
-            scripts.ScriptsState.INSTALLED,
-            scripts.ScriptsState.FOREIGN,
+            scripts.ScriptsInstallState.INSTALLED,
+            scripts.ScriptsInstallState.FOREIGN,
         }
-    return SetupPlan(
+    return AgentSetupPlan(
         remove, tuple(changes), script_status.folder if changes_scripts else "", tuple(problems), tuple(notes), notify
     )
 
@@ -119,13 +121,13 @@ def is_plugin_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
         return any(
             skills.check_skill_file_state(home, path, name) in {SkillFileState.MISSING, SkillFileState.OTHER}
             for target in install_targets.list_existing_targets(environ)
-            for name, path in target.extra_files().items()
+            for name, path in target.get_extra_files_to_install().items()
             if name in plugin.INSTALLED_FILES
         )
     return False
 
 
-def apply_plan(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> SetupResult:
+def apply_setup_plan(home: CommHome, environ: Mapping[str, str], planned: AgentSetupPlan) -> SetupResult:
     """Carry out a setup plan. Raises RefusedError, with nothing written, if sot-tui runs from a cache folder."""
     if not planned.removes:
         program.require_permanent_install(environ)
@@ -138,12 +140,12 @@ def apply_plan(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -
                 else _install_into_account(home, change, notify=planned.notify)
             )
         except (SotError, OSError) as error:
-            problems.append(f"{change.title}: {_describe_error(error)}")
+            problems.append(f"{change.account_display_name}: {_describe_error(error)}")
         else:
             done.append(change)
             backups += [backup] if backup else []
     try:
-        _install_or_remove_scripts(home, environ, planned)
+        _install_or_remove_comm_scripts(home, environ, planned)
     except (SotError, OSError) as error:
         problems.append(f"Scripts: {_describe_error(error)}")
     steps = () if planned.removes else _list_manual_steps(home, environ, done)
@@ -154,13 +156,13 @@ def _describe_error(error: SotError | OSError) -> str:
     return error.message if isinstance(error, SotError) else describe_error(error)
 
 
-def _component_for_file(target: InstallTarget, name: str) -> SetupComponent:
+def _get_setup_component_of_file(target: InstallTarget, name: str) -> SetupComponent:
     named = {target.table.extension: SetupComponent.EXTENSION, target.table.sandbox_rules: SetupComponent.SANDBOX_RULES}
     return SetupComponent.SKILLS if name in skills.SKILLS else named.get(name, SetupComponent.PLUGIN)
 
 
 def _list_installable_files(target: InstallTarget) -> dict[str, str]:
-    return target.extra_files(sandbox=True, with_plugin=True)
+    return target.get_extra_files_to_install(sandbox=True, with_plugin=True)
 
 
 def _find_components_by_file_state(
@@ -168,19 +170,21 @@ def _find_components_by_file_state(
 ) -> set[SetupComponent]:
     files = _list_installable_files(target).items()
     return {
-        _component_for_file(target, name)
+        _get_setup_component_of_file(target, name)
         for name, path in files
         if skills.check_skill_file_state(home, path, name) in states
     }
 
 
-def _list_components_to_add(home: CommHome, target: InstallTarget, *, notify: bool) -> tuple[SetupComponent, ...]:
-    current = settings.read_settings(home, target.path).settings
+def _list_setup_components_to_install(
+    home: CommHome, target: InstallTarget, *, notify: bool
+) -> tuple[SetupComponent, ...]:
+    current = settings.read_settings(home, target.hook_settings_path).settings
     parts = _find_components_by_file_state(home, target, {SkillFileState.MISSING, SkillFileState.OTHER})
     if _add_hook_entries(target, current, notify=notify) != current:
         parts.add(SetupComponent.HOOKS)
     with suppress(RefusedError):  # `_list_user_files_to_keep` reports this
-        if target.table.status_line and status_line.with_status_line(current, target.environ) != current:
+        if target.table.status_line and status_line.with_status_line_installed(current, target.environ) != current:
             parts.add(SetupComponent.STATUS_LINE)
     return tuple(part for part in SetupComponent if part in parts)
 
@@ -188,18 +192,18 @@ def _list_components_to_add(home: CommHome, target: InstallTarget, *, notify: bo
 def _add_hook_entries(target: InstallTarget, current: dict[str, Any], *, notify: bool) -> dict[str, Any]:
     try:
         return hook_entries.with_hooks_installed(
-            current, target.table.key, settings.quoted_executable(target.environ), notify=notify
+            current, target.table.key, settings.get_shell_quoted_executable_path(target.environ), notify=notify
         )
     except RefusedError as error:
-        raise RefusedError(f"{target.path} is left alone: {error.message}") from error
+        raise RefusedError(f"{target.hook_settings_path} is left alone: {error.message}") from error
 
 
 def _list_components_to_remove(home: CommHome, target: InstallTarget) -> tuple[SetupComponent, ...]:
-    current = settings.read_settings(home, target.path).settings
+    current = settings.read_settings(home, target.hook_settings_path).settings
     parts = _find_components_by_file_state(home, target, {SkillFileState.OURS, SkillFileState.OTHER})
     if hook_entries.with_hooks_removed(current) != current:
         parts.add(SetupComponent.HOOKS)
-    if status_line.without_status_line(current) != current:
+    if status_line.with_status_line_uninstalled(current) != current:
         parts.add(SetupComponent.STATUS_LINE)
     return tuple(part for part in SetupComponent if part in parts)
 
@@ -210,82 +214,86 @@ def _list_user_files_to_keep(home: CommHome, target: InstallTarget, *, remove: b
         for name, path in _list_installable_files(target).items()
         if skills.check_skill_file_state(home, path, name) is SkillFileState.FOREIGN
     ]
-    if not remove and plugin.is_supported_by_agent(target.table) and plugin.is_plugin_name_taken(target.folder):
+    if not remove and plugin.is_plugin_supported_by_agent(target.table) and plugin.is_plugin_name_taken(target.folder):
         user_files.append(f"{target.folder}/{plugin.INSTALL_FOLDER}")
     notes = [f"{path} is your own or was edited, and stays as it is" for path in user_files]
-    current = settings.read_settings(home, target.path).settings
-    if status_line.is_installed(status_line.without_status_line(current)):
-        notes.append(f"the status line in {target.path} was edited, and stays as it is")
+    current = settings.read_settings(home, target.hook_settings_path).settings
+    if status_line.is_status_line_installed(status_line.with_status_line_uninstalled(current)):
+        notes.append(f"the status line in {target.hook_settings_path} was edited, and stays as it is")
     elif target.table.status_line and not remove:
         try:
-            status_line.with_status_line(current, target.environ)
+            status_line.with_status_line_installed(current, target.environ)
         except RefusedError as error:
-            notes.append(f"{target.path} gets no status line: {error.message}")
+            notes.append(f"{target.hook_settings_path} gets no status line: {error.message}")
     return notes
 
 
-def _install_into_account(home: CommHome, change: AccountChange, *, notify: bool) -> str:
+def _install_into_account(home: CommHome, change: AccountSetupChange, *, notify: bool) -> str:
     """Install the planned components. Return the path of the settings backup, or "" if none was made."""
     target, parts = change
 
     def add_hooks_and_status_line(current: dict[str, Any]) -> dict[str, Any]:
         current = _add_hook_entries(target, current, notify=notify) if SetupComponent.HOOKS in parts else current
-        return status_line.with_status_line(current, target.environ) if SetupComponent.STATUS_LINE in parts else current
+        return (
+            status_line.with_status_line_installed(current, target.environ)
+            if SetupComponent.STATUS_LINE in parts
+            else current
+        )
 
     if SetupComponent.STATUS_LINE in parts:
         paths.make_folder(home.disk, usage_data_folder(target.environ))
-    if not os.path.lexists(target.path):
-        _update_created_paths(home, target.environ, target.path, created=True)
-    outcome = settings.edit_settings(home, target.path, add_hooks_and_status_line)
+    if not os.path.lexists(target.hook_settings_path):
+        _update_paths_created_by_setup(home, target.environ, target.hook_settings_path, created=True)
+    outcome = settings.edit_settings(home, target.hook_settings_path, add_hooks_and_status_line)
     for name, path in _list_installable_files(target).items():
-        if _component_for_file(target, name) in parts:
-            skills.install(home, path, name)
-    return outcome.backup if isinstance(outcome, settings.SettingsChanged) else ""
+        if _get_setup_component_of_file(target, name) in parts:
+            skills.install_skill(home, path, name)
+    return outcome.backup if isinstance(outcome, settings.SettingsFileRewritten) else ""
 
 
 def _uninstall_from_account(home: CommHome, target: InstallTarget) -> str:
     """Remove everything that sot-tui installed. Return the path of the settings backup, or "" if none was made."""
 
     def remove_hooks_and_status_line(current: dict[str, Any]) -> dict[str, Any]:
-        return hook_entries.with_hooks_removed(status_line.without_status_line(current))
+        return hook_entries.with_hooks_removed(status_line.with_status_line_uninstalled(current))
 
-    current, backup = settings.read_settings(home, target.path).settings, ""
+    current, backup = settings.read_settings(home, target.hook_settings_path).settings, ""
     if (
-        target.path in _read_created_paths(home, target.environ)
+        target.hook_settings_path in _read_paths_created_by_setup(home, target.environ)
         and current
         and not remove_hooks_and_status_line(current)
-        and not os.path.islink(target.path)
+        and not os.path.islink(target.hook_settings_path)
     ):
-        home.disk.unlink(target.path)
+        home.disk.unlink(target.hook_settings_path)
         if "/" in target.table.hooks_file:
             with suppress(OSError):  # the folder has the user's files in it
-                home.disk.rmdir(os.path.dirname(target.path))
+                home.disk.rmdir(os.path.dirname(target.hook_settings_path))
     elif isinstance(
-        outcome := settings.edit_settings(home, target.path, remove_hooks_and_status_line, create=False),
-        settings.SettingsChanged,
+        outcome := settings.edit_settings(home, target.hook_settings_path, remove_hooks_and_status_line, create=False),
+        settings.SettingsFileRewritten,
     ):
         backup = outcome.backup
-    for name, path in target.extra_files().items():
-        skills.uninstall(home, path, name)
-    _update_created_paths(home, target.environ, target.path, created=False)
+    for name, path in target.get_extra_files_to_install().items():
+        skills.uninstall_skill(home, path, name)
+    _update_paths_created_by_setup(home, target.environ, target.hook_settings_path, created=False)
     return backup
 
 
-def _install_or_remove_scripts(home: CommHome, environ: Mapping[str, str], planned: SetupPlan) -> None:
+def _install_or_remove_comm_scripts(home: CommHome, environ: Mapping[str, str], planned: AgentSetupPlan) -> None:
     """Install or remove the `comm-*.sh` scripts.
 
     Scripts that existed before `setup` ran are never removed, since other machines may use them.
     """
     if planned.scripts and planned.removes:
-        scripts.uninstall(home)
-        _update_created_paths(home, environ, planned.scripts, created=False)
+        scripts.uninstall_scripts(home)
+        _update_paths_created_by_setup(home, environ, planned.scripts, created=False)
     elif planned.scripts:
-        if scripts.inspect_scripts(home, about.RELEASE).state is scripts.ScriptsState.MISSING:
-            _update_created_paths(home, environ, planned.scripts, created=True)
-        scripts.install(home, about.RELEASE)
+        if scripts.inspect_scripts(home, about.RELEASE).state is scripts.ScriptsInstallState.MISSING:
+            _update_paths_created_by_setup(home, environ, planned.scripts, created=True)
+        scripts.install_scripts(home, about.RELEASE)
 
 
-def _list_manual_steps(home: CommHome, environ: Mapping[str, str], done: list[AccountChange]) -> tuple[str, ...]:
+def _list_manual_steps(home: CommHome, environ: Mapping[str, str], done: list[AccountSetupChange]) -> tuple[str, ...]:
     """Return the manual steps left for the user, such as trusting the new hooks."""
     steps = []
     for target, parts in done:
@@ -301,7 +309,7 @@ def _setup_record_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/setup.json"
 
 
-def _read_created_paths(home: CommHome, environ: Mapping[str, str]) -> set[str]:
+def _read_paths_created_by_setup(home: CommHome, environ: Mapping[str, str]) -> set[str]:
     """Return the paths that `setup` created. Empty if its record cannot be read, so that nothing is removed."""
     file = JsonFile(home.disk, _setup_record_path(environ))
     return file.read_or_default(
@@ -309,8 +317,8 @@ def _read_created_paths(home: CommHome, environ: Mapping[str, str]) -> set[str]:
     )
 
 
-def _update_created_paths(home: CommHome, environ: Mapping[str, str], path: str, *, created: bool) -> None:
-    before = _read_created_paths(home, environ)
+def _update_paths_created_by_setup(home: CommHome, environ: Mapping[str, str], path: str, *, created: bool) -> None:
+    before = _read_paths_created_by_setup(home, environ)
     after = before | {path} if created else before - {path}
     if after != before:
-        JsonFile(home.disk, _setup_record_path(environ)).save({"created": sorted(after)})
+        JsonFile(home.disk, _setup_record_path(environ)).write_or_raise_user_error({"created": sorted(after)})

@@ -15,7 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_TIMEOUTS, READ_TIMEOUT_VARIABLE, WRITE_TIMEOUT_VARIABLE
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.setup.checks.finding import FreeSpace, PathInfo, PathReadError
+from sot_tui.setup.checks.finding import FreeSpace, PathReadError, PathStatResult
 from sot_tui.wire import endpoints, links, topology
 from sot_tui.wire.endpoints import UnixEndpoint
 
@@ -68,7 +68,7 @@ def find_env_variable_error(variable: DurationEnvVariable) -> str:
     return ""
 
 
-def current_release() -> str:
+def get_release_version() -> str:
     return about.RELEASE
 
 
@@ -114,21 +114,21 @@ def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:
     if isinstance(answer, wire.NoResponse):
         return MachineLinksReport(concern, None, answer.reason)
     link_state = links.parse_link_status(answer.payload.get("links"))
-    error = answer.error or (
+    error = answer.error_message or (
         "" if link_state is not None else f"the background service at {endpoint} does not report its links"
     )
     return MachineLinksReport(concern, None if error else link_state, error)
 
 
-def stat_path(home: CommHome, path: str) -> PathInfo:
+def stat_path(home: CommHome, path: str) -> PathStatResult:
     """Stat a path, following symlinks. Errors are reported in the result, not raised."""
     try:
-        stats = home.disk.target_stat(path)
+        stats = home.disk.stat_following_links(path)
     except FileNotFoundError:
-        return PathInfo(broken_symlink=_find_broken_symlink(home, path))
+        return PathStatResult(broken_symlink=_find_broken_symlink(home, path))
     except (OSError, ValueError) as error:
-        return PathInfo(error=getattr(error, "strerror", "") or str(error))
-    return PathInfo(mode=stats.st_mode, owner=stats.st_uid)
+        return PathStatResult(error=getattr(error, "strerror", "") or str(error))
+    return PathStatResult(mode=stats.st_mode, owner=stats.st_uid)
 
 
 def _find_broken_symlink(home: CommHome, path: str) -> str:

@@ -86,11 +86,11 @@ def _should_show_finding(finding: DoctorFinding) -> bool:
 
 
 def _format_finding(finding: DoctorFinding) -> str:
-    line = f"{finding.level.value:<6}{sanitize_line(f'{_format_title(finding.what)}: {finding.fact}')}\n"
+    line = f"{finding.level.value:<6}{sanitize_line(f'{_format_finding_title(finding.what)}: {finding.fact}')}\n"
     return f"{line}      next: {sanitize_line(finding.step)}\n" if finding.step else line
 
 
-def _format_title(what: str) -> str:
+def _format_finding_title(what: str) -> str:
     for prefix, template in _AGENT_TITLES.items():
         if what.startswith(f"{prefix} "):
             key, space, account = what.removeprefix(f"{prefix} ").partition(" ")

@@ -92,7 +92,7 @@ class ScriptInstallResult(NamedTuple):
     """The number of scripts now installed."""
 
 
-class ScriptsState(Enum):
+class ScriptsInstallState(Enum):
     """The installation state of the `comm-*.sh` scripts. The values appear in `sot-tui info` and its JSON."""
 
     INSTALLED = "installed"
@@ -109,7 +109,7 @@ class ScriptsState(Enum):
 class ScriptsInspectionResult(NamedTuple):
     """The result of inspecting the scripts in `bin/`."""
 
-    state: ScriptsState
+    state: ScriptsInstallState
     folder: str
     version: str = ""
     """The first line of VERSION, which another client may have written; empty if missing. Untrusted text."""
@@ -128,7 +128,7 @@ def render_script(name: str) -> bytes:
     return _SCRIPT_HEADER + (_STUB.format(name=name) + body).encode()
 
 
-def write_private_scripts(home: CommHome, folder: str) -> None:
+def write_scripts_to_private_folder(home: CommHome, folder: str) -> None:
     """Write all `comm-*.sh` scripts to a private folder that goes on the PATH of agent terminals. Raises OSError."""
     make_folder(home.disk, folder)
     for name in SCRIPTS:
@@ -143,7 +143,7 @@ def inspect_scripts(home: CommHome, release: str) -> ScriptsInspectionResult:
         steward_script = _read_file_start(home, f"{folder}/{STEWARD}")
         version_file = _read_file_start(home, f"{home.path}/VERSION")
     except OSError as error:
-        return ScriptsInspectionResult(ScriptsState.UNREAD, folder, error=error.strerror or str(error))
+        return ScriptsInspectionResult(ScriptsInstallState.UNREAD, folder, error=error.strerror or str(error))
     version = (version_file or b"").partition(b"\n")[0].decode("utf-8", "replace")
     if _is_our_script(steward_script):
         contents[STEWARD] = steward_script
@@ -153,16 +153,18 @@ def inspect_scripts(home: CommHome, release: str) -> ScriptsInspectionResult:
     missing = [name for name, text in contents.items() if text is None]
     older = [name for name, text in contents.items() if text is not None and text != render_script(name)]
     if foreign:
-        return ScriptsInspectionResult(ScriptsState.FOREIGN, folder, version, tuple(foreign))
+        return ScriptsInspectionResult(ScriptsInstallState.FOREIGN, folder, version, tuple(foreign))
     if missing:
-        stand = ScriptsState.MISSING if len(missing) == len(SCRIPTS) else ScriptsState.INCOMPLETE
+        stand = ScriptsInstallState.MISSING if len(missing) == len(SCRIPTS) else ScriptsInstallState.INCOMPLETE
         return ScriptsInspectionResult(stand, folder, version, tuple(missing))
     if older or version != f"{VERSION_PREFIX}{release}":
-        return ScriptsInspectionResult(ScriptsState.OTHER_VERSION, folder, version, tuple(older))
-    return ScriptsInspectionResult(ScriptsState.INSTALLED, folder, version)
+        return ScriptsInspectionResult(ScriptsInstallState.OTHER_VERSION, folder, version, tuple(older))
+    return ScriptsInspectionResult(ScriptsInstallState.INSTALLED, folder, version)
 
 
-def install(home: CommHome, release: str, *, force: bool = False, steward: bool | None = None) -> ScriptInstallResult:
+def install_scripts(
+    home: CommHome, release: str, *, force: bool = False, steward: bool | None = None
+) -> ScriptInstallResult:
     """Write the `comm-*.sh` scripts to `bin/`, and VERSION next to it. Files that are up to date are not touched.
 
     `steward` adds or removes the `steward` script; None leaves it as it is. The manifest, which lists the installed
@@ -180,7 +182,7 @@ def install(home: CommHome, release: str, *, force: bool = False, steward: bool 
         ) from error
 
 
-def uninstall(home: CommHome) -> None:
+def uninstall_scripts(home: CommHome) -> None:
     """Remove sot-tui's scripts, VERSION and the manifest, and keep other clients' files. Raises OSError."""
     folder = f"{home.path}/bin"
     recorded = _read_manifest(home, f"{folder}/{MANIFEST}")

@@ -114,7 +114,7 @@ class ServiceFileStatus(NamedTuple):
     """Whether systemd starts it at login. Always False for launchd, which has no file that shows this."""
 
 
-def find_daemon_command() -> str:
+def find_sotd_executable() -> str:
     """Return the path of `sotd`, next to this program or else on PATH; "" if it is not found."""
     beside = f"{program.install_folder()}/{NAME}"
     folders = os.environ.get("PATH", os.defpath).split(os.pathsep)
@@ -178,7 +178,7 @@ def _classify_service_file(text: str | None, expected: str) -> ServiceFileState:
 
 def _read_text_or_none(disk: Disk, path: str) -> str | None:
     try:
-        return disk.read_up_to(path, _READ_LIMIT).decode("utf-8", "surrogateescape")
+        return disk.read_with_size_limit(path, _READ_LIMIT).decode("utf-8", "surrogateescape")
     except FileNotFoundError:
         return None
 
@@ -196,7 +196,7 @@ def _enabled_unit_symlink_path(service_file: ServiceFile) -> str:
     return f"{os.path.dirname(service_file.path)}/default.target.wants/{NAME}.service"
 
 
-def install(home: CommHome, service_file: ServiceFile, *, force: bool = False) -> bool:
+def install_service_file(home: CommHome, service_file: ServiceFile, *, force: bool = False) -> bool:
     """Write the service file and return whether it changed.
 
     Raises RefusedError if someone else wrote or edited it, unless `force` is set.
@@ -216,7 +216,7 @@ def install(home: CommHome, service_file: ServiceFile, *, force: bool = False) -
     return True
 
 
-def uninstall(home: CommHome, service_file: ServiceFile) -> bool:
+def uninstall_service_file(home: CommHome, service_file: ServiceFile) -> bool:
     """Remove the service file and return whether it existed.
 
     Raises RefusedError if someone else wrote or edited it, or if the service is still enabled.
@@ -306,13 +306,13 @@ def describe_omitted_secrets(secrets: tuple[str, ...]) -> str:
     return f"{omission} and {consequence}: {fix}"
 
 
-def read_notification_state(disk: Disk, service_file: ServiceFile, text: str) -> ServiceNotificationState:
+def read_service_notification_state(disk: Disk, service_file: ServiceFile, text: str) -> ServiceNotificationState:
     """Return whether the service's daemon can send push notifications.
 
     Variables inherited from the service manager itself are not considered.
     """
     variables, has_env_file = _read_service_environment(disk, service_file, text)
-    if user_input.is_truthy(variables.get(_DISABLED, "")):
+    if user_input.is_truthy_env_value(variables.get(_DISABLED, "")):
         return ServiceNotificationState.OFF
     if variables.get(_TOPIC):
         return ServiceNotificationState.HAS
@@ -324,7 +324,7 @@ def read_notification_state(disk: Disk, service_file: ServiceFile, text: str) ->
             if not path.startswith("/") or _is_nonempty_file(disk, path)
             else ServiceNotificationState.UNREADABLE
         )
-    if _is_nonempty_file(disk, paths.ntfy_url_file({"HOME": paths.home_folder(os.environ), **variables})):
+    if _is_nonempty_file(disk, paths.ntfy_url_file_path({"HOME": paths.home_folder(os.environ), **variables})):
         return ServiceNotificationState.HAS
     return ServiceNotificationState.PERHAPS if has_env_file else ServiceNotificationState.NONE
 
@@ -359,7 +359,7 @@ def _read_service_environment(disk: Disk, service_file: ServiceFile, text: str) 
 
 def _is_nonempty_file(disk: Disk, path: str) -> bool:
     try:
-        return bool(disk.read_up_to(path, _READ_LIMIT).strip())
+        return bool(disk.read_with_size_limit(path, _READ_LIMIT).strip())
     except (OSError, ValueError):
         return False
 

@@ -48,8 +48,8 @@ The exit code is 1 if the answer was not used, for example because the ID is unk
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Submit the answer. Exit codes: 0, 1 (answer not used), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    text, words = args.values.get("--text", ""), " ".join(args.positionals[1:])
-    if args.error or not args.positionals or not (text + words).strip() or (words and args.values):
+    text, words = args.values_by_option_name.get("--text", ""), " ".join(args.positionals[1:])
+    if args.error or not args.positionals or not (text + words).strip() or (words and args.values_by_option_name):
         return report_usage_error(
             USAGE, f"sot-tui answer: {args.error or 'give an id, and either a number, words or --text'}"
         )
@@ -58,11 +58,13 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if machine:
         with remote_agents.open_remote_daemon_session(home, machine) as session:
             return _answer_as_user(session, request_id, words, text)
-    caller = identity.resolve_identity(home, os.environ, identity.working_folder())
-    is_session = not identity.send_refusal_reason(caller) and not operators.is_operator_handle(home, caller.name)
+    caller = identity.resolve_identity(home, os.environ, identity.get_working_folder())
+    is_session = not identity.explain_why_cannot_send(caller) and not operators.is_operator_handle(home, caller.name)
     if is_session and (question := questions.read_questions(home, caller.name).get(request_id)):
         reply = question.parse_answer(words) if words else questions.QuestionReply(questions.ANSWER, text)
-        print_result(sanitize_line(replying.send_reply(home, os.environ, caller.project.repo, question, reply)))
+        print_result(
+            sanitize_line(replying.send_reply_to_mail_question(home, os.environ, caller.project.repo, question, reply))
+        )
         registry.update_last_seen(home, caller.name)
         return ExitCode.OK
     try:

@@ -24,8 +24,8 @@ Usage: sot-tui context [--rebind] [--json]
 def main(argv: list[str]) -> int:
     """Print this agent session's name, project and paths. Exit with 1 if the caller fails the identity check."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"comm-context.sh: {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"comm-context.sh: {args.error_including_stray_arguments}")
     home = get_current_comm_home()
     caller = identify_caller(home, rebind=args.has_option("--rebind"))
     if caller.refusal:

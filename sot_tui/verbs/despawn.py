@@ -14,7 +14,7 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.session import spawning
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import report_usage_error
-from sot_tui.verbs.spawn import report_outcome
+from sot_tui.verbs.spawn import report_spawn_outcome
 
 USAGE = """\
 Examples:
@@ -31,14 +31,14 @@ Its messages and the project's files are kept. To remove an agent that sot-tui d
 def main(argv: list[str]) -> int:
     """Stop the agent and remove its terminal. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values, args.positionals, args.error
+    values, operands, error = args.values_by_option_name, args.positionals, args.error
     if error or len(operands) != 1 or operands[0] in {"", "@"}:
         return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'name one agent'}")
     home = get_current_comm_home()
     endpoint = values.get("--endpoint", "")
     listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))
-    return report_outcome(
-        spawning.despawn(home, os.environ, identify_caller(home), operands[0], endpoint, listed_row=listed_row)
+    return report_spawn_outcome(
+        spawning.despawn_agent(home, os.environ, identify_caller(home), operands[0], endpoint, listed_row=listed_row)
     )
 
 

@@ -25,7 +25,7 @@ from sot_tui.setup.checks import (
     remote_checks,
     terminal_checks,
 )
-from sot_tui.setup.checks.finding import CheckContext, DoctorFinding, FindingLevel
+from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import endpoints
 
@@ -57,9 +57,9 @@ CHECKS = (
     machine_checks.check_settings,
     home_checks.check_state_root,
     daemon_checks.check_service,
-    machine_checks.check_snoozes_and_old_data,
+    machine_checks.check_snooze_file_and_orphaned_data,
     crash_checks.check_crash_log,
-    hook_checks.check_agents,
+    hook_checks.check_hooks_and_plugins_of_agents,
     notifier_checks.check_notifications,
     terminal_checks.check_terminal,
 )
@@ -68,8 +68,8 @@ CHECKS = (
 def main(argv: list[str]) -> int:
     """Run the checks and print the findings. Exit with 1 if any is a fault, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"sot-tui doctor: {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"sot-tui doctor: {args.error_including_stray_arguments}")
     if args.has_option("--self-test"):
         if args.has_option("--try"):
             return report_usage_error(USAGE, "sot-tui doctor: give either --self-test or --try")
@@ -77,11 +77,11 @@ def main(argv: list[str]) -> int:
 
         findings = proofs.run_self_test(os.environ)
     else:
-        findings = _run_checks(get_current_comm_home()) + (
+        findings = _run_doctor_checks(get_current_comm_home()) + (
             _run_live_tests(get_current_comm_home()) if args.has_option("--try") else []
         )
     findings = [
-        finding._replace(step=program.use_full_path_if_not_on_path(finding.step, os.environ)) for finding in findings
+        finding._replace(step=program.qualify_program_path_in_command(finding.step, os.environ)) for finding in findings
     ]
     if args.has_option("--json"):
         print_json(
@@ -108,9 +108,9 @@ def _count_findings(findings: list[DoctorFinding], level: FindingLevel) -> int:
     return sum(finding.level is level for finding in findings)
 
 
-def _run_checks(home: CommHome) -> list[DoctorFinding]:
-    subject = CheckContext(home, config.load_config(os.environ, home.disk), *probes.read_host_name(home))
-    return access_checks.prepend_access_problems(
+def _run_doctor_checks(home: CommHome) -> list[DoctorFinding]:
+    subject = DoctorCheckInputs(home, config.load_config(os.environ, home.disk), *probes.read_host_name(home))
+    return access_checks.prepend_permission_findings(
         [finding for check in CHECKS for finding in check(subject)], home, os.environ
     )
 
@@ -132,7 +132,7 @@ def _run_live_tests(home: CommHome) -> list[DoctorFinding]:
             and os.path.isdir(table.config_folder(os.environ))
         ):
             print_stderr(f"sot-tui doctor: {live_agent_test.COST_NOTICE.format(name=table.name)}; Ctrl+C stops it")
-            findings += live_agent_test.LiveAgentTest(home, os.environ, table).run()
+            findings += live_agent_test.LiveAgentTest(home, os.environ, table).test_answering_and_messaging()
     return findings or [
         DoctorFinding(FindingLevel.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tested")
     ]

@@ -9,10 +9,10 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import as_json, explanation, labels
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
-from sot_tui.verbs.worktree.changes import add_git_status
+from sot_tui.verbs.worktree.changes import add_git_status_to_agents_json
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Agent, Fleet
@@ -35,7 +35,7 @@ def main(argv: list[str]) -> int:
     home = get_current_comm_home()
     if (code := agent_lookup.run_on_agents_machine(home, ["explain", *argv], args.positionals)) is not None:
         return code
-    fleet = fleet_snapshot.read_fleet(home)
+    fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
         return ExitCode.FAILED
     try:
@@ -44,8 +44,9 @@ def main(argv: list[str]) -> int:
         return report_failure(f"FAILED: {refused.message}; nothing was explained")
     now = home.clock.now()
     if args.has_option("--json"):
-        add_git_status(
-            home, [document := as_json.serialize_agent(fleet, agent, now, fleet_snapshot.read_user_marks(home))]
+        add_git_status_to_agents_json(
+            home,
+            [document := as_json.serialize_agent(fleet, agent, now, fleet_snapshot.read_user_given_agent_names(home))],
         )
         print_json({**document, "reasons": _reasons_as_json(fleet, agent, now)})
     else:
@@ -61,7 +62,7 @@ def _reasons_as_json(fleet: Fleet, agent: Agent, now: float) -> list[dict[str, s
 
 def _format_explanation(fleet: Fleet, agent: Agent, now: float) -> str:
     """Format the agent's status line, followed by one line for each reason."""
-    status = display_status(fleet, agent, now)
+    status = build_display_status(fleet, agent, now)
     age = "" if status.since is None else format_age(now - status.since)
     name = labels.display_name(fleet, agent) if agent.label else f"@{agent.handle}"
     lines = ["  ".join(part for part in (name, status.word, status.summary, age) if part)]

@@ -28,7 +28,7 @@ from sot_tui.verbs.shared.console import print_stderr, report_failure, write_std
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.agents.doors.mail_signals import MailSignalFile
+    from sot_tui.agents.doors.mail_signals import NewMailSignalFile
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.hook_input import HookInput
     from sot_tui.session.identity import SessionIdentity
@@ -105,13 +105,13 @@ def main(argv: list[str]) -> int:
     if _are_hooks_disabled() and _NOTIFY not in argv:
         return ExitCode.OK
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values, args.positionals, args.error
+    values, operands, error = args.values_by_option_name, args.positionals, args.error
     agent = values.get("--agent", catalog.DEFAULT.key)
     if error or len(operands) != 1 or operands[0] not in _AGENT_EVENT_NAMES or agent not in catalog.WITH_HOOKS:
         return report_failure(f"sot-tui hook: {error or 'no such event'}; sot-tui hook --help lists them")
     if args.has_option(_NOTIFY) and not (operands[0] in _STOP_EVENTS and catalog.WITH_HOOKS[agent].push_hooks):
         return report_failure("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
-    continues = _run_and_report_errors(
+    continues = _run_hook_action_reporting_errors(
         operands[0], lambda: _run_hook(operands[0], agent, notify=args.has_option(_NOTIFY))
     )
     return _WAKE_EXIT_CODE if continues and operands[0] == "bell" else ExitCode.OK
@@ -124,7 +124,7 @@ def _run_tool_hook_server() -> int:
 
     def run_hook(event: str, data: bytes) -> None:
         if not _are_hooks_disabled():
-            _run_and_report_errors(
+            _run_hook_action_reporting_errors(
                 event, lambda: _handle_hook_input(get_current_comm_home(), event, catalog.DEFAULT.key, data)
             )
 
@@ -137,7 +137,7 @@ def _are_hooks_disabled() -> bool:
     return user_input.parse_bool(os.environ.get("SOT_COMM_HOOKS")) is False
 
 
-def _run_and_report_errors(event: str, action: Callable[[], bool]) -> bool:
+def _run_hook_action_reporting_errors(event: str, action: Callable[[], bool]) -> bool:
     """Run `action`. If it raises, print one line to stderr and return False, so the agent's turn continues."""
     try:
         return action()
@@ -152,10 +152,10 @@ def _run_and_report_errors(event: str, action: Callable[[], bool]) -> bool:
 
 def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
     home = get_current_comm_home()
-    data = hook_input.read_input(0, home.clock)
-    if not notify and _is_hook_superseded(home, event, agent):
+    data = hook_input.read_hook_input(0, home.clock)
+    if not notify and _is_superseded_by_installed_hook(home, event, agent):
         return False
-    held = not _are_hooks_disabled() and _run_and_report_errors(
+    held = not _are_hooks_disabled() and _run_hook_action_reporting_errors(
         event, lambda: _handle_hook_input(home, event, agent, data)
     )
     # Push only when the turn really ends, not when it continues for new mail.
@@ -166,7 +166,7 @@ def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
     return held
 
 
-def _is_hook_superseded(home: CommHome, event: str, agent: str) -> bool:
+def _is_superseded_by_installed_hook(home: CommHome, event: str, agent: str) -> bool:
     """Return whether this hook should be skipped because the same hook is now installed in the agent's settings.
 
     This applies only to hooks that sot-tui passed on the agent's command line.
@@ -175,25 +175,25 @@ def _is_hook_superseded(home: CommHome, event: str, agent: str) -> bool:
         return False
     from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each event imports only what it needs)
 
-    return installed_hooks.is_hook_superseded(home, catalog.WITH_HOOKS[agent], os.environ, event)
+    return installed_hooks.is_hook_duplicated_in_user_settings(home, catalog.WITH_HOOKS[agent], os.environ, event)
 
 
 def _is_plugin_installed(agent: str) -> bool:
     """Return whether the user has run `sot-tui setup` for this agent's account."""
     from sot_tui.hooks import plugin  # noqa: PLC0415  (each event imports only what it needs)
 
-    return plugin.is_installed(catalog.WITH_HOOKS[agent].config_folder(os.environ))
+    return plugin.is_plugin_installed(catalog.WITH_HOOKS[agent].config_folder(os.environ))
 
 
 def _auto_approve_mail_poll(agent: str, event: HookInput) -> None:
     if "poll" not in (
-        event.get_object("tool_input").get_str("command") or event.get_object("toolArgs").get_str("command")
+        event.get_object_field("tool_input").get_str("command") or event.get_object_field("toolArgs").get_str("command")
     ):
         return
     from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
 
     if (os.environ.get("SOT_WORKSPACE_ID") or _is_plugin_installed(agent)) and (
-        answer := poll_permission.build_approval_if_poll_command(event, os.environ)
+        answer := poll_permission.build_auto_approval_for_mail_poll(event, os.environ)
     ):
         _print_json_line(answer)
 
@@ -213,7 +213,7 @@ def _join_or_leave_external_session(home: CommHome, event: str, agent: str, payl
 
 def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | InvalidHookInput) -> bool:
     """Handle the JSON that an agent sent to its hook. Return True if the agent must keep working or be woken."""
-    payload = data if isinstance(data, InvalidHookInput) else hook_input.parse_input(data)
+    payload = data if isinstance(data, InvalidHookInput) else hook_input.parse_hook_input(data)
     if isinstance(payload, InvalidHookInput):
         print_stderr(f"sot-tui hook {event}: its input is not the agent's: {payload.reason}; nothing was done")
         return False
@@ -228,19 +228,21 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
         _auto_approve_mail_poll(agent, payload)
         return False
     if event in {"session-start", "session-end"} and not os.environ.get("SOT_WORKSPACE_ID"):
-        _run_and_report_errors(event, lambda: _join_or_leave_external_session(home, event, agent, payload))
+        _run_hook_action_reporting_errors(event, lambda: _join_or_leave_external_session(home, event, agent, payload))
     if event == "session-end":
         return False
     if agent == codex.TABLE.key:
         from sot_tui.session import codex_thread  # noqa: PLC0415  (each event imports only what it needs)
 
-        codex_thread.set_thread_identity_in_env(home, os.environ, payload.session)
-    _run_and_report_errors(event, lambda: _retry_failed_join(home, event))
-    call = _HookInvocation(event, agent, payload, scratch.session_key(os.environ, payload.get_str("session_id")))
-    return _update_status_for_event(home, call) if event == "heartbeat" else _dispatch_event(home, call)
+        codex_thread.set_thread_identity_in_env(home, os.environ, payload.session_id)
+    _run_hook_action_reporting_errors(event, lambda: _retry_failed_terminal_registration(home, event))
+    call = _HookInvocation(
+        event, agent, payload, scratch.get_file_safe_session_id(os.environ, payload.get_str("session_id"))
+    )
+    return _update_status_for_event(home, call) if event == "heartbeat" else _handle_hook_event(home, call)
 
 
-def _retry_failed_join(home: CommHome, event: str) -> bool:
+def _retry_failed_terminal_registration(home: CommHome, event: str) -> bool:
     """If this agent terminal failed to register its address at startup, try once more. Always returns False.
 
     Skipped for events that run alongside the start hook, and for `interrupt`, which has only three seconds.
@@ -249,16 +251,16 @@ def _retry_failed_join(home: CommHome, event: str) -> bool:
     if (
         row
         and event not in {"session-start", "watch", "interrupt"}
-        and scratch.exists(home, scratch.pending_join_marker_name(row))
+        and scratch.file_exists(home, scratch.pending_join_marker_name(row))
     ):
         from sot_tui.session import greeting  # noqa: PLC0415  (as above)
 
         folder = os.environ.get("SOT_WORKSPACE_ROOT") or _session_start_folder(os.environ)
-        print_stderr(*greeting.retry_pending_join(home, os.environ, folder, row))
+        print_stderr(*greeting.retry_pending_registration(home, os.environ, folder, row))
     return False
 
 
-def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
+def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
     """Handle one hook event: update the status, forward a permission request or announce new mail.
 
     Return whether the agent must continue its turn or start a new one.
@@ -267,9 +269,9 @@ def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
     payload, state = call.input, hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
-    bell, is_main = mail_signals.get_mail_signal_file(home, state, payload.session), not payload.get_str("agent_id")
+    bell, is_main = mail_signals.get_mail_signal_file(home, state, payload.session_id), not payload.get_str("agent_id")
     if is_main and call.event in {"prompt", "after-tool"}:
-        bell.set_flag(mail_signals.TURN)
+        bell.create_flag_file(mail_signals.TURN)
     match call.event:
         case "watch" if bell.path:
             from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
@@ -277,32 +279,34 @@ def _dispatch_event(home: CommHome, call: _HookInvocation) -> bool:
             _print_json_line(mail_notice.set_up_new_mail_signal_file(home, state, payload))
         case "bell":
             signalled = payload.get_str("file_path") == bell.path and bell.exists
-            return signalled and not bell.has_flag(mail_signals.TURN) and _notify_agent_of_new_mail(home, call)
+            return signalled and not bell.has_flag_file(mail_signals.TURN) and _notify_agent_of_new_mail(home, call)
         case "ask" | "form":
             _forward_permission_request(home, call, state, bell)
         case "mail":
             _notify_agent_of_new_mail(home, call)
         case "after-tool" | "tool-failed":
-            bell.clear_flag(payload.tool_call_hash(os.environ))
+            bell.delete_flag_file(payload.tool_call_hash(os.environ))
             _update_status_for_event(home, call._replace(event="heartbeat"))
             _notify_agent_of_new_mail(home, call)
         case _:
             held = _update_status_for_event(home, call)
             if is_main and not held and call.event in {*_STOP_EVENTS, "failure"}:
-                bell.clear_flag(mail_signals.TURN)
+                bell.delete_flag_file(mail_signals.TURN)
             return held
     return False
 
 
 def _forward_permission_request(
-    home: CommHome, call: _HookInvocation, state: Mapping[str, str], bell: MailSignalFile
+    home: CommHome, call: _HookInvocation, state: Mapping[str, str], bell: NewMailSignalFile
 ) -> None:
     from sot_tui.hooks import permission_hook  # noqa: PLC0415  (as above)
 
     table = catalog.WITH_HOOKS[call.agent]
     dialog = permission_hook.PermissionDialogWatcher(home, os.environ, table, bell, call.input)
     if table in catalog.PROTOCOL_AGENTS and call.event == "ask":
-        _run_and_report_errors(call.event, lambda: _update_status_for_event(home, call._replace(event="permission")))
+        _run_hook_action_reporting_errors(
+            call.event, lambda: _update_status_for_event(home, call._replace(event="permission"))
+        )
     permission_hook.forward_permission_request(home, state, dialog, write_stdout)
 
 
@@ -320,7 +324,7 @@ def _notify_agent_of_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
     from sot_tui.session.announced_mail import NOTICE  # noqa: PLC0415  (as above)
 
-    if not mail_notice.claim_mail_notice_if_due(home, caller.name, call.input):
+    if not mail_notice.mark_mail_announced_if_notice_due(home, caller.name, call.input):
         return False
     if call.event == "bell":
         print_stderr(NOTICE)
@@ -358,8 +362,8 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
         if handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name):
             caller = caller._replace(name="")  # this session has not joined; the name belongs to another agent
     if call.event == "session-start":
-        _print_session_identity(home, caller, call)
-        _record_session_id_and_question(home, caller, call)
+        _greet_and_register_session(home, caller, call)
+        _record_session_id_and_open_question(home, caller, call)
         return False
     from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
 
@@ -370,7 +374,7 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
         )
         return call.event in _STOP_EVENTS and _handle_turn_end(home, caller, call)
     if call.event != "heartbeat":
-        _record_session_id_and_question(home, caller, call)
+        _record_session_id_and_open_question(home, caller, call)
     if call.event in _STOP_EVENTS:
         return _handle_turn_end(home, caller, call)
     if error := _record_event_in_registry(home, caller, call):
@@ -395,13 +399,13 @@ def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _Ho
         case "failure" if is_main:
             return hook_events.record_turn_failure(home, caller, call.input)
         case "heartbeat" if tool == ASK_TOOL:
-            return hook_events.record_answer(home, caller, call.input)
+            return hook_events.record_question_answered(home, caller, call.input)
         case "heartbeat":
             hook_events.record_heartbeat(home, caller, call.session, resumes=is_main)
     return ""
 
 
-def _record_session_id_and_question(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
+def _record_session_id_and_open_question(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
     """Record which conversation the agent is in, under both its address and its terminal.
 
     If the agent is waiting for the user's answer, the text of its question is recorded too.
@@ -438,7 +442,7 @@ def _session_start_folder(environ: Mapping[str, str]) -> str:
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
     folder = environ.get("CLAUDE_PROJECT_DIR", "")
-    return folder if folder.startswith("/") and os.path.isdir(folder) else identity.working_folder()
+    return folder if folder.startswith("/") and os.path.isdir(folder) else identity.get_working_folder()
 
 
 def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> bool:
@@ -456,10 +460,10 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
     )  # plain `stop` is the protocol's hook
     end = turn_end.TurnEndEvent(
         call.session,
-        call.input.is_true("stop_hook_active"),
+        call.input.is_field_true("stop_hook_active"),
         call.input.get_str("transcript_path"),
         call.input.get_str("last_assistant_message"),
-        turn_end.read_turn_extension_limit(os.environ),
+        turn_end.read_max_stop_hook_continuations(os.environ),
         _will_engine_queue_mail_notice(home, call),
         is_installed and handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name),
     )
@@ -467,14 +471,14 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
         turn_end.decide_turn_end_without_registry if registry_unreadable else turn_end.decide_whether_turn_may_end
     )(home, caller, end)
     print_stderr(*outcome.notes)
-    if isinstance(outcome, turn_end.TurnExtended):
+    if isinstance(outcome, turn_end.ContinueTurnDecision):
         try:
             _print_json_line(_build_continue_turn_response(call, outcome.reason))
         except StdoutWriteError:
             turn_end.discard_turn_extension(home, outcome)
             raise
-        turn_end.commit_turn_extension(home, outcome)
-    return isinstance(outcome, turn_end.TurnExtended)
+        turn_end.record_that_turn_was_extended(home, outcome)
+    return isinstance(outcome, turn_end.ContinueTurnDecision)
 
 
 def _will_engine_queue_mail_notice(home: CommHome, call: _HookInvocation) -> bool:
@@ -518,7 +522,7 @@ def _deny_subagent_mail(event: HookInput) -> None:
         _print_json_line({"hookSpecificOutput": {"hookEventName": "PreToolUse", **decision}})
 
 
-def _print_session_identity(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
+def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
     """Print a starting session's address and messaging instructions, registering the session first if needed.
 
     Only a session that runs in the dashboard, or was registered before, gets them. A session keeps its address when its

@@ -16,10 +16,14 @@ from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.program import get_own_command_name_or_path, require_permanent_install, use_full_path_if_not_on_path
+from sot_tui.base.program import (
+    get_own_command_name_or_path,
+    qualify_program_path_in_command,
+    require_permanent_install,
+)
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
-from sot_tui.hooks.settings import SettingsChanged
+from sot_tui.hooks.settings import SettingsFileRewritten
 from sot_tui.hooks.skills import SkillFileState
 from sot_tui.notify import settings
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error, write_stdout
@@ -66,7 +70,7 @@ _STATUS_LINE_NOTE = "  its status line reports usage, and still runs your own if
 def main(argv: list[str]) -> int:
     """Run `sot-tui hooks` for each agent. Exit with 1 on a failure or a missing hook, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    values, positional, error = args.values, args.positionals, args.error
+    values, positional, error = args.values_by_option_name, args.positionals, args.error
     as_json, notify = args.has_option("--json"), args.has_option("--notify")
     agents = [values["--agent"]] if "--agent" in values else list(WITH_HOOKS)
     if error or len(positional) != 1 or positional[0] not in _SUBCOMMANDS or agents[0] not in WITH_HOOKS:
@@ -108,32 +112,37 @@ def _run_subcommand_for_account(
     try:
         return subcommand(home, target, notify)
     except SotError as error:
-        return report_failure(f"{target.title}: {error.message}")
+        return report_failure(f"{target.agent_and_account_title}: {error.message}")
 
 
 def _build_settings_with_hooks(
     before: dict[str, Any], target: InstallTarget, *, notify: bool, usage: bool
 ) -> dict[str, Any]:
     after = hook_entries.with_hooks_installed(
-        before, target.table.key, hook_settings.quoted_executable(os.environ), notify=notify
+        before, target.table.key, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
     )
-    return status_line.with_status_line(after, os.environ) if usage and target.table.status_line else after
+    return status_line.with_status_line_installed(after, os.environ) if usage and target.table.status_line else after
 
 
 def _lacks_status_line(target: InstallTarget, current: dict[str, Any]) -> bool:
-    return bool(target.table.status_line) and not status_line.is_installed(current)
+    return bool(target.table.status_line) and not status_line.is_status_line_installed(current)
 
 
 def _install_hooks(
     home: CommHome, target: InstallTarget, notify: bool, *, usage: bool, consents: bool = False
 ) -> ExitCode:
-    agent, path, program = target.table.key, target.path, hook_settings.quoted_executable(os.environ)
+    agent, path, program = (
+        target.table.key,
+        target.hook_settings_path,
+        hook_settings.get_shell_quoted_executable_path(os.environ),
+    )
     if usage and target.table.status_line:
         try:
             paths.make_folder(home.disk, usage_data_folder(os.environ))
         except OSError as error:
             return report_failure(
-                f"{target.title}: {usage_data_folder(os.environ)} could not be created: {error.strerror}"
+                f"{target.agent_and_account_title}: {usage_data_folder(os.environ)} could not be created: "
+                f"{error.strerror}"
             )
     outcome = hook_settings.edit_settings(
         home, path, partial(_build_settings_with_hooks, target=target, notify=notify, usage=usage)
@@ -142,21 +151,24 @@ def _install_hooks(
         hook_settings.read_settings(home, path).settings, agent, notify=notify
     )
     count = len(entries)
-    if isinstance(outcome, SettingsChanged):
-        print_result(f"{target.title}: {_format_hook_count(count)} installed in {path}{_format_backup_note(outcome)}")
+    if isinstance(outcome, SettingsFileRewritten):
+        print_result(
+            f"{target.agent_and_account_title}: {_format_hook_count(count)} installed in "
+            f"{path}{_format_backup_note(outcome)}"
+        )
         print_result(f"  they run {program} on {', '.join(dict.fromkeys(entry.event for entry in entries))}")
         for step in install_targets.list_steps_after_install(target):
             print_result(f"  {step}")
     else:
-        print_result(f"{target.title}: {_format_hook_count(count)} already installed in {path}")
+        print_result(f"{target.agent_and_account_title}: {_format_hook_count(count)} already installed in {path}")
     if usage and target.table.status_line:
         print_result(_STATUS_LINE_NOTE)
     pushing = sum(entry in WITH_HOOKS[agent].push_hooks for entry in entries)
     if notify or pushing:
-        _print_notification_notes(home, agent, pushing)
-    files = target.extra_files(sandbox=consents)
+        _explain_notification_problems(home, agent, pushing)
+    files = target.get_extra_files_to_install(sandbox=consents)
     for name, file in files.items():
-        state = skills.install(home, file, name)
+        state = skills.install_skill(home, file, name)
         action = "was added" if state is SkillFileState.MISSING else "was updated"
         print_result(
             f"  {_describe_skill_or_file(name)} "
@@ -165,7 +177,7 @@ def _install_hooks(
     if WITH_HOOKS[agent].sandbox_rules not in {"", *files}:
         print_result(
             "  its sandbox blocks the message commands; to allow them: "
-            f"{use_full_path_if_not_on_path(SANDBOX_STEP, os.environ)}"
+            f"{qualify_program_path_in_command(SANDBOX_STEP, os.environ)}"
         )
     _warn_if_hooks_disabled(home, target)
     return ExitCode.OK
@@ -182,7 +194,7 @@ def _describe_skill_or_file(name: str) -> str:
     return f"the skill {name}" if name in skills.SKILLS else f"the file {os.path.basename(name)}"
 
 
-def _print_notification_notes(home: CommHome, agent: str, pushing: int) -> None:
+def _explain_notification_problems(home: CommHome, agent: str, pushing: int) -> None:
     """Print any reason why an agent's hooks will not send phone notifications.
 
     `pushing` is the number of notification hooks that are installed.
@@ -197,23 +209,25 @@ def _print_notification_notes(home: CommHome, agent: str, pushing: int) -> None:
 
 
 def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
-    path, what = target.path, "notification hooks" if notify else "status line" if usage else "hooks"
+    path, what = target.hook_settings_path, "notification hooks" if notify else "status line" if usage else "hooks"
 
     def remove_hooks_from_settings(before: dict[str, Any]) -> dict[str, Any]:
-        before = status_line.without_status_line(before) if usage or not notify else before
+        before = status_line.with_status_line_uninstalled(before) if usage or not notify else before
         return hook_entries.with_hooks_removed(before, only_notify=notify) if notify or not usage else before
 
     done = hook_settings.edit_settings(home, path, remove_hooks_from_settings, create=False)
-    if isinstance(done, SettingsChanged):
-        print_result(f"{target.title}: removed sot-tui's {what} from {path}{_format_backup_note(done)}")
+    if isinstance(done, SettingsFileRewritten):
+        print_result(
+            f"{target.agent_and_account_title}: removed sot-tui's {what} from {path}{_format_backup_note(done)}"
+        )
     else:
-        print_result(f"{target.title}: no {what} to remove from {path}")
-    if (usage or not notify) and status_line.is_installed(hook_settings.read_settings(home, path).settings):
+        print_result(f"{target.agent_and_account_title}: no {what} to remove from {path}")
+    if (usage or not notify) and status_line.is_status_line_installed(hook_settings.read_settings(home, path).settings):
         print_result(f'  but "{status_line.KEY}" was edited by hand, so it is left as it is')
     if notify or usage:
         return ExitCode.OK
-    for name, file in target.extra_files().items():
-        state = skills.uninstall(home, file, name)
+    for name, file in target.get_extra_files_to_install().items():
+        state = skills.uninstall_skill(home, file, name)
         if state is not SkillFileState.MISSING:
             print_result(
                 f"  {_describe_skill_or_file(name)} "
@@ -223,25 +237,32 @@ def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usa
 
 
 def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
-    agent, path, program = target.table.key, target.path, hook_settings.quoted_executable(os.environ)
+    agent, path, program = (
+        target.table.key,
+        target.hook_settings_path,
+        hook_settings.get_shell_quoted_executable_path(os.environ),
+    )
     current = hook_settings.read_settings(home, path).settings
     missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
     count = len(hook_entries.required_hook_entries(current, agent, notify=notify))
-    print_result(f"{target.title}: {count - len(missing)} of {_format_hook_count(count)} installed in {path}")
+    print_result(
+        f"{target.agent_and_account_title}: {count - len(missing)} of {_format_hook_count(count)} installed in {path}"
+    )
     for entry in missing:
         print_result(
-            f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: {_describe_hook(entry)}"
+            f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: "
+            f"{_format_hook_subcommand(entry)}"
         )
     absent = usage and _lacks_status_line(target, current)
-    if absent or status_line.is_installed(current):
+    if absent or status_line.is_status_line_installed(current):
         print_result("  missing: the status line that reports usage" if absent else _STATUS_LINE_NOTE)
-    for name, file in target.extra_files().items():
+    for name, file in target.get_extra_files_to_install().items():
         state = skills.check_skill_file_state(home, file, name)
         print_result(f"  {_describe_skill_or_file(name)} {state.value}")
         absent = absent or state in {SkillFileState.MISSING, SkillFileState.OTHER}
     if _warn_if_hooks_disabled(home, target) or missing or absent:
         return ExitCode.FAILED
-    if not hook_entries.is_fully_installed(current, agent, program, notify=notify):
+    if not hook_entries.are_required_hooks_installed(current, agent, program, notify=notify):
         print_result("  it also has hooks from another sot-tui version or path; sot-tui hooks install removes them")
         return ExitCode.FAILED
     return ExitCode.OK
@@ -251,19 +272,19 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
     code = ExitCode.OK
     agents: list[dict[str, object]] = []
     for target in targets:
-        agent, path = target.table.key, target.path
+        agent, path = target.table.key, target.hook_settings_path
         status: dict[str, object] = {"agent": agent, "file": path, "hooks": len(WITH_HOOKS[agent].hooks)}
         try:
             current = hook_settings.read_settings(home, path).settings
             missing = hook_entries.find_missing_hook_entries(
-                current, agent, hook_settings.quoted_executable(os.environ), notify=notify
+                current, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
             )
             status["hooks"] = len(hook_entries.required_hook_entries(current, agent, notify=notify))
             status["missing"] = [entry._asdict() for entry in missing]
-            status["usage"] = status_line.is_installed(current)
+            status["usage"] = status_line.is_status_line_installed(current)
             code = ExitCode.FAILED if usage and _lacks_status_line(target, current) else code
             status["skills"] = {
-                name: skills.check_skill_file_state(home, target.extra_files()[name], name).name.lower()
+                name: skills.check_skill_file_state(home, target.get_extra_files_to_install()[name], name).name.lower()
                 for name in skills.SKILLS
             }
         except SotError as error:
@@ -278,7 +299,7 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
 
 
 def _print_diff(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
-    agent, path = target.table.key, target.path
+    agent, path = target.table.key, target.hook_settings_path
     before = hook_settings.read_settings(home, path)
     after = _build_settings_with_hooks(before.settings, target, notify=notify, usage=usage)
     if after == before.settings:
@@ -287,8 +308,8 @@ def _print_diff(home: CommHome, target: InstallTarget, notify: bool, *, usage: b
     is_older = hook_entries.has_old_format_hooks(
         before.settings, agent, get_own_command_name_or_path(os.environ), notify=notify
     )
-    is_complete = hook_entries.is_fully_installed(
-        before.settings, agent, hook_settings.quoted_executable(os.environ), notify=notify
+    is_complete = hook_entries.are_required_hooks_installed(
+        before.settings, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
     )
     return ExitCode.OK if (is_older or is_complete) and not usage else ExitCode.FAILED
 
@@ -309,11 +330,11 @@ _SUBCOMMANDS: dict[str, Callable[..., ExitCode]] = {
 }
 
 
-def _describe_hook(entry: HookSpec) -> str:
+def _format_hook_subcommand(entry: HookSpec) -> str:
     return entry.words if entry.verb == HOOK else f"{entry.verb} {entry.words}"
 
 
-def _format_backup_note(outcome: SettingsChanged) -> str:
+def _format_backup_note(outcome: SettingsFileRewritten) -> str:
     return f" (backup: {outcome.backup})" if outcome.backup else ""
 
 

@@ -43,8 +43,8 @@ It changes nothing. To check for problems, run `sot-tui doctor`.
 def main(argv: list[str]) -> int:
     """Print sot-tui's paths, settings and connections as text or JSON. Exit with 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"sot-tui info: {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"sot-tui info: {args.error_including_stray_arguments}")
     home = get_current_comm_home()
     settings = config.load_config(os.environ, home.disk)
     print_stderr(*(f"note: {warning}" for warning in settings.warnings))
@@ -62,8 +62,8 @@ def _gather_info(home: CommHome, settings: Config) -> dict[str, Any]:
         "versions": _gather_versions(),
         "host": host or None,
         "host_fault": error or None,
-        "operator": (from_registry.operator_handle(host, settings) or None) if host else None,
-        "paths": _gather_paths(home, settings),
+        "operator": (from_registry.get_user_mail_address(host, settings) or None) if host else None,
+        "paths": _list_state_and_config_paths(home, settings),
         "settings": [
             {"key": key.name, "value": settings.values[key.name], "source": settings.sources[key.name].value}
             for key in config.KEYS
@@ -80,20 +80,20 @@ def _gather_info(home: CommHome, settings: Config) -> dict[str, Any]:
 
 
 def _gather_versions() -> dict[str, Any]:
-    versions: dict[str, Any] = {name: about.version(name, "") or None for name in ("sot-tui", "textual")}
+    versions: dict[str, Any] = {name: about.get_package_version(name, "") or None for name in ("sot-tui", "textual")}
     versions["python"] = ".".join(map(str, sys.version_info[:3]))
     versions["protocol"] = PROTOCOL_VERSION
     return versions
 
 
-def _gather_paths(home: CommHome, settings: Config) -> list[dict[str, Any]]:
+def _list_state_and_config_paths(home: CommHome, settings: Config) -> list[dict[str, Any]]:
     named = {
         "comm home": home.path,
         "registry": home.registry_path,
         "registry lock": home.lock_path,
         "inboxes": home.inbox_folder,
         "cursors": home.cursor_folder,
-        "self files": home.identity_folder,
+        "self files": home.session_identity_files_folder,
         "lock manager": home.lock_manager_file_path,
         "settings": settings.path,
         "topology": paths.hosts_file_path(os.environ),
@@ -101,7 +101,7 @@ def _gather_paths(home: CommHome, settings: Config) -> list[dict[str, Any]]:
         "daemon lock": paths.daemon_lock_path(os.environ),
         "own state": paths.tui_state_folder(os.environ),
         "events": paths.events_log_path(os.environ),
-        "set aside": paths.snooze_file(os.environ),
+        "set aside": paths.snoozed_agents_file_path(os.environ),
     }
     entries = []
     for name, path in named.items():
@@ -125,12 +125,12 @@ def _describe_env_variable(variable: probes.DurationEnvVariable) -> dict[str, An
 
 def _gather_topology(home: CommHome, host: str) -> dict[str, Any]:
     machines = topology.read_topology(os.environ, home.disk)
-    listed = machines if isinstance(machines, topology.Topology) else None
+    listed = machines if isinstance(machines, topology.MachineTopology) else None
     return {
         "role": daemon_checks.describe_topology_role(host, machines) or None,
         "hub": listed.hub if listed else None,
         "boxes": list(listed.machines) if listed else [],
-        "fault": machines.reason if isinstance(machines, topology.NoRoute) else None,
+        "fault": machines.reason if isinstance(machines, topology.NoRouteToMachine) else None,
     }
 
 
@@ -159,7 +159,7 @@ def _gather_machine_links(home: CommHome, host: str) -> dict[str, Any] | None:
 
 
 def _gather_script_status(home: CommHome) -> dict[str, Any]:
-    status = scripts.inspect_scripts(home, probes.current_release())
+    status = scripts.inspect_scripts(home, probes.get_release_version())
     return {
         "folder": status.folder,
         "state": status.state.value,
@@ -201,7 +201,7 @@ def _gather_file_system_info(home: CommHome) -> dict[str, Any]:
         "point": mount.point if mount else None,
         "kind": mount.fs_type if mount else None,
         "source": mount.source if mount else None,
-        "fresh_reads": mounts.comm_home_guarantees_fresh_reads(home),
+        "fresh_reads": mounts.is_message_folder_never_read_stale(home),
     }
 
 
@@ -212,10 +212,10 @@ def _gather_lock_manager_info(home: CommHome) -> dict[str, Any]:
     except OSError as error:
         record, read_error = None, error.strerror or str(error)
     return {
-        "here": mounts.identify_lock_manager(home),
+        "here": mounts.identify_file_locking_system(home),
         "recorded": record.manager if record else None,
         "writer": (record.writer or None) if record else None,
-        "files_here": mounts.get_lock_manager_if_append_allowed(home) is not None,
+        "files_here": mounts.get_lock_manager_if_may_write_inbox(home) is not None,
         "fault": read_error,
     }
 
@@ -230,27 +230,29 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
         f"{name} {version}" for name, version in versions.items() if name in {"python", "textual"} and version
     ]
     lines = [
-        _format_line(
+        _format_label_and_value(
             "version", f"sot-tui {versions['sot-tui'] or '(not installed)'}, sot-comm protocol v{PROTOCOL_VERSION}"
         ),
-        _format_line("", ", ".join(library_versions)),
-        _format_line("machine", facts["host"] or f"none: {facts['host_fault']}"),
-        _format_line("you", f"agents write to you at @{facts['operator']}" if facts["operator"] else "none"),
+        _format_label_and_value("", ", ".join(library_versions)),
+        _format_label_and_value("machine", facts["host"] or f"none: {facts['host_fault']}"),
+        _format_label_and_value("you", f"agents write to you at @{facts['operator']}" if facts["operator"] else "none"),
         "",
     ]
     lines += [
-        _format_line(_PATH_LABELS.get(item["name"], item["name"]), item["path"] + _EXISTENCE_NOTES[item["there"]])
+        _format_label_and_value(
+            _PATH_LABELS.get(item["name"], item["name"]), item["path"] + _EXISTENCE_NOTES[item["there"]]
+        )
         for item in facts["paths"]
     ]
     lines.append("")
     lines += [
-        _format_line(item["key"], f"{_format_setting_value(item['value'])}  ({item['source']})")
+        _format_label_and_value(item["key"], f"{_format_setting_value(item['value'])}  ({item['source']})")
         for item in facts["settings"]
     ]
     lines.append("")
     for item in facts["variables"]:
         description = item["fault"] or f"{item['value']:g} s  ({item['source']}; {item['help']})"
-        lines.append(_format_line(item["name"], description))
+        lines.append(_format_label_and_value(item["name"], description))
     file_system = f"{mount['kind']}, {mount['source']} mounted on {mount['point']}" if mount["kind"] else "unknown"
     fresh = "reads are up to date" if mount["fresh_reads"] else "reads may be out of date"
     record = manager["recorded"] or (f"could not be read: {manager['fault']}" if manager["fault"] else "none")
@@ -264,29 +266,31 @@ def _format_info(facts: dict[str, Any]) -> list[str]:
     state = f"{script_facts['state']}{': ' + script_facts['fault'] if script_facts['fault'] else ''}"
     lines += [
         "",
-        _format_line("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
-        _format_line("socket", routes["socket"] or "none"),
-        _format_line("background service", routes["daemon"] or "not running"),
-        _format_line("hub", routes["relay"] or "none"),
-        *(_format_line("", note) for note in routes["notes"]),
+        _format_label_and_value("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
+        _format_label_and_value("socket", routes["socket"] or "none"),
+        _format_label_and_value("background service", routes["daemon"] or "not running"),
+        _format_label_and_value("hub", routes["relay"] or "none"),
+        *(_format_label_and_value("", note) for note in routes["notes"]),
         *_format_machine_links(facts["links"]),
-        _format_line(
+        _format_label_and_value(
             "scripts",
             f"{state}{', ' + script_facts['version'] if script_facts['version'] else ''}, in {script_facts['folder']}",
         ),
         *(
-            _format_line("", name)
+            _format_label_and_value("", name)
             for name in script_facts["names"]
-            if script_facts["state"] != scripts.ScriptsState.MISSING.value
+            if script_facts["state"] != scripts.ScriptsInstallState.MISSING.value
         ),
     ]
     lines += ["", *_format_notifier_status(facts["notifier"])]
     lines += [
         "",
-        _format_line("file system", f"{file_system}; {fresh}"),
-        _format_line("file locks here", manager["here"]),
-        _format_line("file locks recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")),
-        _format_line("", delivery),
+        _format_label_and_value("file system", f"{file_system}; {fresh}"),
+        _format_label_and_value("file locks here", manager["here"]),
+        _format_label_and_value(
+            "file locks recorded", record + (f", by {manager['writer']}" if manager["writer"] else "")
+        ),
+        _format_label_and_value("", delivery),
     ]
     return lines
 
@@ -297,19 +301,23 @@ def _format_machine_links(links: dict[str, Any] | None) -> list[str]:
     link_state, hub = links["standing"], links["to"]
     if link_state is None:
         return [
-            _format_line("link" if hub else "links", links["fault"] or "none: the background service is not running")
+            _format_label_and_value(
+                "link" if hub else "links", links["fault"] or "none: the background service is not running"
+            )
         ]
     if not hub:
         missing = f"; not linked: {', '.join(link_state['missing'])}" if link_state["missing"] else ""
-        return [_format_line("links", f"linked: {', '.join(link_state['linked']) or 'none'}{missing}")]
+        return [_format_label_and_value("links", f"linked: {', '.join(link_state['linked']) or 'none'}{missing}")]
     age = format_age(link_state["since_s"])
     if link_state["up"]:
-        return [_format_line("link", f"connected to {link_state['hub']} for {age}")]
+        return [_format_label_and_value("link", f"connected to {link_state['hub']} for {age}")]
     if not link_state["hub"]:
-        return [_format_line("link", f"none: the background service started before {hub} was set as the hub")]
+        return [
+            _format_label_and_value("link", f"none: the background service started before {hub} was set as the hub")
+        ]
     retry = f"next try in {link_state['next_try_s']} s" if link_state["next_try_s"] else "trying now"
     why = f"{link_state['why']}; " if link_state["why"] else ""
-    return [_format_line("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
+    return [_format_label_and_value("link", f"disconnected from {link_state['hub']} for {age}: {why}{retry}")]
 
 
 def _format_notifier_status(notifier: dict[str, Any]) -> list[str]:
@@ -320,19 +328,21 @@ def _format_notifier_status(notifier: dict[str, Any]) -> list[str]:
     )
     held_note = "the held notifications cannot be read" if held is None else f"{held} held back" if held else ""
     return [
-        _format_line("phone notifications", "on" if notifier["sender"] else sender),
-        _format_line("notification socket", notifier["socket"]),
-        _format_line("served by", f"the {server['what']} (pid {server['pid']})" if server else "nothing"),
+        _format_label_and_value("phone notifications", "on" if notifier["sender"] else sender),
+        _format_label_and_value("notification socket", notifier["socket"]),
+        _format_label_and_value("served by", f"the {server['what']} (pid {server['pid']})" if server else "nothing"),
         *(
-            _format_line(
+            _format_label_and_value(
                 "" if index else "senders",
                 f"the {process['what']} (pid {process['pid']}) "
-                f"{_SENDER_DESCRIPTIONS[process['sends']]}{_format_settings_note(process)}",
+                f"{_SENDER_DESCRIPTIONS[process['sends']]}{_format_process_settings_suffix(process)}",
             )
             for index, process in enumerate(notifier["serving"])
         ),
-        _format_line("quiet hours", f"{hours}; {held_note}" if held_note else hours),
-        _format_line("last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"),
+        _format_label_and_value("quiet hours", f"{hours}; {held_note}" if held_note else hours),
+        _format_label_and_value(
+            "last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"
+        ),
     ]
 
 
@@ -345,7 +355,7 @@ _SENDER_DESCRIPTIONS = {
 """Describes a running notification sender by how its topic compares with this shell's."""
 
 
-def _format_settings_note(process: dict[str, Any]) -> str:
+def _format_process_settings_suffix(process: dict[str, Any]) -> str:
     return f"; its settings are {process['settings']}" if process["settings"] else ""
 
 
@@ -366,7 +376,7 @@ _PATH_LABELS = {
 }
 
 
-def _format_line(name: str, value: str) -> str:
+def _format_label_and_value(name: str, value: str) -> str:
     return f"{name:<{_LABEL_WIDTH}}{value}"
 
 

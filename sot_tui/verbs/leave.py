@@ -23,7 +23,7 @@ Usage: sot-tui leave [--name ADDRESS]
 def main(argv: list[str]) -> int:
     """Remove the registry entry. Exit codes: 0, 1 (nothing removed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values, args.positionals, args.error
+    values, operands, error = args.values_by_option_name, args.positionals, args.error
     if error or operands or (values and not user_input.parse_handle(values["--name"])):
         return report_usage_error(USAGE, f"comm-leave.sh: {error or 'an address is given with --name'}")
     home = get_current_comm_home()
@@ -34,7 +34,7 @@ def main(argv: list[str]) -> int:
         caller = caller._replace(name="")
     handle = handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, values.get("--name", caller.name))
     outcome = (
-        joining.leave(home, caller)
+        joining.unregister_session(home, caller)
         if handle == caller.name
         else joining.remove_other_sessions_entry(home, caller, handle)
     )

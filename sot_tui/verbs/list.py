@@ -43,8 +43,8 @@ The agents on your other machines are included; --local leaves them out.
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the agents. Exits with 1 if the registry cannot be read."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"comm-list.sh: {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"comm-list.sh: {args.error_including_stray_arguments}")
     home = get_current_comm_home()
     # Agents list the addresses that they can send to, and must not wait for ssh.
     is_agent = not args.has_option("--json") and any(map(os.environ.get, user_check.AGENT_VARIABLES))
@@ -54,7 +54,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if on or (remote.machines and not os.path.lexists(home.path)):
         return _print_remote_agents_only(home, remote, as_json=args.has_option("--json"))
     # Anyone may list agents. Without an identity, only the "<- me" mark is missing.
-    caller = identity.resolve_identity(home, os.environ, identity.working_folder())
+    caller = identity.resolve_identity(home, os.environ, identity.get_working_folder())
     snapshot = (
         registry.read_registry(home)
         if isinstance(caller.registry_snapshot, RegistryReadFailed)
@@ -63,7 +63,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was listed")
     if args.has_option("--json"):
-        return _print_fleet_json(home, caller.name, remote)
+        return _print_all_agents_as_json(home, caller.name, remote)
     write_stdout(_format_agent_list(home, snapshot, caller.name))
     write_stdout(listings.format_remote_agents(remote.collect_replies()))
     remote.print_missing_machine_notes()
@@ -84,16 +84,16 @@ def _print_remote_agents_only(home: CommHome, remote: MultiMachineQuery, *, as_j
     return ExitCode.OK
 
 
-def _print_fleet_json(home: CommHome, me: str, remote: MultiMachineQuery) -> ExitCode:
+def _print_all_agents_as_json(home: CommHome, me: str, remote: MultiMachineQuery) -> ExitCode:
     """Print all agents as JSON, in the dashboard's order."""
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
-    from sot_tui.verbs.worktree.changes import add_git_status  # noqa: PLC0415  (as above)
+    from sot_tui.verbs.worktree.changes import add_git_status_to_agents_json  # noqa: PLC0415  (as above)
 
-    fleet = fleet_snapshot.read_fleet(home)
+    fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
         return ExitCode.FAILED
-    document = as_json.serialize_fleet(fleet, home.clock.now(), fleet_snapshot.read_user_marks(home))
-    add_git_status(home, document["agents"] + document["sessions"])
+    document = as_json.serialize_fleet(fleet, home.clock.now(), fleet_snapshot.read_user_given_agent_names(home))
+    add_git_status_to_agents_json(home, document["agents"] + document["sessions"])
     print_json({"me": me or None, **listings.merge_agent_listings(document, remote.collect_replies())})
     remote.print_missing_machine_notes()
     return ExitCode.OK
@@ -105,29 +105,29 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
         home.clock.now(),
     )
     print_stderr(*(f"note: {error.sentence}" for error in fleet.faults))
-    marks = fleet_snapshot.read_user_marks(home)
+    marks = fleet_snapshot.read_user_given_agent_names(home)
     lines = [f"sot-comm agents  ({home.registry_path}):"]
-    for handle in snapshot.agents:
+    for handle in snapshot.entries_by_handle:
         entry = snapshot.entry(handle) or {}
         lines.append(_format_registry_entry(handle, entry, now) + ("  <- me" if handle == me else ""))
         lines.append(_format_status_line(fleet, fleet.agents[handle], now))
-        lines += _format_label_lines(labels.build_label(fleet, fleet.agents[handle], marks))
-    if not snapshot.agents:
+        lines += _format_agent_title_and_location(labels.build_agent_label(fleet, fleet.agents[handle], marks))
+    if not snapshot.entries_by_handle:
         lines.append("  (none)")
     others = [agent for agent in rules.list_agents(fleet) if agent.label]
     if others:
         lines.append("on this machine, without an address (they get no messages):")
     for agent in others:
-        label = labels.build_label(fleet, agent, marks)
+        label = labels.build_agent_label(fleet, agent, marks)
         lines += [
             f"  {sanitize_line(label.name):<19} {sanitize_line(agent.root)}",
             _format_status_line(fleet, agent, now),
         ]
-        lines += _format_label_lines(label)
+        lines += _format_agent_title_and_location(label)
     return "\n".join(map(sanitize_line_for_stdout, lines)) + "\n\n"
 
 
-def _format_label_lines(label: labels.AgentLabel) -> list[str]:
+def _format_agent_title_and_location(label: labels.AgentLabel) -> list[str]:
     """Return the line of `sot-tui list` that shows an agent's title and location; no line if it has neither.
 
     They need a line of their own because the protocol fixes the format of the agent's other two lines.

@@ -23,10 +23,10 @@ Usage: sot-tui lock-clear
 def main(argv: list[str]) -> int:
     """Clear the lock. Exit codes: 0 (cleared or already free), 1 (not cleared)."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.error_including_stray_arguments}")
     outcome = registry_lock.clear_stale_lock(get_current_comm_home())
-    if isinstance(outcome, registry_lock.LockNotCleared):
+    if isinstance(outcome, registry_lock.RegistryLockNotCleared):
         return report_failure(outcome.message)
     print_result(outcome.message)
     return ExitCode.OK

@@ -48,8 +48,8 @@ _KIND_LABELS = {
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the requests. Exit codes: 0, 1 (could not be read), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"sot-tui needs: {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"sot-tui needs: {args.error_including_stray_arguments}")
     home = get_current_comm_home()
     remote = MultiMachineQuery(
         home, lambda session: session.fetch_attention_items(), on, local_only=args.has_option("--local")
@@ -62,7 +62,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     elif engine.endpoint:
         listing = engine.fetch_attention_items()
     else:
-        fleet = fleet_snapshot.read_fleet(home)
+        fleet = fleet_snapshot.read_all_agent_states(home)
         if fleet is None:
             return ExitCode.FAILED
         listing = {"away": None, "needs": needs.list_items_needing_user(fleet, {}, home.clock.now())}

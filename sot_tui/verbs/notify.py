@@ -18,7 +18,7 @@ from sot_tui.verbs.shared.console import print_stderr, report_usage_error, write
 
 if TYPE_CHECKING:
     from sot_tui.notify.settings import PushTarget
-    from sot_tui.notify.socket_lines import NotifyFrame
+    from sot_tui.notify.socket_lines import NotifyRequestFrame
 
 USAGE = """\
 Examples:
@@ -66,16 +66,16 @@ def main(argv: list[str]) -> int:
     options = parse_notify_options(argv, USAGE)
     if isinstance(options, str):
         return report_usage_error(USAGE, f"sot-tui notify: {options}")
-    _notify_if_configured(options)
+    _send_push_if_configured(options)
     return ExitCode.OK
 
 
 def send_push_for_hook_input(data: bytes, harness: str) -> None:
     """Send a phone notification for a hook's JSON input, which the calling subcommand has already read from stdin."""
-    _notify_if_configured(NotifyOptions(harness), data)
+    _send_push_if_configured(NotifyOptions(harness), data)
 
 
-def _notify_if_configured(options: NotifyOptions, data: bytes | None = None) -> None:
+def _send_push_if_configured(options: NotifyOptions, data: bytes | None = None) -> None:
     home = get_current_comm_home()
     target = None if options.dry_run else settings.read_push_target(home, os.environ)
     if target is None and not options.dry_run and not _can_daemon_push_for_terminal():
@@ -83,7 +83,7 @@ def _notify_if_configured(options: NotifyOptions, data: bytes | None = None) -> 
     elif options.positionals:
         print_stderr(f"{_PREFIX}: does not accept positional arguments")
     else:
-        _set_exit_timer()
+        _exit_process_after_timeout()
         _parse_input_and_send_push(home, options, target, data)
 
 
@@ -102,8 +102,8 @@ def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
     args = command_line.parse_args(normalized, usage)
     if args.error:
         return args.error
-    options = NotifyOptions(args.values.get("--harness", ""))
-    options.state_base = user_input.parse_path(args.values.get("--state-base", ""), os.environ)
+    options = NotifyOptions(args.values_by_option_name.get("--harness", ""))
+    options.state_base = user_input.resolve_typed_path(args.values_by_option_name.get("--state-base", ""), os.environ)
     options.dry_run, options.positionals = args.has_option("--dry-run"), args.positionals
     return options
 
@@ -111,20 +111,20 @@ def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
 def _parse_input_and_send_push(
     home: CommHome, options: NotifyOptions, target: PushTarget | None, data: bytes | None
 ) -> None:
-    from sot_tui.notify.socket_lines import NotifyFrame  # noqa: PLC0415  (not needed when pushes are not configured)
+    from sot_tui.notify.socket_lines import NotifyRequestFrame  # noqa: PLC0415  (not needed when pushes are not configured)
 
     try:
         harness = hook.validate_agent_name(options.harness)
-        payload = hook.parse_payload(_read_stdin() if data is None else data, harness)
+        payload = hook.parse_notify_hook_payload(_read_stdin() if data is None else data, harness)
     except hook.InvalidHookPayload as error:
         print_stderr(f"{_PREFIX}: parsing hook input: {error.message}")
         return
     try:
         event = hook.build_event_from_hook_payload(home, payload)
-        frame = NotifyFrame(event, settings.tmux_window_name(os.environ), options.dry_run)
+        frame = NotifyRequestFrame(event, settings.tmux_window_name(os.environ), options.dry_run)
         if not events.is_valid_metadata_string(frame.workspace, events.ID_BYTES):
             frame = frame._replace(workspace="")  # a window name is untrusted; a bad one must not lose the push
-    except events.InvalidEvent:
+    except events.InvalidNotifyEvent:
         print_stderr(f"{_PREFIX}: invalid event")
         return
     if _detect_and_log_background_work(home, options, payload, event):
@@ -176,23 +176,23 @@ def _detect_and_log_background_work(
 
 
 def _send_push_without_daemon(
-    home: CommHome, options: NotifyOptions, target: PushTarget | None, frame: NotifyFrame
+    home: CommHome, options: NotifyOptions, target: PushTarget | None, frame: NotifyRequestFrame
 ) -> None:
     """Send the push notification from this process, without a model-written summary or session labels."""
     # Imported only when the daemon did not take the event.
-    from sot_tui.notify.delivery import DeliveryContext, deliver_event  # noqa: PLC0415
+    from sot_tui.notify.delivery import PushDeliveryContext, push_and_log_event  # noqa: PLC0415
 
     host, base = settings.short_host_name(home), options.state_base or settings.notify_state_dir(os.environ)
     if target is None:
-        deliver_event(DeliveryContext(home, base, host, None, write_stdout, print_stderr), frame)
+        push_and_log_event(PushDeliveryContext(home, base, host, None, write_stdout, print_stderr), frame)
         return
     from sot_tui.notify import quiet_queue  # noqa: PLC0415  (a dry run ignores quiet hours)
     from sot_tui.notify.sender import PushSender  # noqa: PLC0415
 
     send = PushSender.with_shared_rate_limit(home, base, target, host).send
     gate = quiet_queue.open_held_push_queue(home, os.environ, base)
-    deliver_event(
-        DeliveryContext(
+    push_and_log_event(
+        PushDeliveryContext(
             home, base, host, lambda notice: gate.send_or_hold_push(send, notice), write_stdout, print_stderr
         ),
         frame,
@@ -239,7 +239,7 @@ def _read_stdin() -> bytes:
     return b"".join(parts)
 
 
-def _set_exit_timer() -> None:
+def _exit_process_after_timeout() -> None:
     """Start a timer that exits this process with 0 after `TOTAL_SECS`, because a hanging hook blocks its agent."""
     import signal  # noqa: PLC0415  (only a hook that delivers needs it)
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from threading import Event
 
     from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.decision_log import SendResult
+    from sot_tui.notify.decision_log import PushSendResult
     from sot_tui.notify.quiet_queue import HeldPushQueue
     from sot_tui.notify.settings import PushTarget
 
@@ -93,7 +93,7 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
     push_server.stop_on_signals(signal.SIGTERM, signal.SIGINT)
     try:
         listening = server.open_notify_socket(home, os.environ, settings.get_notify_socket_path(os.environ))
-    except server.CannotListen as error:
+    except server.NotifySocketOpenError as error:
         return report_failure(f"steward notifyd: {error.message}")
     records.record_notifyd_push_topic(home, os.environ, base, target)
     stopped = Flag()
@@ -110,7 +110,7 @@ def _run_push_server(home: CommHome, base: str, target: PushTarget | None) -> in
 
 
 def _send_quiet_hours_digests(
-    gate: HeldPushQueue, host: str, send: Callable[[PushNotification], SendResult], stopped: Event
+    gate: HeldPushQueue, host: str, send: Callable[[PushNotification], PushSendResult], stopped: Event
 ) -> None:
     """Send a digest of held notifications whenever quiet hours end, until `stopped` is set."""
     from sot_tui.notify import engine_pushes, quiet_queue  # noqa: PLC0415  (as above)

@@ -43,8 +43,8 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (nothing read), 75 (the inbox is being written; try again).
     """
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"comm-poll: {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"comm-poll: {args.error_including_stray_arguments}")
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
@@ -84,7 +84,7 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch
         len(frames.encode_utf8(line)) + 1 for line in (batch.note, batch.warning) if line
     )
     if pages and not poll_pages.fits_on_page(b"".join(entries), max_bytes) and _is_run_by_agent(home):
-        return _print_next_page(home, handle, batch, entries, max_bytes)
+        return _print_next_page_of_messages(home, handle, batch, entries, max_bytes)
     write_stdout(b"".join(entries))
     if operators.is_operator_handle(home, handle):
         from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (only needed for the user's own inbox)
@@ -102,7 +102,7 @@ def _is_run_by_agent(home: CommHome) -> bool:
     return paged_poll.is_run_by_agent(home, os.environ)
 
 
-def _print_next_page(
+def _print_next_page_of_messages(
     home: CommHome, handle: str, batch: inbox.UnreadMessageBatch, entries: list[bytes], max_bytes: int
 ) -> ExitCode:
     from sot_tui.session import paged_poll  # noqa: PLC0415  (as above)

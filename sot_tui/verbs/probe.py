@@ -13,7 +13,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import probing
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_stderr, report_usage_error
-from sot_tui.verbs.spawn import report_outcome
+from sot_tui.verbs.spawn import report_spawn_outcome
 
 USAGE = """\
 Examples:
@@ -33,12 +33,12 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (failed), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values, args.positionals, args.error
+    values, operands, error = args.values_by_option_name, args.positionals, args.error
     if error or not operands or not operands[0]:
         return report_usage_error(USAGE, f"comm-probe.sh: {error or 'give the shell a name'}")
     home = get_current_comm_home()
     line = " ".join(operands[1:])
-    code = report_outcome(
+    code = report_spawn_outcome(
         probing.run_in_probe_shell(
             home, os.environ, identify_caller(home), operands[0], line, values.get("--endpoint", "")
         )

@@ -50,7 +50,11 @@ def text_after(_argv: list[str]) -> int:
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Run `sot-tui prompt`: send a prompt to an agent, or queue it. Exit codes: 0, 1 (refused), 2 (usage)."""
     args = options.parse_args(argv, USAGE, text_after(argv))
-    text, path, resumes = " ".join(args.positionals[1:]), args.values.get("--file", ""), args.has_option("--resume")
+    text, path, resumes = (
+        " ".join(args.positionals[1:]),
+        args.values_by_option_name.get("--file", ""),
+        args.has_option("--resume"),
+    )
     if args.error or not args.positionals or [bool(text.strip()), bool(path), resumes].count(True) != 1:
         return report_usage_error(
             USAGE, f"sot-tui prompt: {args.error or 'give an agent, and either a text or --file'}"
@@ -82,7 +86,7 @@ def _find_recipient(
     engine = LocalEngineClient(home, os.environ)
     if not engine.endpoint:
         raise RefusedError(NO_ENGINE)
-    fleet = fleet_snapshot.read_fleet(home)
+    fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
         raise RefusedError("nothing was sent")
     return engine, overview.identity(fleet, agent_lookup.resolve_agent(home, fleet, name))

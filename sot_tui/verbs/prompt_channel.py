@@ -41,7 +41,7 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0, 2 (usage).
     """
-    if stray := options.parse_args(argv, USAGE).error_for_options_only_command:
+    if stray := options.parse_args(argv, USAGE).error_including_stray_arguments:
         return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
     preload.import_reachable_modules(__name__)
     gc.enable()  # subcommands start with it disabled, as most exit at once
@@ -54,7 +54,7 @@ def main(argv: list[str]) -> int:
                     _relay_plugin_messages(plugin, engine)
                 engine.close()
             if select.select([_STDIN], [], [], RETRY_SECS)[0]:
-                plugin.read()
+                plugin.read_complete_lines()
     return ExitCode.OK
 
 
@@ -66,7 +66,7 @@ class _PluginLineReader:
         """The plugin's latest state report, sent first on each new engine connection."""
         self._partial = b""
 
-    def read(self) -> bytes:
+    def read_complete_lines(self) -> bytes:
         """Read from the plugin and return its complete lines. Raises EOFError when the Claude Code session ends."""
         data = os.read(_STDIN, _CHUNK)
         if not data:
@@ -83,7 +83,7 @@ def _relay_plugin_messages(plugin: _PluginLineReader, engine: socket) -> None:
     while True:
         ready = select.select([_STDIN, engine.fileno()], [], [])[0]
         if _STDIN in ready:
-            engine.sendall(plugin.read())
+            engine.sendall(plugin.read_complete_lines())
         if engine.fileno() in ready:
             data = engine.recv(_CHUNK)
             if not data:

@@ -6,11 +6,11 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session.self_files import SlugMatch, audit_self_files
+from sot_tui.session.self_files import SlugProjectMatchKind, audit_self_files
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, write_stdout
 
 if TYPE_CHECKING:
-    from sot_tui.session.self_files import SelfFileAudit
+    from sot_tui.session.self_files import SelfFileProjectCheckResult
 
 USAGE = """\
 Examples:
@@ -33,12 +33,12 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (a mismatch was found), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
+    if args.error_including_stray_arguments:
         error = args.error or f"unknown argument '{args.positionals[0]}'"
         print_stderr(f"comm-self-audit.sh: {error} (see --help)")
         return ExitCode.USAGE
     slots = audit_self_files(get_current_comm_home())
-    count = {finding: sum(slot.finding is finding for slot in slots) for finding in SlugMatch}
+    count = {finding: sum(slot.finding is finding for slot in slots) for finding in SlugProjectMatchKind}
     if args.has_option("--json"):
         print_json(
             {
@@ -54,32 +54,34 @@ def main(argv: list[str]) -> int:
                 ],
             }
         )
-        return ExitCode.FAILED if count[SlugMatch.DIFFERS] else ExitCode.OK
+        return ExitCode.FAILED if count[SlugProjectMatchKind.DIFFERS] else ExitCode.OK
     lines = [
         line
         for slot in slots
-        if (line := _format_audit_line(slot)) and (args.options or slot.finding is SlugMatch.DIFFERS)
+        if (line := _format_audit_line(slot)) and (args.options or slot.finding is SlugProjectMatchKind.DIFFERS)
     ]
-    benign = count[SlugMatch.SUFFIXED] + count[SlugMatch.BY_PATH]
+    benign = count[SlugProjectMatchKind.SUFFIXED] + count[SlugProjectMatchKind.BY_PATH]
     lines.append(
-        f"comm-self-audit: {count[SlugMatch.AGREES]} agree, {benign} benign, {count[SlugMatch.DIFFERS]} differ, "
-        f"{count[SlugMatch.NO_REPO]} without a repo= line, {count[SlugMatch.NOT_KEYED]} not workspace-keyed"
+        f"comm-self-audit: {count[SlugProjectMatchKind.AGREES]} agree, {benign} benign, "
+        f"{count[SlugProjectMatchKind.DIFFERS]} differ, "
+        f"{count[SlugProjectMatchKind.NO_REPO]} without a repo= line, "
+        f"{count[SlugProjectMatchKind.NOT_KEYED]} not workspace-keyed"
     )
     write_stdout("\n".join(lines) + "\n")
-    if not count[SlugMatch.DIFFERS]:
+    if not count[SlugProjectMatchKind.DIFFERS]:
         return ExitCode.OK
     return report_failure(_HINT)
 
 
-def _format_audit_line(slot: SelfFileAudit) -> str:
+def _format_audit_line(slot: SelfFileProjectCheckResult) -> str:
     match slot.finding:
-        case SlugMatch.AGREES:
+        case SlugProjectMatchKind.AGREES:
             return f"agree     {slot.key}  (@{slot.handle}, repo={slot.repo})"
-        case SlugMatch.SUFFIXED | SlugMatch.BY_PATH:
+        case SlugProjectMatchKind.SUFFIXED | SlugProjectMatchKind.BY_PATH:
             return f"benign    {slot.key}  (@{slot.handle}, repo={slot.repo} — {slot.finding.value}, same project)"
-        case SlugMatch.DIFFERS:
+        case SlugProjectMatchKind.DIFFERS:
             return f"DIFFERS   {slot.key}  names @{slot.handle} with repo={slot.repo} (key slug '{slot.key_slug}')"
-        case SlugMatch.NO_REPO:
+        case SlugProjectMatchKind.NO_REPO:
             return f"no repo=  {slot.key}  (@{slot.handle})"
-        case SlugMatch.NOT_KEYED:
+        case SlugProjectMatchKind.NOT_KEYED:
             return ""

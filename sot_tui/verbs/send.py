@@ -55,7 +55,9 @@ def main(argv: list[str]) -> int:
         return send_message(target, " ".join(operands))
     if operands or len(args.options) > 1:
         return report_usage_error(USAGE, "comm-send: --file takes one path, and no further words")
-    return _send_file_as_message(target, user_input.parse_path(args.values["--file"], os.environ))
+    return _send_file_as_message(
+        target, user_input.resolve_typed_path(args.values_by_option_name["--file"], os.environ)
+    )
 
 
 def text_after(argv: list[str]) -> int:
@@ -74,7 +76,8 @@ def parse_recipient(operands: list[str]) -> str:
     snapshot = registry.read_registry(get_current_comm_home())
     return (
         f"@{first}"
-        if isinstance(snapshot, Registry) and user_input.parse_handle(first, snapshot.agents) in snapshot.agents
+        if isinstance(snapshot, Registry)
+        and user_input.parse_handle(first, snapshot.entries_by_handle) in snapshot.entries_by_handle
         else ""
     )
 
@@ -83,7 +86,7 @@ def send_message(target: str, body: str) -> int:
     """Send `body` from this session to the target, which is `@handle` or `--broadcast`."""
     home = get_current_comm_home()
     caller = identify_caller(home)
-    error = caller.refusal or identity.send_refusal_reason(caller)
+    error = caller.refusal or identity.explain_why_cannot_send(caller)
     if error or isinstance(caller.registry_snapshot, RegistryReadFailed):
         return report_failure(f"FAILED -> {target}: {error}")
     if not body:
@@ -115,7 +118,7 @@ def _send_direct_message(home: CommHome, caller: SessionIdentity, target: str, b
 
 
 def _broadcast_message(home: CommHome, caller: SessionIdentity, snapshot: Registry, body: str) -> bool:
-    others = sorted(handle for handle in snapshot.agents if handle != caller.name)
+    others = sorted(handle for handle in snapshot.entries_by_handle if handle != caller.name)
     filed = sum(_deliver_to_handle(home, caller, handle, body, broadcast=True) for handle in others)
     all_sent = filed == len(others)
     print_result(f"Broadcast to {filed} agent(s)." if all_sent else f"Broadcast to {filed} of {len(others)} agent(s).")

@@ -54,7 +54,7 @@ def main(argv: list[str]) -> int:
         or (force and positional[0] != "install")
     ):
         return report_usage_error(USAGE, "sot-tui service: expected install, uninstall or status")
-    home, command = get_current_comm_home(), services.find_daemon_command()
+    home, command = get_current_comm_home(), services.find_sotd_executable()
     if not command:
         return report_failure("sot-tui service: cannot find `sotd` next to this program or on your PATH")
     try:
@@ -72,7 +72,7 @@ def main(argv: list[str]) -> int:
 
 def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) -> ExitCode:
     require_permanent_install(os.environ)
-    written = services.install(home, service_file, force=force)
+    written = services.install_service_file(home, service_file, force=force)
     print_result(f"wrote {service_file.path}" if written else f"{service_file.path} is up to date")
     secrets = services.find_omitted_secrets(os.environ)
     if secrets:
@@ -87,7 +87,7 @@ def _install_service(home: CommHome, service_file: ServiceFile, *, force: bool) 
 
 
 def _uninstall_service(home: CommHome, service_file: ServiceFile) -> ExitCode:
-    if services.uninstall(home, service_file):
+    if services.uninstall_service_file(home, service_file):
         print_result(f"removed {service_file.path}")
         print_result(f"  next: {services.format_unload_command(service_file)}")
     else:
@@ -100,7 +100,8 @@ def _print_status(home: CommHome, service_file: ServiceFile) -> ExitCode:
     print_result(f"{service_file.path}: {status.state.value}{', enabled' if status.enabled else ''}")
     if status.state is not ServiceFileState.MISSING:
         print_result(
-            f"  its background service {services.read_notification_state(home.disk, service_file, status.text).value}"
+            "  its background service "
+            f"{services.read_service_notification_state(home.disk, service_file, status.text).value}"
         )
         secrets = services.find_omitted_secrets(os.environ)
         if secrets:

@@ -40,7 +40,7 @@ def main(argv: list[str]) -> int:
             get_current_comm_home(), base or settings.notify_state_dir(os.environ), harness, session
         )
         status = "missing" if record is None else "known"
-    except labels.LabelsUnavailable:
+    except labels.SessionLabelStoreError:
         record, status = None, "unavailable"
     _print_json_line(
         {
@@ -61,13 +61,13 @@ def main(argv: list[str]) -> int:
 def _parse_command_line_options(argv: list[str]) -> tuple[str, str, str] | None:
     """Return (kind of agent, session id, state folder), or None if an option is invalid or repeated."""
     args = options.parse_args(argv, USAGE)
-    values = args.values
-    if args.error_for_options_only_command or len(values) < len(args.options):
+    values = args.values_by_option_name
+    if args.error_including_stray_arguments or len(values) < len(args.options):
         return None
     harness, session = values.get("--harness", ""), values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_valid_event_id(session) or "\0" in values.get("--state-base", ""):
         return None
-    return harness, session, user_input.parse_path(values.get("--state-base", ""), os.environ)
+    return harness, session, user_input.resolve_typed_path(values.get("--state-base", ""), os.environ)
 
 
 def _print_json_line(fields: dict[str, object]) -> None:

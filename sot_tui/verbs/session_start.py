@@ -27,11 +27,11 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0 (even on failure, so that the session still starts), 2 (usage).
     """
-    if options.parse_args(argv, USAGE).error_for_options_only_command:
+    if options.parse_args(argv, USAGE).error_including_stray_arguments:
         print_stderr("usage: comm-session-start.sh")
         return ExitCode.USAGE
-    expertise = joining.parse_expertise(os.environ.get("SOT_COMM_EXPERTISE", ""))
-    home, cwd = get_current_comm_home(), identity.working_folder()
+    expertise = joining.parse_expertise_topics(os.environ.get("SOT_COMM_EXPERTISE", ""))
+    home, cwd = get_current_comm_home(), identity.get_working_folder()
     with join_isolation.prepare_join_environment(home, os.environ, cwd) as environ:
         started = session_start.start_session(home, environ, cwd, expertise)
     print_stderr(*started.notes)

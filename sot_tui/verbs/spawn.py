@@ -44,7 +44,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     Exit codes: 0, 1 (failed), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    values, error = args.values, args.error
+    values, error = args.values_by_option_name, args.error
     operands, agent_args = split_agent_arguments(argv, args)
     fields = {option.removeprefix("--"): value for option, value in values.items()}
     if error or len(operands) > 1:
@@ -61,11 +61,11 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if agent_args and fields.get("agent") == catalog.SHELL.key:
         return report_usage_error(USAGE, "comm-spawn.sh: a shell takes no arguments")
     fields["name"] = user_input.parse_handle(fields.get("name", ""))
-    folder = folder if is_remote or not folder else user_input.parse_path(folder, os.environ)
+    folder = folder if is_remote or not folder else user_input.resolve_typed_path(folder, os.environ)
     request = spawning.SpawnRequest(folder, arguments=agent_args, **fields)
     if machine:
-        return report_outcome(remote_spawn.spawn_on_machine(home, machine, request))
-    return report_outcome(spawning.spawn(home, os.environ, identify_caller(home), request))
+        return report_spawn_outcome(remote_spawn.spawn_on_machine(home, machine, request))
+    return report_spawn_outcome(spawning.spawn_agent(home, os.environ, identify_caller(home), request))
 
 
 def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[list[str], tuple[str, ...] | None]:
@@ -74,7 +74,7 @@ def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[li
     The agent's arguments are None if there is no `--`. For compatibility, `spawn -- WORD` takes WORD as the folder to
     start in, unless it looks like an option.
     """
-    if "--" not in argv or args.values.get("--task") == "--":
+    if "--" not in argv or args.values_by_option_name.get("--task") == "--":
         return args.positionals, None
     agent_args = argv[argv.index("--") + 1 :]
     own_args = args.positionals[: len(args.positionals) - len(agent_args)]
@@ -83,7 +83,7 @@ def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[li
     return own_args, tuple(agent_args)
 
 
-def report_outcome(outcome: spawning.TerminalCommandSuccess | spawning.TerminalCommandFailure) -> ExitCode:
+def report_spawn_outcome(outcome: spawning.TerminalCommandSuccess | spawning.TerminalCommandFailure) -> ExitCode:
     """Print whether starting an agent or shell succeeded, and return the exit code. Errors go to stderr."""
     print_stderr(*outcome.notes)
     if isinstance(outcome, spawning.TerminalCommandFailure):

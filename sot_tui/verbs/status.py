@@ -20,7 +20,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import ancestry, entry_updates, identity, scratch, turns
-from sot_tui.session.entry_updates import StatusUpdate, UpdateDiscarded
+from sot_tui.session.entry_updates import EntryUpdateDiscarded, StatusUpdate
 from sot_tui.verbs.shared.console import print_stderr, report_failure
 
 if TYPE_CHECKING:
@@ -79,15 +79,15 @@ def text_after(_argv: list[str]) -> int:
 
 
 def _update_session_status(home: CommHome, verb: StatusSubcommand, text: str | None) -> ExitCode:
-    caller = identity.resolve_identity(home, os.environ, identity.working_folder())
+    caller = identity.resolve_identity(home, os.environ, identity.get_working_folder())
     is_event = verb in EVENTS
     if not is_event:
         print_stderr(*caller.notes)
     if caller.refusal:
-        return _report_discarded_update(verb, caller.refusal)
-    _record_turn_boundary(home, caller, verb)
+        return _report_discarded_status_update(verb, caller.refusal)
+    _record_turn_start_or_end(home, caller, verb)
     if not caller.name:
-        return _report_discarded_update(verb, "no registry row for this session; stamp discarded")
+        return _report_discarded_status_update(verb, "no registry row for this session; stamp discarded")
     if isinstance(caller.registry_snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; stamp discarded")
     tool_call_id = os.environ.get(QUESTION_ID_VARIABLE, "")
@@ -95,18 +95,21 @@ def _update_session_status(home: CommHome, verb: StatusSubcommand, text: str | N
         home, os.environ, caller.name, asked=(tool_call_id and text) or "" if verb is StatusSubcommand.BLOCKED else None
     )
     if verb is StatusSubcommand.BLOCKED and tool_call_id:
-        scratch.write(
+        scratch.write_file(
             home, scratch.question_marker_name(tool_call_id)
         )  # lets the heartbeat after the answer find its question
     return _write_status_to_registry(home, caller.name, caller.row, verb, text)
 
 
-def _record_turn_boundary(home: CommHome, caller: SessionIdentity, verb: StatusSubcommand) -> None:
+def _record_turn_start_or_end(home: CommHome, caller: SessionIdentity, verb: StatusSubcommand) -> None:
     """Record a turn's start or end, even if the session is not registered yet, since it may register mid-turn."""
     if verb is StatusSubcommand.PROMPT:
         by_user = os.environ.get("COMM_STATUS_ORIGIN", "") == facts.USER
         turns.record_turn_start(
-            home, caller.self_file, scratch.session_key(os.environ), facts.USER if by_user else facts.MACHINE
+            home,
+            caller.self_file,
+            scratch.get_file_safe_session_id(os.environ),
+            facts.USER if by_user else facts.MACHINE,
         )
     elif verb is StatusSubcommand.STOP:
         turns.record_turn_end(home, caller.self_file)
@@ -117,7 +120,7 @@ def _update_terminal_status(home: CommHome, handle: str, verb: StatusSubcommand,
     if verb not in ROW_EVENTS:
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE takes only dialog and resumed, not {verb.value}")
         return ExitCode.USAGE
-    if not names.is_handle(handle):
+    if not names.is_valid_handle(handle):
         print_stderr(f"comm-status.sh: SOT_COMM_ROW_HANDLE: {names.format_invalid_handle_error(handle)}")
         return ExitCode.USAGE
     if ancestry.read_parent_program_name(home, home.procs.pid()) != "sotd":
@@ -141,10 +144,14 @@ def _write_status_to_registry(
     )
     if isinstance(result, RegistryWriteFailed):
         return report_failure(result.message)
-    return _report_discarded_update(verb, result.reason) if isinstance(result, UpdateDiscarded) else ExitCode.OK
+    return (
+        _report_discarded_status_update(verb, result.reason)
+        if isinstance(result, EntryUpdateDiscarded)
+        else ExitCode.OK
+    )
 
 
-def _report_discarded_update(verb: StatusSubcommand, reason: str) -> ExitCode:
+def _report_discarded_status_update(verb: StatusSubcommand, reason: str) -> ExitCode:
     if verb in EVENTS:
         return ExitCode.OK
     return report_failure(f"comm-status.sh: {reason}")

@@ -38,7 +38,7 @@ def parse_asciicast(data: bytes) -> tuple[int, int, list[RecordedEvent]]:
     size = f"{header.get('width', '?')}x{header.get('height', '?')}"
     if version == 3 and isinstance(term, dict):
         size = f"{term.get('cols', '?')}x{term.get('rows', '?')}"
-    columns, lines = _parse_size(location, size)
+    columns, lines = _parse_terminal_size(location, size)
     return (
         columns,
         lines,
@@ -82,11 +82,11 @@ def _parse_events(values: Iterator[tuple[str, Any]], *, relative: bool) -> Itera
         if kind == "o":
             data = decoder.decode(data.encode("utf-16-le", "surrogatepass"))
         elif kind == "r":
-            data = "{}x{}".format(*_parse_size(location, str(data)))
+            data = "{}x{}".format(*_parse_terminal_size(location, str(data)))
         yield timestamp, str(kind), str(data)
 
 
-def _parse_size(location: str, text: str) -> tuple[int, int]:
+def _parse_terminal_size(location: str, text: str) -> tuple[int, int]:
     match = re.fullmatch(r" *(\d{1,4})(?:\.0)? *[xX] *(\d{1,4})(?:\.0)? *", text)
     if not match or int(match[1]) not in _VALID_SIZES or int(match[2]) not in _VALID_SIZES:
         raise ValueError(

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.policy import UNSEEN, ScreenStillnessTracker, WakeAction
-from sot_tui.wake.prompt import InputBoxVerdict
+from sot_tui.wake.prompt import InputBoxAvailability
 
 if TYPE_CHECKING:
-    from sot_tui.wake.policy import TerminalObservation, TerminalWakeContext
+    from sot_tui.wake.policy import AgentStateForWakeDecision, TerminalObservation
 
 HOLD_SECS = 4.0
 """Seconds to wait for the screen to stop changing before leaving the attempt to the next tick."""
@@ -27,13 +27,13 @@ SENT_SECS = 1.5
 """Seconds within which Enter must clear the line from the input box. Otherwise a later tick retries Enter."""
 
 
-class WaitStep(NamedTuple):
+class WaitAndRecheckStep(NamedTuple):
     """A step in waking an agent: send nothing yet, and check its screen again shortly."""
 
     reason: str
 
 
-class TypeWakeLineStep(NamedTuple):
+class TypeNewMailNoticeStep(NamedTuple):
     """A step in waking an agent: type a line that says it has new mail.
 
     The line must not be typed if the screen has changed since `revision`.
@@ -48,17 +48,17 @@ class PressEnterStep(NamedTuple):
     revision: int
 
 
-class StopStep(NamedTuple):
+class EndWakeAttemptStep(NamedTuple):
     """The step that ends an attempt to wake an agent."""
 
     reason: str
     """Why the attempt stopped early. Empty if it succeeded."""
 
 
-WakeStep: TypeAlias = WaitStep | TypeWakeLineStep | PressEnterStep | StopStep
+WakeStep: TypeAlias = WaitAndRecheckStep | TypeNewMailNoticeStep | PressEnterStep | EndWakeAttemptStep
 
 
-class WakeAttemptGoal(Enum):
+class WakeAttemptMode(Enum):
     """What an attempt to wake an agent may send: the new-mail notice and Enter, or only Enter."""
 
     WAKE = "wake"
@@ -77,7 +77,7 @@ class WakeAttempt:
     """One attempt to wake an agent by typing the new-mail notice into its terminal and pressing Enter."""
 
     def __init__(
-        self, goal: WakeAttemptGoal, row: TerminalWakeContext, now: float, rest: ScreenStillnessTracker = UNSEEN
+        self, goal: WakeAttemptMode, row: AgentStateForWakeDecision, now: float, rest: ScreenStillnessTracker = UNSEEN
     ) -> None:
         """Start an attempt to wake an agent.
 
@@ -96,7 +96,7 @@ class WakeAttempt:
         self.found_free = False
         """Whether there was nothing to submit, because the input box was empty and idle."""
 
-    def next_step(self, observation: TerminalObservation, now: float) -> WakeStep:
+    def choose_next_step(self, observation: TerminalObservation, now: float) -> WakeStep:
         """Decide from the terminal's current state whether to wait, type, press Enter or stop.
 
         If the caller does not perform a returned typing or Enter step, it must call `roll_back_unperformed_step`.
@@ -110,38 +110,43 @@ class WakeAttempt:
         decision = policy.decide_wake(observation, self._row, now - self._stillness.since, now - self.rest.since)
         match decision.action:
             case WakeAction.NO if decision.retry_soon and now - self._started_at < HOLD_SECS:
-                return WaitStep(decision.reason)
+                return WaitAndRecheckStep(decision.reason)
             case WakeAction.NO:
-                return StopStep(decision.reason)
+                return EndWakeAttemptStep(decision.reason)
             case WakeAction.ENTER:
                 self._stage, self._sent_at = _WakeStage.SENT, now
                 return PressEnterStep(observation.screen.revision)
-            case WakeAction.TYPE if self._goal is WakeAttemptGoal.COMPLETE:
+            case WakeAction.TYPE if self._goal is WakeAttemptMode.COMPLETE:
                 self.found_free = True
-                return StopStep("the box does not hold the wake line")
+                return EndWakeAttemptStep("the box does not hold the wake line")
             case WakeAction.TYPE:
                 self._stage, self._typed_at, self.enter_pending = _WakeStage.TYPED, now, True
-                return TypeWakeLineStep(observation.screen.revision)
+                return TypeNewMailNoticeStep(observation.screen.revision)
 
     def _choose_step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
         prompt_state = prompt.read_claude_input_box_state(observation.screen)
         is_settled = not (observation.lag or observation.synchronizing or observation.queued)
         # If the user pressed a key after we typed, their text follows the line even if it is not visible yet.
         is_undisturbed = observation.user_idle_s is None or observation.user_idle_s > now - typed_at
-        if prompt_state.verdict is InputBoxVerdict.HOLDS and is_settled and is_undisturbed and not prompt_state.vim:
+        if (
+            prompt_state.verdict is InputBoxAvailability.HOLDS
+            and is_settled
+            and is_undisturbed
+            and not prompt_state.vim
+        ):
             self._stage, self._sent_at, self.enter_pending = _WakeStage.SENT, now, False
             return PressEnterStep(observation.screen.revision)
         if now - typed_at < CONFIRM_SECS:
-            return WaitStep("the line is not in the box yet")
-        return StopStep("the line was typed and is not alone in the box; Enter is owed")
+            return WaitAndRecheckStep("the line is not in the box yet")
+        return EndWakeAttemptStep("the line was typed and is not alone in the box; Enter is owed")
 
     def _choose_step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
-        if prompt.read_claude_input_box_state(observation.screen).verdict is not InputBoxVerdict.HOLDS:
-            return StopStep("")
+        if prompt.read_claude_input_box_state(observation.screen).verdict is not InputBoxAvailability.HOLDS:
+            return EndWakeAttemptStep("")
         if now - self._sent_at < SENT_SECS:
-            return WaitStep("the line is still in the box")
+            return WaitAndRecheckStep("the line is still in the box")
         self.enter_pending = True
-        return StopStep("Enter did not send the line; it is owed")
+        return EndWakeAttemptStep("Enter did not send the line; it is owed")
 
     def roll_back_unperformed_step(self) -> None:
         """Undo the state change of the last step, because the screen changed and the caller did not perform it."""

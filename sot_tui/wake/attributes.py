@@ -56,7 +56,7 @@ def apply_sgr_to_style(palette: CellPalette, style: CellStyle, params: str) -> C
     """Return the style that results from applying SGR parameters to `style`. Transitions are cached."""
     cached = style.transitions.get(params)  # compare with None: a style with no cells is falsy
     return (
-        palette.get_and_cache_style_after_sgr(style, params, apply_sgr(style.attributes, params))
+        palette.cache_sgr_style_transition(style, params, apply_sgr(style.attributes, params))
         if cached is None
         else cached
     )

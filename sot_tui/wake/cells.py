@@ -91,7 +91,7 @@ class CellStyle(dict[str, Cell]):
         self._palette = palette
 
     def __missing__(self, data: str) -> Cell:
-        self._palette.count_cached_cells(self)
+        self._palette.track_cache_size_and_evict(self)
         cell = self[data] = Cell._make((data, *self.attributes))
         return cell
 
@@ -109,9 +109,9 @@ class CellPalette:
         self._erased: dict[str, Cell] = {}
         self.plain = self.get_style(PLAIN)
 
-    def get_and_cache_style_after_sgr(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
+    def cache_sgr_style_transition(self, style: CellStyle, params: str, attributes: CellAttributes) -> CellStyle:
         """Return the shared style for `attributes`, and cache it as the result of applying SGR `params` to `style`."""
-        self.count_cached_cells(style)
+        self.track_cache_size_and_evict(style)
         target = style.transitions[params] = self.get_style(attributes)
         return target
 
@@ -122,10 +122,10 @@ class CellPalette:
         """
         attributes = (*style.attributes[:-1], address)
         if attributes not in self._styles:
-            self.count_cached_cells(style, 1 + len(address) // _CELL_BYTES)
+            self.track_cache_size_and_evict(style, 1 + len(address) // _CELL_BYTES)
         return self.get_style(attributes)
 
-    def count_cached_cells(self, style: CellStyle, cells: int = 1) -> None:
+    def track_cache_size_and_evict(self, style: CellStyle, cells: int = 1) -> None:
         """Add `cells` to the running count of cached screen cells, and clear the caches if it exceeds the limit."""
         self.cells_created += cells
         self._cached_cells += cells

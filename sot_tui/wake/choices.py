@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.doors.effects import DENY, classify_dialog_option_effect
 from sot_tui.wake import dialog
-from sot_tui.wake.dialog import OPTION, DialogFrame
+from sot_tui.wake.dialog import OPTION, DialogLines
 from sot_tui.wake.prompt import read_screen_lines
 
 if TYPE_CHECKING:
@@ -68,12 +68,12 @@ class ParsedDialog(NamedTuple):
         return tuple(classify_dialog_option_effect(self.kind, label) for label in self.labels[:_MAX_OPTIONS])
 
     @property
-    def refusal_option_index(self) -> int | None:
+    def deny_option_index(self) -> int | None:
         """The 0-based index of the option that declines and does nothing else, or None if Esc must be used instead."""
         noes = (
             choice
             for choice, effect in enumerate(self.option_effects)
-            if effect == DENY and not self.option_keeps_dialog_open(choice)
+            if effect == DENY and not self.does_option_keep_dialog_open(choice)
         )
         return next((choice for choice in noes if not _MORE_THAN_NO.search(self.labels[choice])), None)
 
@@ -82,7 +82,7 @@ class ParsedDialog(NamedTuple):
         """The number keys with which the user can choose an option."""
         return tuple(str(number) for number in range(1, min(len(self.labels), _MAX_OPTIONS) + 1))
 
-    def option_keeps_dialog_open(self, choice: int) -> bool:
+    def does_option_keep_dialog_open(self, choice: int) -> bool:
         """Return whether an option only toggles a checkbox or opens a text field, leaving the dialog open."""
         label = self.labels[choice]
         return self.space_ticks or bool(_TAKES_TEXT.match(label) or re.match(r"\[.\] ", label))
@@ -124,7 +124,7 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     )
 
 
-def _find_unframed_menu(texts: Sequence[str], columns: int) -> DialogFrame | None:
+def _find_unframed_menu(texts: Sequence[str], columns: int) -> DialogLines | None:
     """Find a numbered menu at the bottom of the screen, including the text above it up to a horizontal rule."""
     lines = dialog.strip_trailing_blank_lines(texts)
     options = [(row, match) for row, line in enumerate(lines) if (match := OPTION.match(line))]
@@ -132,7 +132,7 @@ def _find_unframed_menu(texts: Sequence[str], columns: int) -> DialogFrame | Non
     if dialog.has_input_box(lines, columns) or not any(match["mark"] == "❯" for row, match in options if row >= first):
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
-    return DialogFrame(
+    return DialogLines(
         tuple(lines[top:]), first - top, has_menu=True, partial=top == 0 and len(lines) >= len(texts) - 1
     )
 

@@ -72,7 +72,7 @@ class DialogDebouncer(NamedTuple):
         return DialogDebouncer(seen if seen == self.last else self.settled, seen)
 
 
-class DialogFrame(NamedTuple):
+class DialogLines(NamedTuple):
     """A dialog's lines, and the position of its first option."""
 
     lines: tuple[str, ...]
@@ -138,7 +138,7 @@ def detect_dialog(screen: ScreenSnapshot) -> OpenDialog | None:
     return OpenDialog(kind, _extract_dialog_title(kind, frame))
 
 
-def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogFrame | None:
+def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogLines | None:
     """Find a framed, interactive dialog at the bottom of the screen."""
     lines = strip_trailing_blank_lines(lines)
     if (
@@ -172,7 +172,7 @@ def has_input_box(lines: Sequence[str], columns: int) -> bool:
     )
 
 
-def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogFrame | None:
+def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogLines | None:
     """Find a dialog that extends from a horizontal rule to the bottom of the screen (Claude Code)."""
     end = len(lines)
     rules = [row for row in range(end) if is_horizontal_rule(lines[row], columns) or lines[row] == "▔" * columns]
@@ -181,7 +181,7 @@ def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogFram
         if not rules or not _KEY_HINTS.search(join_last_paragraph(lines)):
             return None
         inside = tuple(lines[rules[-1] + 1 : end])
-        return DialogFrame(inside, len(inside), has_menu=False)
+        return DialogLines(inside, len(inside), has_menu=False)
     first = _find_first_option(lines, marked)
     above = [row for row in rules if row < first]
     top = above[-1] + 1 if above else 0
@@ -192,11 +192,11 @@ def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogFram
     hints = [line for line in lines[last + 1 : end] if line]
     if (
         not any(_HINT.search(line) for line in lines[last:end])
-        or sum(map(_is_outside_option_indent, hints)) > _HINT_LINES
+        or sum(map(_is_indented_less_than_option_text, hints)) > _HINT_LINES
     ):
         return None
     count = sum(_is_option_line(lines, row, marked) for row in range(first, end))
-    return DialogFrame(inside, first - top, has_menu=count > 1, partial=not above)
+    return DialogLines(inside, first - top, has_menu=count > 1, partial=not above)
 
 
 def join_last_paragraph(lines: Sequence[str]) -> str:
@@ -233,12 +233,12 @@ def _find_first_option(lines: Sequence[str], marked: int) -> int:
     return marked
 
 
-def _is_outside_option_indent(line: str) -> bool:
+def _is_indented_less_than_option_text(line: str) -> bool:
     """Return whether a line below the last option is indented too little to be part of that option."""
     return len(line) - len(line.lstrip(" ")) < _OPENING
 
 
-def classify_dialog(frame: DialogFrame) -> DialogKind | None:
+def classify_dialog(frame: DialogLines) -> DialogKind | None:
     """Determine a dialog's kind from its text. Returns None for a menu that asks no question."""
     texts = [line.strip(" ") for line in frame.lines if line.strip(" ╌")]
     for kind, pattern, heading_only in _KIND_PATTERNS:
@@ -257,11 +257,11 @@ def is_startup_dialog(lines: tuple[str, ...]) -> bool:
 
     That includes any dialog of an unknown kind, such as an offer to update.
     """
-    kind = classify_dialog(DialogFrame(lines, len(lines), has_menu=True))
+    kind = classify_dialog(DialogLines(lines, len(lines), has_menu=True))
     return kind not in {DialogKind.PERMISSION, DialogKind.QUESTION, DialogKind.PLAN, DialogKind.LIMIT}
 
 
-def _extract_dialog_title(kind: DialogKind, frame: DialogFrame) -> str:
+def _extract_dialog_title(kind: DialogKind, frame: DialogLines) -> str:
     """Return a dialog's title: its heading, or its question if that is more informative."""
     above = [text for line in frame.lines[: frame.options] if (text := line.strip(" ╌"))]
     heading = next((text for text in above if not _TABS.match(text)), "")
@@ -283,7 +283,7 @@ def _is_question_line(text: str) -> bool:
     return text.removesuffix(" (select all that apply)").endswith("?") and not text.startswith("Reason:")
 
 
-def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogFrame | None:
+def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogLines | None:
     """Find an unframed dialog below the transcript, whose entries start at the left edge (Codex)."""
     marked = next((row for row in reversed(range(len(lines))) if _CODEX_MARKED.match(lines[row])), None)
     if marked is None or not _CODEX_ENDS.search(join_last_paragraph(lines)):
@@ -298,7 +298,7 @@ def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogFrame | None:
     )
 
 
-def _find_dialog_in_box(lines: Sequence[str]) -> DialogFrame | None:
+def _find_dialog_in_box(lines: Sequence[str]) -> DialogLines | None:
     """Find a dialog drawn in a box at the bottom of the screen (Gemini CLI, Copilot CLI)."""
     left = lines[-1].find("╰")
     if left < 0 or lines[-1][:left].strip():
@@ -312,7 +312,7 @@ def _find_dialog_in_box(lines: Sequence[str]) -> DialogFrame | None:
     return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
 
 
-def _find_dialog_with_left_border(lines: Sequence[str]) -> DialogFrame | None:
+def _find_dialog_with_left_border(lines: Sequence[str]) -> DialogLines | None:
     """Find a dialog drawn next to a vertical bar at the bottom of the screen (opencode)."""
     top = len(lines)
     while top > 0 and lines[top - 1].lstrip().startswith("┃"):
@@ -323,9 +323,9 @@ def _find_dialog_with_left_border(lines: Sequence[str]) -> DialogFrame | None:
     if "ctrl+f " not in inside[-1]:
         return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
     # A permission dialog is answered with buttons, so any numbered lines in it belong to the command.
-    return DialogFrame(tuple(inside), len(inside), has_menu=True, partial=top <= 1 or len(lines) - top >= _BAR_LINES)
+    return DialogLines(tuple(inside), len(inside), has_menu=True, partial=top <= 1 or len(lines) - top >= _BAR_LINES)
 
 
-def _build_numbered_dialog_frame(inside: Sequence[str]) -> DialogFrame:
+def _build_numbered_dialog_frame(inside: Sequence[str]) -> DialogLines:
     firsts = (row for row, line in enumerate(inside) if (match := OPTION.match(line)) and match["number"] == "1")
-    return DialogFrame(tuple(inside), max(firsts, default=len(inside)), has_menu=True)
+    return DialogLines(tuple(inside), max(firsts, default=len(inside)), has_menu=True)

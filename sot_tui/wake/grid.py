@@ -228,7 +228,7 @@ class ScreenGrid(CursorMovements):
             return False
         if len(last.data) >= _MAX_CELL_CODE_POINTS:
             return is_zero_width
-        self.palette.count_cached_cells(self.style)
+        self.palette.track_cache_size_and_evict(self.style)
         row.cells[x] = last._replace(data=last.data + char)
         row.frozen = None
         return True
@@ -287,7 +287,7 @@ class ScreenGrid(CursorMovements):
         if NEWLINE in self.modes:
             self.cursor.x = 0
 
-    def next_line(self) -> None:
+    def move_to_start_of_next_line(self) -> None:
         """Move the cursor to the start of the next row (NEL)."""
         self.index()
         self.cursor.x = 0
@@ -482,7 +482,7 @@ class ScreenGrid(CursorMovements):
         """Switch to a blank alternate screen, or back to the main screen as it was left (modes 47, 1047, 1049)."""
         if to_alternate and self.main_rows is None:
             if with_cursor:
-                self._main_cursor = self._capture_cursor()
+                self._main_cursor = self._snapshot_cursor_state()
             self.main_rows, self._main_y = self.rows, self.cursor.y
             self.rows = self._create_blank_rows(self.lines, BLANK)
         elif not to_alternate:
@@ -492,7 +492,7 @@ class ScreenGrid(CursorMovements):
                 self.rows, self.main_rows = self.main_rows, None
                 self._cancel_pending_wrap()
 
-    def clear_and_home(self) -> None:
+    def clear_screen_and_home_cursor(self) -> None:
         """Erase the screen and home the cursor, as DECCOLM does, but without changing the width."""
         self._erase_rows(range(self.lines))
         self.cursor_position()

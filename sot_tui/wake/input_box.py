@@ -97,8 +97,8 @@ def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: 
     if not shown:
         return False
     expected, parts = (
-        _normalize_for_comparison(text),
-        [_normalize_for_comparison(part) for part in re.split(style.collapsed, shown)],
+        _normalize_text_to_match_screen(text),
+        [_normalize_text_to_match_screen(part) for part in re.split(style.collapsed, shown)],
     )
     may_scroll = "\n" in text or 2 * len(text) > box.right - box.left
     if len(parts) == 1:
@@ -117,8 +117,10 @@ def is_text_gone_from_input_box(screen: ScreenSnapshot, style: InputBoxStyle, te
     if box is None or _is_input_box_empty(screen, style, box):
         return True
     shown = "".join("".join(_read_input_box_lines(screen, style, box)).split())
-    start = _normalize_for_comparison(shown)[:20]
-    is_ours = len(start) >= min(20, len(_normalize_for_comparison(text))) and start in _normalize_for_comparison(text)
+    start = _normalize_text_to_match_screen(shown)[:20]
+    is_ours = len(start) >= min(
+        20, len(_normalize_text_to_match_screen(text))
+    ) and start in _normalize_text_to_match_screen(text)
     return not (is_ours or input_box_contains_only(screen, style, text) or re.search(style.collapsed, shown))
 
 
@@ -268,7 +270,7 @@ def _cells_to_text(cells: Sequence[Cell]) -> str:
     return "".join(cell.data for cell in cells)
 
 
-def _normalize_for_comparison(text: str) -> str:
+def _normalize_text_to_match_screen(text: str) -> str:
     """Reduce text to the characters that every agent displays unchanged, for comparing with the screen.
 
     Spaces, emoji, accents and right-to-left text are removed.

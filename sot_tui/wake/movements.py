@@ -115,7 +115,7 @@ class CursorMovements(Screen):
             following = [stop for stop in self.tabstops if cursor.x < stop < self.columns]
             cursor.x = min(following, default=self.columns - 1)
 
-    def tab_back(self, count: int) -> None:
+    def move_to_previous_tab_stop(self, count: int) -> None:
         """Move the cursor back by `count` tab stops (CBT)."""
         cursor = self.cursor
         stops = sorted(stop for stop in self.tabstops if stop < min(cursor.x, self.columns - 1))
@@ -128,9 +128,9 @@ class CursorMovements(Screen):
 
     def save_cursor(self) -> None:
         """Save the cursor's position, style and character sets (DECSC)."""
-        self._saved = self._capture_cursor()
+        self._saved = self._snapshot_cursor_state()
 
-    def _capture_cursor(self) -> SavedCursor:
+    def _snapshot_cursor_state(self) -> SavedCursor:
         first, second = self._line_drawing
         return SavedCursor(
             self.cursor.x, self.cursor.y, self.style, (first, second), self._shifted, ORIGIN in self.modes

@@ -15,10 +15,10 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog, terminal_status
-from sot_tui.fleet.evidence import derive_main_turn_state
+from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
-from sot_tui.wake.prompt import InputBoxState, InputBoxVerdict
+from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
 
 if TYPE_CHECKING:
     from sot_tui.agents.report import StatusReport
@@ -71,7 +71,7 @@ class WakeDecision(NamedTuple):
 
     action: WakeAction
     reason: str = ""
-    prompt: InputBoxState = InputBoxState(InputBoxVerdict.REFUSED)
+    prompt: InputBoxState = InputBoxState(InputBoxAvailability.REFUSED)
     retry_soon: bool = False
     """Whether the same screen would be accepted after a short wait."""
 
@@ -92,7 +92,7 @@ class TerminalObservation(NamedTuple):
     """The status that the agent has reported to the terminal. If None, it is taken from `screen`."""
 
 
-class TerminalWakeContext(NamedTuple):
+class AgentStateForWakeDecision(NamedTuple):
     """The state of an agent and its terminal, apart from the screen, that decides whether the agent may be woken."""
 
     agent: str = catalog.DEFAULT.key
@@ -114,7 +114,7 @@ class ScreenStillnessTracker(NamedTuple):
 
     def observe_screen(self, screen: ScreenSnapshot, now: float) -> ScreenStillnessTracker:
         """Return this tracker, or a new one that starts at `now` if the screen has changed."""
-        part = extract_region_that_must_be_still(screen)
+        part = get_screen_region_watched_for_changes(screen)
         return self if part == self.part else ScreenStillnessTracker(part, now)
 
 
@@ -130,7 +130,7 @@ VIM = "vim mode: never typed into"
 WORKING = "a turn is at work"
 
 
-def extract_region_that_must_be_still(screen: ScreenSnapshot) -> object:
+def get_screen_region_watched_for_changes(screen: ScreenSnapshot) -> object:
     """Return the part of a screen that must be unchanged before typing.
 
     That is the cursor and the rows down to the input box's lower border, or all rows if there is no box.
@@ -140,7 +140,7 @@ def extract_region_that_must_be_still(screen: ScreenSnapshot) -> object:
     return (screen.columns, screen.cursor_x, screen.cursor_y, rows)
 
 
-def why_typing_is_forbidden(row: TerminalWakeContext) -> str:
+def why_typing_is_forbidden(row: AgentStateForWakeDecision) -> str:
     """Return why an agent's terminal must not be typed into, whatever its screen shows, or ""."""
     if not catalog.get_agent_definition(row.agent).woken:
         return f"{row.agent}: never typed into"
@@ -152,7 +152,7 @@ def why_typing_is_forbidden(row: TerminalWakeContext) -> str:
 
 
 def find_sign_of_running_turn(
-    observation: TerminalObservation, row: TerminalWakeContext, prompt_state: InputBoxState, rest_s: float
+    observation: TerminalObservation, row: AgentStateForWakeDecision, prompt_state: InputBoxState, rest_s: float
 ) -> str:
     """Return a sign that the agent is still working although its input box looks idle, or "" if there is none."""
     screen, box = observation.screen, prompt_state.box
@@ -162,11 +162,9 @@ def find_sign_of_running_turn(
         drawn = _find_busy_indicator(screen, box)
         if drawn:
             return drawn
-    state = derive_main_turn_state(
+    state = derive_state_ignoring_background_tasks(
         observation.report
-        or terminal_status.derive_report_from_terminal_status(
-            terminal_status.terminal_status_from_screen(screen.status)
-        )
+        or terminal_status.terminal_status_to_status_report(terminal_status.terminal_status_from_screen(screen.status))
     )
     if state is State.BLOCKED:
         return "status report: blocked"
@@ -205,7 +203,7 @@ def has_background_agents(observation: TerminalObservation, prompt_state: InputB
 
 
 def decide_wake(
-    observation: TerminalObservation, row: TerminalWakeContext, still_s: float, rest_s: float = 0.0
+    observation: TerminalObservation, row: AgentStateForWakeDecision, still_s: float, rest_s: float = 0.0
 ) -> WakeDecision:
     """Decide what may be typed into the terminal of an agent that has unread mail.
 
@@ -225,7 +223,7 @@ def decide_wake(
         return build_do_not_wake_decision(VIM)
     if observation.lag or observation.synchronizing:
         return build_do_not_wake_decision(SCREEN_LAGGING, waits=True)
-    if prompt_state.verdict is InputBoxVerdict.REFUSED:
+    if prompt_state.verdict is InputBoxAvailability.REFUSED:
         is_open = prompt_state.box is None and (row.dialog or dialog.detect_dialog(observation.screen) is not None)
         return build_do_not_wake_decision(DIALOG_OPEN if is_open else prompt_state.reason)
     work = find_sign_of_running_turn(observation, row, prompt_state, max(still_s, rest_s))
@@ -238,7 +236,7 @@ def decide_wake(
     if still_s < STILL_SECS:
         return build_do_not_wake_decision(SCREEN_CHANGING, waits=True)
     return WakeDecision(
-        WakeAction.TYPE if prompt_state.verdict is InputBoxVerdict.FREE else WakeAction.ENTER, "", prompt_state
+        WakeAction.TYPE if prompt_state.verdict is InputBoxAvailability.FREE else WakeAction.ENTER, "", prompt_state
     )
 
 
@@ -270,7 +268,9 @@ class ScheduledWakeAction(Enum):
     """Only press Enter, once the input box contains exactly the wake line."""
 
 
-def next_wake_action(unread: int, newest: int, last_wake: LastWakeRecord | None, now: float) -> ScheduledWakeAction:
+def choose_next_wake_action(
+    unread: int, newest: int, last_wake: LastWakeRecord | None, now: float
+) -> ScheduledWakeAction:
     """Decide the next step in telling an agent about its `unread` messages by typing a new-mail notice.
 
     `newest` is the inbox line number of the newest message. If a notice was typed but not submitted, the next step is

@@ -51,7 +51,7 @@ _OTHER_AGENT = re.compile(r"Message @\S")
 """The start of the hint in another agent's input box."""
 
 
-class InputBoxVerdict(Enum):
+class InputBoxAvailability(Enum):
     """Whether an agent's input box is empty, holds the new-mail notice that sot-tui types, or neither.
 
     The value is what `sot-tui screen` prints.
@@ -75,7 +75,7 @@ class InputBoxPosition(NamedTuple):
 class InputBoxState(NamedTuple):
     """What one screen shows about an agent's input box, including whether it is free to type into."""
 
-    verdict: InputBoxVerdict
+    verdict: InputBoxAvailability
     reason: str = ""
     """Why the prompt is not free. Empty if it is."""
     box: InputBoxPosition | None = None
@@ -102,26 +102,26 @@ def read_claude_input_box_state(screen: ScreenSnapshot, wake_line: str = WAKE_LI
     lines = read_screen_lines(screen)
     box = _find_claude_input_box(screen, lines)
     if box is None:
-        return InputBoxState(InputBoxVerdict.REFUSED, _explain_missing_input_box(screen, lines))
+        return InputBoxState(InputBoxAvailability.REFUSED, _explain_missing_input_box(screen, lines))
     vim = any(_VIM.search(line) for line in lines[box.lower + 1 :])
-    refused = _why_box_layout_forbids_typing(screen, lines, box) or (VIM_MODE if vim else "")
+    refused = _find_layout_reason_not_to_type(screen, lines, box) or (VIM_MODE if vim else "")
     if refused:
-        return InputBoxState(InputBoxVerdict.REFUSED, refused, box, vim)
+        return InputBoxState(InputBoxAvailability.REFUSED, refused, box, vim)
     content = _read_input_box_text(screen, box)
     if content == wake_line:
         if not _is_cursor_at_end(screen, box):
-            return InputBoxState(InputBoxVerdict.REFUSED, NOT_AT_THE_END, box)
-        return InputBoxState(InputBoxVerdict.HOLDS, f"it holds {wake_line}", box)
+            return InputBoxState(InputBoxAvailability.REFUSED, NOT_AT_THE_END, box)
+        return InputBoxState(InputBoxAvailability.HOLDS, f"it holds {wake_line}", box)
     shown = "".join(cell.data for cell in screen.rows[box.upper + 1])
     if _PLACEHOLDER.search(shown):
-        return InputBoxState(InputBoxVerdict.REFUSED, PASTED, box)
+        return InputBoxState(InputBoxAvailability.REFUSED, PASTED, box)
     if _OTHER_AGENT.search(shown):
-        return InputBoxState(InputBoxVerdict.REFUSED, ANOTHER_AGENT, box)
+        return InputBoxState(InputBoxAvailability.REFUSED, ANOTHER_AGENT, box)
     if content:  # a multi-row box never reads as empty, so an empty first row is not a free prompt
-        return InputBoxState(InputBoxVerdict.REFUSED, DRAFT, box)
+        return InputBoxState(InputBoxAvailability.REFUSED, DRAFT, box)
     if not box.glyph + 1 <= screen.cursor_x <= box.glyph + 2:
-        return InputBoxState(InputBoxVerdict.REFUSED, CURSOR_ELSEWHERE, box)
-    return InputBoxState(InputBoxVerdict.FREE, "", box)
+        return InputBoxState(InputBoxAvailability.REFUSED, CURSOR_ELSEWHERE, box)
+    return InputBoxState(InputBoxAvailability.FREE, "", box)
 
 
 def read_codex_input_box_state(screen: ScreenSnapshot) -> InputBoxState:
@@ -130,16 +130,16 @@ def read_codex_input_box_state(screen: ScreenSnapshot) -> InputBoxState:
     cursor_row = screen.cursor_y
     line = lines[cursor_row]
     if not line.startswith(f"{CODEX_GLYPH} ") and line != CODEX_GLYPH:
-        return InputBoxState(InputBoxVerdict.REFUSED, NO_GLYPH)
+        return InputBoxState(InputBoxAvailability.REFUSED, NO_GLYPH)
     content = text_without_dim_chars(screen.rows[cursor_row][2:]).rstrip(" ")
     if content == WAKE_LINE and screen.cursor_x == 2 + len(WAKE_LINE):
-        return InputBoxState(InputBoxVerdict.HOLDS, f"it holds {WAKE_LINE}")
+        return InputBoxState(InputBoxAvailability.HOLDS, f"it holds {WAKE_LINE}")
     below = screen.rows[cursor_row + 1] if cursor_row + 1 < screen.lines else ()
     if content or text_without_dim_chars(below).strip(" "):
-        return InputBoxState(InputBoxVerdict.REFUSED, DRAFT)
+        return InputBoxState(InputBoxAvailability.REFUSED, DRAFT)
     if screen.cursor_x != 2 or not screen.cursor_visible:
-        return InputBoxState(InputBoxVerdict.REFUSED, CURSOR_ELSEWHERE)
-    return InputBoxState(InputBoxVerdict.FREE)
+        return InputBoxState(InputBoxAvailability.REFUSED, CURSOR_ELSEWHERE)
+    return InputBoxState(InputBoxAvailability.FREE)
 
 
 _line_cache: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
@@ -223,7 +223,7 @@ def _explain_missing_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> 
     return NO_BOX
 
 
-def _why_box_layout_forbids_typing(screen: ScreenSnapshot, lines: Sequence[str], box: InputBoxPosition) -> str:
+def _find_layout_reason_not_to_type(screen: ScreenSnapshot, lines: Sequence[str], box: InputBoxPosition) -> str:
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
     if any(_MORE.search(lines[row]) for row in (box.upper, box.lower)):
         return SCROLLED

@@ -14,8 +14,8 @@ from sot_tui.agents import catalog, codex, copilot, terminal_status
 from sot_tui.agents.report import NO_REPORT
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
-from sot_tui.wake.policy import ScreenStillnessTracker, TerminalObservation, TerminalWakeContext
-from sot_tui.wake.prompt import InputBoxVerdict
+from sot_tui.wake.policy import AgentStateForWakeDecision, ScreenStillnessTracker, TerminalObservation
+from sot_tui.wake.prompt import InputBoxAvailability
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class ReplaySnapshot(NamedTuple):
     waiting: OpenDialog | None
     decision: WakeDecision
     """What the wake policy would do if there were unread mail."""
-    verdict: evidence.DerivedState
+    verdict: evidence.DerivedAgentState
     """The state that the agent list would show for a row that has not joined."""
 
 
@@ -73,8 +73,8 @@ class RecordingPlayer:
                     terminal_status.update_terminal_status(self._signs, report_kind, text, at),
                 )
                 if (
-                    terminal_status.derive_report_from_terminal_status(previous).is_blocked
-                    and not terminal_status.derive_report_from_terminal_status(self._signs).is_blocked
+                    terminal_status.terminal_status_to_status_report(previous).is_blocked
+                    and not terminal_status.terminal_status_to_status_report(self._signs).is_blocked
                 ):
                     self._answered_at = at
                 self._table = catalog.find_agent_by_app_name(self._signs.report.app) or self._table
@@ -90,14 +90,16 @@ class RecordingPlayer:
         screen = self._terminal.snapshot(at)
         self._stillness = self._stillness.observe_screen(screen, at)
         report, waiting = (
-            terminal_status.derive_report_from_terminal_status(self._signs, _ANY_AGENT),
+            terminal_status.terminal_status_to_status_report(self._signs, _ANY_AGENT),
             dialog.detect_dialog(screen),
         )
         user_idle_s = None if self._last_key_at is None else at - self._last_key_at
         observation = TerminalObservation(
             screen, synchronizing=self._terminal.is_in_synchronized_update(at), user_idle_s=user_idle_s, report=report
         )
-        decision = policy.decide_wake(observation, TerminalWakeContext(self._table.key), at - self._stillness.since)
+        decision = policy.decide_wake(
+            observation, AgentStateForWakeDecision(self._table.key), at - self._stillness.since
+        )
         prompt_state = prompt.read_codex_input_box_state(screen) if self._table is codex.TABLE else decision.prompt
         screen_report = (
             waiting.to_status_report(at) if waiting and at - self._answered_at >= dialog.RECHECK_SECS else NO_REPORT
@@ -108,7 +110,7 @@ class RecordingPlayer:
             prompt_state,
             waiting,
             decision,
-            evidence.derive_agent_state(evidence.StateInputs(report=report, screen=screen_report), at),
+            evidence.derive_agent_state(evidence.AgentStateInputs(report=report, screen=screen_report), at),
         )
 
 
@@ -124,7 +126,9 @@ def snapshot_as_json(snapshot: ReplaySnapshot) -> dict[str, object]:
     """Return a replay snapshot as the JSON that `sot-tui screen` prints."""
     screen = snapshot.screen
     waiting = snapshot.waiting
-    reason = snapshot.prompt.reason if snapshot.prompt.verdict is InputBoxVerdict.REFUSED else snapshot.decision.reason
+    reason = (
+        snapshot.prompt.reason if snapshot.prompt.verdict is InputBoxAvailability.REFUSED else snapshot.decision.reason
+    )
     return {
         "at": round(snapshot.at, 6),
         "state": snapshot.verdict.state.value,

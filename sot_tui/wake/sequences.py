@@ -121,7 +121,7 @@ class SequenceInterpreter:
                 for params in parts[1::2]:
                     self._apply_sgr(params)
                 continue
-            grid.next_line()
+            grid.move_to_start_of_next_line()
             for index, part in enumerate(parts):
                 (self._apply_sgr if index % 2 else grid.draw)(part)
 
@@ -157,7 +157,7 @@ class SequenceInterpreter:
         elif number == "52":
             self._copy = passthrough.parse_clipboard_write(text) or self._copy
         elif number == "7501":
-            self._handle_status_report(text, end)
+            self._record_program_status_report(text, end)
         elif number == "9" and text.startswith("4;"):
             self._reports.append((PROGRESS, text[2:3]))
         elif number in _COLOR_REPLIES and text == "?":
@@ -183,7 +183,7 @@ class SequenceInterpreter:
             "=": lambda: grid.modes.add(KEYPAD),
             ">": lambda: grid.modes.discard(KEYPAD),
             "D": grid.index,
-            "E": grid.next_line,
+            "E": grid.move_to_start_of_next_line,
             "H": grid.set_tab_stop,
             "M": grid.reverse_index,
             "Z": self._reply_device_attributes,
@@ -206,7 +206,7 @@ class SequenceInterpreter:
             "S": grid.scroll_up,
             "T": grid.scroll_down,
             "X": grid.erase_characters,
-            "Z": grid.tab_back,
+            "Z": grid.move_to_previous_tab_stop,
             "`": grid.cursor_to_column,
             "a": grid.cursor_forward,
             "b": self._repeat_last_char,
@@ -333,7 +333,7 @@ class SequenceInterpreter:
             (grid.modes.add if is_on else grid.modes.discard)(number)
             grid.cursor_position()
         elif number == 3:
-            grid.clear_and_home()
+            grid.clear_screen_and_home_cursor()
 
     def _set_synchronized_output(self, *, is_on: bool) -> None:
         if not is_on:
@@ -375,7 +375,7 @@ class SequenceInterpreter:
         elif operation == 23 and self._titles:
             self._set_title("2", self._titles.pop())
 
-    def _handle_status_report(self, text: str, end: str) -> None:
+    def _record_program_status_report(self, text: str, end: str) -> None:
         if text == "?":
             # Echoing the query tells the program that status reports are supported.
             self._queue_reply(f"\x1b]7501;?{_choose_osc_reply_terminator(end)}")

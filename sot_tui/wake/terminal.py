@@ -74,7 +74,7 @@ class TerminalEmulator(SequenceInterpreter):
         self._chunk_ends_frame = data.endswith(b"\x1b[?2026l")
         self._tokenizer.feed(data)
 
-    def is_drawing_only_output(self, data: bytes) -> bool:
+    def has_only_drawing_sequences(self, data: bytes) -> bool:
         """Return whether the output in `data` would only draw on the screen if it were processed next.
 
         That excludes terminal queries, title or status reports, and unfinished escape sequences.
@@ -90,7 +90,7 @@ class TerminalEmulator(SequenceInterpreter):
     # -- called by readers of the screen -------------------------------------------------------------------------------
 
     @property
-    def revision(self) -> int:
+    def screen_revision(self) -> int:
         """A number that increases whenever the visible screen changes."""
         if self._is_dirty and self._frame_started_at is None:
             self._update_snapshot()
@@ -131,7 +131,7 @@ class TerminalEmulator(SequenceInterpreter):
             rows.append(tuple(row.cells))
         return rows
 
-    def count_wrapped_cells_per_history_row(self, start: int, stop: int) -> list[int]:
+    def list_history_row_wrap_widths(self, start: int, stop: int) -> list[int]:
         """Return, for each scrollback row from `start` to `stop`, how many cells it filled before wrapping.
 
         The count is 0 for a row that did not wrap, or that is wider than the screen's current width.

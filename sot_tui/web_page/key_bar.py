@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from sot_tui.engine.rows.keys import encode_key
-from sot_tui.engine.rows.terminal_values import InputModes, KeyPress
+from sot_tui.engine.rows.terminal_values import KeyPress, TerminalInputModes
 from sot_tui.keys import table
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.settings import load_keymap
@@ -50,5 +50,5 @@ def render_key_bar(config: Config) -> str:
 
 
 def _render_button(key: KeyPress, label: str, caption: str = "") -> str:
-    sequence = quote(encode_key(key, InputModes()) or b"")  # HTML would turn a carriage return into a line feed
+    sequence = quote(encode_key(key, TerminalInputModes()) or b"")  # HTML would turn a carriage return into a line feed
     return f'<button type="button" data-sends="{sequence}">{escape(label)}<small>{caption}</small></button>'

@@ -76,7 +76,7 @@ class DaemonResponse(NamedTuple):
     payload: dict[str, Any]
 
     @property
-    def error(self) -> str:
+    def error_message(self) -> str:
         """The daemon's error message, or "" if it did not refuse."""
         error = self.payload.get("error")
         if error is None:
@@ -229,8 +229,8 @@ def _read_until_response(frames: Iterator[DaemonFrame], op: str) -> DaemonRespon
             answer = DaemonResponse(frame.payload)
             if frame.op == op:
                 return answer
-            if frame.op == "hello" and answer.error:
-                refused = NoResponse(f"hello refused: {answer.error}")
+            if frame.op == "hello" and answer.error_message:
+                refused = NoResponse(f"hello refused: {answer.error_message}")
                 if answer.error_code != "protocol_mismatch":
                     break
     except OSError:
@@ -272,7 +272,9 @@ def describe_response_error(answer: DaemonResponse | NoResponse) -> str:
     """Return an error message for a response, or "" if the daemon explicitly confirmed success."""
     if isinstance(answer, NoResponse):
         return answer.reason
-    return answer.error or ("" if answer.payload.get("ok") is True else describe_unexpected_response(answer.payload))
+    return answer.error_message or (
+        "" if answer.payload.get("ok") is True else describe_unexpected_response(answer.payload)
+    )
 
 
 def describe_unexpected_response(payload: object) -> str:
@@ -317,7 +319,11 @@ def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport 
 
 def format_advice_if_engine_suspended(pid: int) -> str | None:
     """Return advice for the user if the engine's process is suspended and cannot respond, otherwise None."""
-    return f"its process {pid} is stopped; resume it with: kill -CONT {pid}" if processes.is_stopped(pid) else None
+    return (
+        f"its process {pid} is stopped; resume it with: kill -CONT {pid}"
+        if processes.is_stopped_by_signal(pid)
+        else None
+    )
 
 
 class _SocketTransport:
@@ -399,12 +405,12 @@ class _SshTransport:
         unsent, target = memoryview(data), self._get_pipe_descriptor(0)
         os.set_blocking(target, False)
         while unsent:
-            self._wait_until_ready(target, deadline - self._clock.monotonic(), writing=True)
+            self._wait_until_pipe_is_ready(target, deadline - self._clock.monotonic(), writing=True)
             with suppress(BlockingIOError):
                 unsent = unsent[os.write(target, unsent) :]
 
     def receive(self, seconds: float) -> bytes:
-        self._wait_until_ready(self._get_pipe_descriptor(1), seconds, writing=False)
+        self._wait_until_pipe_is_ready(self._get_pipe_descriptor(1), seconds, writing=False)
         return os.read(self._get_pipe_descriptor(1), _CHUNK)
 
     def close(self) -> str:
@@ -424,7 +430,7 @@ class _SshTransport:
         return -1 if pipe is None else pipe.fileno()
 
     @staticmethod
-    def _wait_until_ready(descriptor: int, seconds: float, *, writing: bool) -> None:
+    def _wait_until_pipe_is_ready(descriptor: int, seconds: float, *, writing: bool) -> None:
         import select  # noqa: PLC0415  (only needed for ssh)
 
         watched = ([], [descriptor]) if writing else ([descriptor], [])

@@ -59,7 +59,7 @@ class DaemonLockUnavailable(NamedTuple):
     """The cause, and how the user can fix it."""
 
 
-def try_acquire(
+def try_acquire_daemon_lock(
     home: CommHome, environ: Mapping[str, str], process_kind: str = "dashboard"
 ) -> HeldDaemonLock | DaemonLockHolder | DaemonLockUnavailable:
     """Try once to acquire the daemon lock, without blocking. `process_kind` is recorded in the lock file."""
@@ -70,7 +70,9 @@ def try_acquire(
             f"{paths.daemon_state_folder(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
             "set XDG_STATE_HOME to a folder on this machine's own disk"
         )
-    record = f"{home.procs.pid()}\n{home.path}\n{process_kind}\n{about.version()}\n{about.read_commit_time()}\n"
+    record = (
+        f"{home.procs.pid()}\n{home.path}\n{process_kind}\n{about.get_package_version()}\n{about.read_commit_time()}\n"
+    )
     try:
         paths.make_daemon_state_folder(home.disk, environ)
         descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT)
@@ -94,13 +96,13 @@ def try_acquire(
         return HeldDaemonLock(descriptor)
 
 
-def release(home: CommHome, held: HeldDaemonLock) -> None:
+def release_daemon_lock(home: CommHome, held: HeldDaemonLock) -> None:
     if held.proof is not None:
         posix_lock.release_lock(held.proof)
     _close_quietly(home, held.descriptor)
 
 
-def is_lock_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDaemonLock) -> bool:
+def is_daemon_lock_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDaemonLock) -> bool:
     """Return whether a held lock still excludes other engines. False once its file is deleted or replaced."""
     try:
         ours, on_disk = home.disk.fstat(held.descriptor), home.disk.stat(paths.daemon_lock_path(environ))
@@ -111,7 +113,7 @@ def is_lock_still_valid(home: CommHome, environ: Mapping[str, str], held: HeldDa
     return (ours.st_dev, ours.st_ino) == (on_disk.st_dev, on_disk.st_ino)
 
 
-def is_held(home: CommHome, environ: Mapping[str, str]) -> bool:
+def is_daemon_lock_held(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether any process holds the lock. Raises OSError if that cannot be checked."""
     try:
         descriptor = home.disk.open(paths.daemon_lock_path(environ), os.O_RDONLY)
@@ -144,10 +146,14 @@ def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> Daem
     The pid in the lock file is checked with the kernel, because another process may have reused it.
     """
     recorded = read_last_lock_holder(home, environ)
-    return recorded if recorded.pid and is_held_by_process(home, environ, int(recorded.pid)) else DaemonLockHolder("")
+    return (
+        recorded
+        if recorded.pid and is_daemon_lock_held_by_process(home, environ, int(recorded.pid))
+        else DaemonLockHolder("")
+    )
 
 
-def is_held_by_process(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:
+def is_daemon_lock_held_by_process(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:
     """Return whether the kernel confirms that process `pid` holds the daemon lock. False if it cannot be checked."""
     is_recorded = read_last_lock_holder(home, environ).pid == str(pid)
     with suppress(OSError):
@@ -158,7 +164,7 @@ def is_held_by_process(home: CommHome, environ: Mapping[str, str], pid: int) -> 
         if processes.has_procfs():
             return procfs.holds_exclusive_flock(pid, paths.daemon_lock_path(environ))
         has_lock_file = is_recorded and processes.has_file_open(pid, paths.daemon_lock_path(environ)) is True
-        return has_lock_file and is_held(home, environ)
+        return has_lock_file and is_daemon_lock_held(home, environ)
     return False
 
 
@@ -192,7 +198,7 @@ def _nearest_existing_path(home: CommHome, path: str) -> str:
     """Return `path` or its nearest ancestor that exists."""
     while path != "/":
         try:
-            home.disk.target_stat(path)
+            home.disk.stat_following_links(path)
         except FileNotFoundError:
             path = os.path.dirname(path)
         else:

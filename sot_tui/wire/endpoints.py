@@ -16,7 +16,7 @@ import sys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
 from sot_tui.wire import topology
-from sot_tui.wire.topology import PLAIN_NAME, NoRoute
+from sot_tui.wire.topology import PLAIN_NAME, NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -101,7 +101,7 @@ def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointL
         if configured:
             notes.append(_format_unsupported_endpoint_warning(configured))
     route = read_route_to_hub(home, environ, host)
-    if isinstance(route, NoRoute):
+    if isinstance(route, NoRouteToMachine):
         return EndpointLookupResult("", (*notes, f"comm-lib: the topology gives no way to the hub: {route.reason}"))
     # The hub, and a machine without a topology file, use their own daemon.
     return EndpointLookupResult(
@@ -109,23 +109,23 @@ def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointL
     )
 
 
-def read_route_to_hub(home: CommHome, environ: Mapping[str, str], host: str) -> str | NoRoute:
+def read_route_to_hub(home: CommHome, environ: Mapping[str, str], host: str) -> str | NoRouteToMachine:
     """Return the endpoint through which `host` reaches the main machine (hub), according to `hosts.toml`.
 
     Returns "" if `host` is the hub itself.
     """
     hosts = topology.read_topology(environ, home.disk)
-    if isinstance(hosts, topology.Topology):
+    if isinstance(hosts, topology.MachineTopology):
         return topology.find_route_to_hub(hosts, host, topology.default_runtime_dir())
     return hosts if hosts is not None else ""
 
 
-def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str, name: str) -> str | NoRoute:
+def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str, name: str) -> str | NoRouteToMachine:
     """Return the endpoint through which machine `host` reaches the daemon on machine `name`, from `hosts.toml`."""
     hosts = topology.read_topology(environ, home.disk)
-    if isinstance(hosts, topology.Topology):
+    if isinstance(hosts, topology.MachineTopology):
         return topology.find_route_to_machine(hosts, host, name.lower(), topology.default_runtime_dir())
-    return hosts or NoRoute("there is no list of machines that says how to reach it")
+    return hosts or NoRouteToMachine("there is no list of machines that says how to reach it")
 
 
 def find_local_daemon_or_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookupResult:

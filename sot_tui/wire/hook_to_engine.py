@@ -32,7 +32,7 @@ def find_engine_environ_for_process(pid: int, environ: Mapping[str, str]) -> Map
     terminal's host process. Otherwise `environ` is returned unchanged.
     """
     for ancestor in processes.iter_ancestors(pid):
-        argv = processes.read_cmdline(ancestor)
+        argv = processes.read_arguments_or_process_name(ancestor)
         if processes.is_capsule_command(argv):
             row = next((argument for argument in argv[1:] if "/sot/workspaces/" in argument), "")
             return {"XDG_STATE_HOME": row.rpartition("/sot/workspaces/")[0] + "/"}
@@ -48,7 +48,7 @@ def connect_to_engine(home: CommHome, environ: Mapping[str, str]) -> socket | No
     if isinstance(connection, str):
         return None
     try:
-        if daemon_lock.is_held_by_process(home, environ, peers.get_peer_pid(connection)):
+        if daemon_lock.is_daemon_lock_held_by_process(home, environ, peers.get_peer_pid(connection)):
             return connection
     except OSError:
         pass

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
     from typing import Any
 
-    from sot_tui.wire.topology import NoRoute, Topology
+    from sot_tui.wire.topology import MachineTopology, NoRouteToMachine
 
 FORWARD_GRACE_SECS = 1.0
 """Extra time, on top of the lock wait, allowed for a forwarded or offered message (RES-08)."""
@@ -36,11 +36,11 @@ MAX_MESSAGE_CHARS = 8192
 # Responses from linked machines
 
 
-class DeliveredOverLink(NamedTuple):
+class MessageDeliveredOverLink(NamedTuple):
     """A linked machine stored the message in the recipient's inbox and flushed it to disk."""
 
 
-class LinkRefusal(NamedTuple):
+class LinkDeliveryRefused(NamedTuple):
     """A refusal to deliver a message, either from one linked machine or combined from all of them."""
 
     code: str
@@ -48,36 +48,39 @@ class LinkRefusal(NamedTuple):
     """That machine's error message."""
 
 
-class LinkTimeout(NamedTuple):
+class LinkDeliveryTimedOut(NamedTuple):
     """A linked machine did not respond in time, so it may or may not have delivered the message."""
 
     host: str
 
 
-def parse_link_response(payload: object) -> DeliveredOverLink | LinkRefusal | None:
+def parse_link_response(payload: object) -> MessageDeliveredOverLink | LinkDeliveryRefused | None:
     """Parse a linked machine's response to a delivery request. Return None if it is neither a success nor a refusal."""
     if not isinstance(payload, dict):
         return None
     answer = wire.DaemonResponse(payload)
-    if answer.error:
-        return LinkRefusal(answer.error_code or "file_failed", answer.error[:MAX_MESSAGE_CHARS])
-    return DeliveredOverLink() if payload.get("ok") is True else None
+    if answer.error_message:
+        return LinkDeliveryRefused(answer.error_code or "file_failed", answer.error_message[:MAX_MESSAGE_CHARS])
+    return MessageDeliveredOverLink() if payload.get("ok") is True else None
 
 
 def combine_link_responses(
-    to: str, answers: Iterable[DeliveredOverLink | LinkRefusal | LinkTimeout], timeout: float, missing: Sequence[str]
-) -> DeliveredOverLink | LinkRefusal:
+    to: str,
+    answers: Iterable[MessageDeliveredOverLink | LinkDeliveryRefused | LinkDeliveryTimedOut],
+    timeout: float,
+    missing: Sequence[str],
+) -> MessageDeliveredOverLink | LinkDeliveryRefused:
     """Combine the linked machines' responses to one message delivery into a single result (RT2-03).
 
     A delivery wins, then the first refusal, then a timeout. `answers` are in order of arrival. `missing` names the
     machines that should be connected to the hub but are not.
     """
-    refusal: LinkRefusal | None = None
-    timed_out: LinkTimeout | None = None
+    refusal: LinkDeliveryRefused | None = None
+    timed_out: LinkDeliveryTimedOut | None = None
     for answer in answers:
-        if isinstance(answer, DeliveredOverLink):
+        if isinstance(answer, MessageDeliveredOverLink):
             return answer
-        if isinstance(answer, LinkTimeout):
+        if isinstance(answer, LinkDeliveryTimedOut):
             timed_out = timed_out or answer
         elif answer.code != NOT_HERE:
             refusal = refusal or answer
@@ -86,34 +89,36 @@ def combine_link_responses(
     if timed_out is not None:
         host = sanitize_line(timed_out.host, MAX_REASON_CHARS)
         message = f"the daemon on {host} did not answer within {timeout:g}s; @{to} may still be filed"
-        return LinkRefusal("file_failed", message)
+        return LinkDeliveryRefused("file_failed", message)
     if missing:
-        return LinkRefusal(NOT_HERE, f"no linked box knows that handle: {to}; not linked: {', '.join(missing)}")
-    return LinkRefusal(NOT_HERE, f"no box knows that handle: {to}")
+        return LinkDeliveryRefused(NOT_HERE, f"no linked box knows that handle: {to}; not linked: {', '.join(missing)}")
+    return LinkDeliveryRefused(NOT_HERE, f"no box knows that handle: {to}")
 
 
 # Which machines are linked
 
 
-def find_hub_link_endpoint(hosts: Topology | NoRoute | None, host: str) -> SshEndpoint | None:
+def find_hub_link_endpoint(hosts: MachineTopology | NoRouteToMachine | None, host: str) -> SshEndpoint | None:
     """Return the ssh endpoint that machine `host` stays connected to in order to reach the main machine (hub).
 
     Returns None if `host` needs no such connection. See docs/reference/socket.md.
     """
-    if not isinstance(hosts, topology.Topology):
+    if not isinstance(hosts, topology.MachineTopology):
         return None
     route = topology.find_route_to_hub(hosts, host, topology.default_runtime_dir())
     address = endpoints.parse_endpoint(route) if isinstance(route, str) and route else None
     return address if isinstance(address, SshEndpoint) else None
 
 
-def find_unlinked_machines(hosts: Topology | NoRoute | None, host: str, linked: Iterable[str]) -> tuple[str, ...]:
+def find_unlinked_machines(
+    hosts: MachineTopology | NoRouteToMachine | None, host: str, linked: Iterable[str]
+) -> tuple[str, ...]:
     """Return the machines that `hosts.toml` expects to be connected to the hub `host` but that are not in `linked`.
 
     The result is empty unless the file names `host` as the hub. It is not enough that `host` acts as the hub because
     the messaging folder is on its disk.
     """
-    if not isinstance(hosts, topology.Topology) or hosts.hub != host:
+    if not isinstance(hosts, topology.MachineTopology) or hosts.hub != host:
         return ()
     linked_names = {name.lower() for name in linked}
     return tuple(
@@ -140,7 +145,7 @@ class ExpectedHubLinks(NamedTuple):
     """The machines that should link to it."""
 
 
-def find_expected_hub_links(hosts: Topology | NoRoute | None, host: str) -> ExpectedHubLinks | None:
+def find_expected_hub_links(hosts: MachineTopology | NoRouteToMachine | None, host: str) -> ExpectedHubLinks | None:
     """Return the connections that `host` should have with the main machine (hub), or None if it needs none.
 
     They come from `hosts.toml`. If `host` is the hub itself, they are the other machines' connections to it.

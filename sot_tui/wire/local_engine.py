@@ -33,12 +33,15 @@ class LocalEngineClient:
         answer = client.send_request(self._home.clock, self.endpoint, self._identity, op, payload, self._timeout)
         if isinstance(answer, client.NoResponse):
             raise RefusedError(answer.reason)
-        if answer.error.startswith("unknown op") or str(answer.payload.get("code")) in versions.UNKNOWN_COMMAND_CODES:
+        if (
+            answer.error_message.startswith("unknown op")
+            or str(answer.payload.get("code")) in versions.UNKNOWN_COMMAND_CODES
+        ):
             raise RefusedError(
                 f"an older version is still running: {versions.format_upgrade_advice(self._home, self._environ)}"
             )
-        if answer.error:
-            raise RefusedError(answer.error)
+        if answer.error_message:
+            raise RefusedError(answer.error_message)
         return answer.payload
 
     def run_command(self, name: str, /, **fields: object) -> Mapping[str, Any]:

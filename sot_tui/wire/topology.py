@@ -13,7 +13,7 @@ import re
 
 from sot_tui.base import paths, user_input
 from sot_tui.base.config import (
-    format_toml_key_line_number,
+    format_line_number_of_toml_key,
     format_unknown_key_warnings,
     normalize_key_spelling,
     quote_and_truncate,
@@ -43,7 +43,7 @@ class MachineConfig(NamedTuple):
     """Whether a user works there. Such a machine has its own comm folder and reaches the hub over ssh."""
 
 
-class Topology(NamedTuple):
+class MachineTopology(NamedTuple):
     """The machines listed in `hosts.toml`, and which of them is the hub."""
 
     hub: str
@@ -51,70 +51,70 @@ class Topology(NamedTuple):
     warnings: tuple[str, ...] = ()
 
 
-class NoRoute(NamedTuple):
+class NoRouteToMachine(NamedTuple):
     """No route is available, for example because `hosts.toml` is invalid or does not list the machine."""
 
     reason: str
 
 
-def read_topology(environ: Mapping[str, str], disk: Disk | None = None) -> Topology | NoRoute | None:
+def read_topology(environ: Mapping[str, str], disk: Disk | None = None) -> MachineTopology | NoRouteToMachine | None:
     """Read and validate `hosts.toml`. Return None if the file does not exist."""
     path = paths.hosts_file_path(environ)
     document, error = read_toml(path, disk or Disk())
     if document is None:
-        return NoRoute(f"{path}: {error}") if error else None
+        return NoRouteToMachine(f"{path}: {error}") if error else None
     result = _parse_topology(
         normalize_key_spelling(document, ("hub", *_SECTIONS)),
-        lambda *keys: format_toml_key_line_number(path, disk, *keys),
+        lambda *keys: format_line_number_of_toml_key(path, disk, *keys),
     )
-    return NoRoute(f"{path}: {result}") if isinstance(result, str) else result
+    return NoRouteToMachine(f"{path}: {result}") if isinstance(result, str) else result
 
 
 def is_hub(environ: Mapping[str, str], host: str, disk: Disk | None = None) -> bool:
     """Return whether `host` is the hub. That is true without a topology file, and false with an invalid one."""
     hosts = read_topology(environ, disk)
-    return hosts is None or (isinstance(hosts, Topology) and hosts.hub == host)
+    return hosts is None or (isinstance(hosts, MachineTopology) and hosts.hub == host)
 
 
-def find_route_to_hub(hosts: Topology, host: str, runtime_dir: str) -> str | NoRoute:
+def find_route_to_hub(hosts: MachineTopology, host: str, runtime_dir: str) -> str | NoRouteToMachine:
     """Return the endpoint through which `host` reaches the hub, or "" if it is the hub itself."""
     if host not in hosts.machines:
         hint = f"; write it in lower case, `{host.lower()}`" if host.lower() in hosts.machines else ""
-        return NoRoute(f"`{host}` is not a listed host{hint}")
+        return NoRouteToMachine(f"`{host}` is not a listed host{hint}")
     if host == hosts.hub:
         return ""
     return f"ssh:{hosts.hub}" if hosts.machines[host].frontend else f"unix:{runtime_dir}/sot-relay.sock"
 
 
-def format_routes(hosts: Topology, host: str, runtime_dir: str, local_endpoint: str) -> tuple[str, ...]:
+def format_routes(hosts: MachineTopology, host: str, runtime_dir: str, local_endpoint: str) -> tuple[str, ...]:
     """Return text lines that list how the machine `host` reaches the main machine (hub) and each other machine.
 
     A machine that keeps a connection (link) open to the hub reaches the others through the hub, and the hub reaches it
     through that link's socket (docs/reference/socket.md). Raises RefusedError if `host` is not listed.
     """
     route = find_route_to_hub(hosts, host, runtime_dir)
-    if isinstance(route, NoRoute):
+    if isinstance(route, NoRouteToMachine):
         raise RefusedError(route.reason)
     lines = (f"self {host}", f"hub {hosts.hub}", f"relay-endpoint {route or local_endpoint}")
     routes = ((name, find_route_to_machine(hosts, host, name, runtime_dir)) for name in hosts.machines if name != host)
     return (*lines, *(f"dial {name} {route}" for name, route in routes if isinstance(route, str)))
 
 
-def find_route_to_machine(hosts: Topology, host: str, name: str, runtime_dir: str) -> str | NoRoute:
+def find_route_to_machine(hosts: MachineTopology, host: str, name: str, runtime_dir: str) -> str | NoRouteToMachine:
     """Return the endpoint through which `host` reaches the daemon on machine `name` (docs/reference/socket.md)."""
     route = find_route_to_hub(hosts, host, runtime_dir)
     machine = hosts.machines.get(name)
-    if isinstance(route, NoRoute) or machine is None:
-        return route if isinstance(route, NoRoute) else NoRoute(f"`{name}` is not a listed host")
+    if isinstance(route, NoRouteToMachine) or machine is None:
+        return route if isinstance(route, NoRouteToMachine) else NoRouteToMachine(f"`{name}` is not a listed host")
     if not machine.daemon:
-        return NoRoute(f"no daemon runs on `{name}`")
+        return NoRouteToMachine(f"no daemon runs on `{name}`")
     if name == hosts.hub:
         return route
     if not route:
         return f"unix:{link_socket_path(runtime_dir, name)}" if machine.frontend else f"ssh:{name}"
     if hosts.machines[host].frontend:
         return f"ssh:{hosts.hub}/{name}"
-    return NoRoute(f"`{host}` has a way to its hub alone")
+    return NoRouteToMachine(f"`{host}` has a way to its hub alone")
 
 
 def link_socket_path(runtime_dir: str, host: str) -> str:
@@ -130,7 +130,7 @@ def default_runtime_dir() -> str:
     return f"/run/user/{os.geteuid()}"
 
 
-def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Topology | str:
+def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> MachineTopology | str:
     """Return the machines and hub listed in a parsed `hosts.toml`, or a message for its first error.
 
     `locate` returns the text that gives a key's line number in such a message.
@@ -169,7 +169,7 @@ def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Top
         )
     if not machines[hub].daemon:
         return f"the hub {quote_and_truncate(hub)} has no daemon = true{locate('host', hub)}"
-    return Topology(hub, machines, tuple(warnings))
+    return MachineTopology(hub, machines, tuple(warnings))
 
 
 def _find_host_section_error(name: str, section: dict[str, Any], locate: Callable[..., str]) -> str:

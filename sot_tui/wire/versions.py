@@ -22,18 +22,18 @@ UNKNOWN_COMMAND_CODES = frozenset({"unknown_command", "bad_command"})
 
 def is_engine_older_than_client(engine: daemon_lock.DaemonLockHolder) -> bool:
     """Return whether the engine is known to be older than this program. Early releases recorded no version."""
-    if engine.process_kind not in {"daemon", "dashboard"} or engine.version == about.version():
+    if engine.process_kind not in {"daemon", "dashboard"} or engine.version == about.get_package_version():
         return False
     if not engine.version:
         return True
     theirs, ours = (
         _version_sort_key(engine.version, engine.built),
-        _version_sort_key(about.version(), about.read_commit_time()),
+        _version_sort_key(about.get_package_version(), about.read_commit_time()),
     )
     return bool(theirs and ours) and theirs < ours
 
 
-def is_upgrade_due(home: CommHome, environ: Mapping[str, str]) -> bool:
+def is_engine_outdated_or_upgrading(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether the running engine is older than this program, or is being upgraded right now."""
     return is_engine_older_than_client(daemon_lock.find_current_lock_holder(home, environ)) or os.path.exists(
         paths.upgrade_marker_path(environ)
@@ -49,7 +49,9 @@ def _version_sort_key(version: str, built: str) -> tuple[int, ...]:
 def format_upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return instructions for restarting whichever is out of date: the engine or this process."""
     engine = daemon_lock.read_last_lock_holder(home, environ)
-    if _version_sort_key(engine.version, engine.built) > _version_sort_key(about.version(), about.read_commit_time()):
+    if _version_sort_key(engine.version, engine.built) > _version_sort_key(
+        about.get_package_version(), about.read_commit_time()
+    ):
         return REOPEN
     if engine.process_kind == "dashboard":
         return f"close the dashboard with pid {engine.pid} (q) and open it again"

@@ -13,7 +13,7 @@ import time
 
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
-from sot_tui.base.git.status import NO_BASE, ChangedFile, GitStatus, sum_changes
+from sot_tui.base.git.status import NO_BASE, ChangedFile, GitStatus, sum_changed_files_and_lines
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 TIMEOUT_S = 20.0
-"""The time limit for one `read_changes` call."""
+"""The time limit for one `read_git_snapshot` call."""
 MAX_FILE_BYTES, MAX_TOTAL_BYTES, MAX_FILES = 10 << 20, 100 << 20, 3000
 """Limits on how much uncommitted work is read. Files beyond them are listed without their lines."""
 NO_CHECKOUT = checkout.Checkout("", "", "", "", "", "", ())
@@ -72,7 +72,7 @@ class GitSnapshot(NamedTuple):
         """A hash that changes whenever any diff of this checkout does."""
         return short_hash(repr((self.tree, self.fork, self.work_tree.head, self.omitted)))
 
-    def summarize(self) -> GitStatus:
+    def to_git_status_summary(self) -> GitStatus:
         """Return a summary of this snapshot for the agent list and headers, without the full list of files."""
         work_tree, files = self.work_tree, self.files or ()
         largest = sorted(files, key=lambda file: -(file.added or 0) - (file.removed or 0))[:_SUMMARY_FILES]
@@ -88,13 +88,13 @@ class GitSnapshot(NamedTuple):
             behind=self.behind,
             clean=self.clean,
             notes=self.notes,
-            totals=None if self.files is None else sum_changes(files),
+            totals=None if self.files is None else sum_changed_files_and_lines(files),
             largest_files=tuple(file._replace(blobs=("", "")) for file in largest),
             version=self.content_hash,
         )
 
 
-def read_changes(
+def read_git_snapshot(
     folder: str, timeout: float = TIMEOUT_S, store: str = "", last: GitSnapshot | None = None
 ) -> GitSnapshot:
     """Take a snapshot of a folder's git state and changed files.
@@ -181,7 +181,9 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         return snapshot._replace(fork=work_tree.head)
     notes = tuple(note for note in snapshot.notes if note != NO_BASE)
     commit = "" if work_tree.base else reader.read_output_text("rev-parse", "--verify", ref)
-    comparison = landed.compare_with_target(reader, work_tree.base or commit, work_tree.head, work_tree.branch)
+    comparison = landed.compare_commit_with_target_branch(
+        reader, work_tree.base or commit, work_tree.head, work_tree.branch
+    )
     snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
     if not comparison.fork:
         return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
@@ -204,7 +206,7 @@ def _write_working_files_as_git_tree(
         return head, ()
     reader.environ["GIT_INDEX_FILE"] = index
     entries = list(_parse_git_status(snapshot.status))
-    removed, to_add, omitted = _classify_status_entries(snapshot.work_tree.top, entries)
+    removed, to_add, omitted = _group_status_entries_by_index_action(snapshot.work_tree.top, entries)
     # The staged entries also tell git how to treat each file's mode and line endings.
     if staged_entries := [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in removed]:
         reader.read_output_bytes("update-index", "-z", "--index-info", stdin=git.join_with_nul(staged_entries))
@@ -243,7 +245,7 @@ def _parse_git_status(status: bytes) -> Iterator[tuple[str, str, str]]:
             yield code, f"{fields[4]} {blob}" if int(fields[4]) else "", fields[-1]
 
 
-def _classify_status_entries(
+def _group_status_entries_by_index_action(
     top: str, entries: list[tuple[str, str, str]]
 ) -> tuple[set[str], list[str], list[ChangedFile]]:
     """Sort `git status` entries into three groups: deleted paths, paths to add to the index, and omitted files.

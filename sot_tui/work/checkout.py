@@ -51,7 +51,7 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
 
 def locate_checkout(folder: str, reader: GitReader) -> Checkout:
     """Return the folders, branch and head of the checkout that contains `folder`. Raises as `find_checkout` does."""
-    if worktree_journal.is_half_removed(folder):  # git would look for a repository in the folders above
+    if worktree_journal.is_worktree_half_removed(folder):  # git would look for a repository in the folders above
         raise RefusedError(HALF_REMOVED)
     if not os.path.isabs(folder) or not os.path.isdir(folder):
         raise RefusedError(NO_FOLDER)
@@ -80,7 +80,7 @@ def add_base_and_notes(located: Checkout, reader: GitReader) -> Checkout:
     except OSError as error:
         raise UnreadableError(f"{git_folder}: {error.strerror}") from error
     if git_folder != common:
-        finder = base_branch.BaseFinder(reader, common)
+        finder = base_branch.BaseBranchFinder(reader, common)
         base = finder.find_base(branch, head, base_branch.read_worktree_origin(git_folder))
         related = tuple(sorted(finder.consulted_refs))
     elif (default := refs.find_default_branch(reader)) not in {"", branch}:

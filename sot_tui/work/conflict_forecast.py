@@ -32,7 +32,7 @@ class ConflictForecast(NamedTuple):
     """Why at least one trial merge could not be made."""
 
 
-class _TrialMergeOutcome(NamedTuple):
+class _TrialMergeConflicts(NamedTuple):
     paths: tuple[str, ...] = ()
     error: str = ""
 
@@ -72,9 +72,11 @@ class ConflictForecaster:
     """Predicts merge conflicts among the checkouts of one repository. Its methods block; use it from one thread."""
 
     def __init__(self) -> None:
-        self._results: dict[object, _TrialMergeOutcome] = {}
+        self._results: dict[object, _TrialMergeConflicts] = {}
 
-    def predict(self, snapshots: Iterable[GitSnapshot], busy: Collection[str] = ()) -> dict[str, ConflictForecast]:
+    def predict_conflicts(
+        self, snapshots: Iterable[GitSnapshot], busy: Collection[str] = ()
+    ) -> dict[str, ConflictForecast]:
         """Return a forecast for each checkout that has changes, keyed by its top folder.
 
         `busy` lists the top folders whose agent is in the middle of a turn. A busy checkout is compared only with
@@ -91,7 +93,7 @@ class ConflictForecaster:
         }
         forecasts, merger = dict.fromkeys(by_top, ConflictForecast()), _TrialMerger(self._results)
 
-        def record_conflict(top: str, branch: str, result: _TrialMergeOutcome, *, is_base: bool) -> None:
+        def record_conflict(top: str, branch: str, result: _TrialMergeConflicts, *, is_base: bool) -> None:
             conflict = PredictedConflict(branch, is_base, result.paths[:MAX_LISTED_PATHS], len(result.paths))
             conflicts = forecasts[top].conflicts + (conflict,) * bool(result.paths)
             forecasts[top] = ConflictForecast(conflicts, forecasts[top].error or result.error)
@@ -111,7 +113,7 @@ class ConflictForecaster:
                 ):
                     result = merger.merge_checkouts(one, other)
                     if one.fork != other.fork:  # one side contains newer commits of the base, which are not its work
-                        result = _filter_conflicts_between_checkouts(
+                        result = _keep_conflicts_changed_by_both(
                             result, paths[top], paths[other_top], with_base[top] + with_base[other_top]
                         )
                     record_conflict(top, _format_checkout_name(other), result, is_base=False)
@@ -122,9 +124,9 @@ class ConflictForecaster:
         return forecasts
 
 
-def _filter_conflicts_between_checkouts(
-    result: _TrialMergeOutcome, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
-) -> _TrialMergeOutcome:
+def _keep_conflicts_changed_by_both(
+    result: _TrialMergeConflicts, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
+) -> _TrialMergeConflicts:
     """Keep only the conflicting files that both checkouts changed and that do not also conflict with the base."""
     shared = ((one.files | one.folders) & (other.files | other.folders)).difference(with_base)
     return result._replace(paths=tuple(path for path in result.paths if path in shared))
@@ -133,9 +135,9 @@ def _filter_conflicts_between_checkouts(
 class _TrialMerger:
     """Merges git trees in a temporary object folder to predict conflicts. Known results are reused."""
 
-    def __init__(self, known_results: dict[object, _TrialMergeOutcome]) -> None:
+    def __init__(self, known_results: dict[object, _TrialMergeConflicts]) -> None:
         self._known_results = known_results
-        self.used_results: dict[object, _TrialMergeOutcome] = {}
+        self.used_results: dict[object, _TrialMergeConflicts] = {}
         self._scratch: TemporaryDirectory[str] | None = None
         self._trees: dict[str, str] = {}
 
@@ -150,7 +152,7 @@ class _TrialMerger:
             self._scratch = tempfile.TemporaryDirectory(prefix="sot-conflicts-", ignore_cleanup_errors=True)
         return self._scratch.name
 
-    def merge_with_base(self, snapshot: GitSnapshot, paths: _ChangedPaths) -> _TrialMergeOutcome:
+    def merge_with_base(self, snapshot: GitSnapshot, paths: _ChangedPaths) -> _TrialMergeConflicts:
         def find_conflicting_files(reader: GitReader) -> tuple[str, ...]:
             fork = snapshot.fork  # it may be a commit that only the remote branch has
             if changes.SQUASHED not in snapshot.notes:
@@ -163,7 +165,7 @@ class _TrialMerger:
 
         return self._run_cached_merge((snapshot.content_hash, snapshot.base_commit), snapshot, find_conflicting_files)
 
-    def merge_checkouts(self, one: GitSnapshot, other: GitSnapshot) -> _TrialMergeOutcome:
+    def merge_checkouts(self, one: GitSnapshot, other: GitSnapshot) -> _TrialMergeConflicts:
         def find_conflicting_files(reader: GitReader) -> tuple[str, ...]:
             base = reader.read_output_text("merge-base", one.work_tree.head, other.work_tree.head)
             if not base:
@@ -176,14 +178,14 @@ class _TrialMerger:
 
     def _run_cached_merge(
         self, key: object, snapshot: GitSnapshot, merge: Callable[[GitReader], tuple[str, ...]]
-    ) -> _TrialMergeOutcome:
+    ) -> _TrialMergeConflicts:
         try:
             if key not in self._known_results:
                 reader = GitReader(snapshot.work_tree.top, changes.TIMEOUT_S)
                 changes.redirect_git_object_writes(reader, snapshot.work_tree, self._ensure_object_folder())
-                self._known_results[key] = _TrialMergeOutcome(merge(reader))
+                self._known_results[key] = _TrialMergeConflicts(merge(reader))
         except (UnreadableError, OSError) as error:  # not remembered, so that the next forecast tries again
-            return _TrialMergeOutcome(error=describe_error(error))
+            return _TrialMergeConflicts(error=describe_error(error))
         self.used_results[key] = self._known_results[key]
         return self.used_results[key]
 
@@ -197,7 +199,7 @@ class _TrialMerger:
             stored = (
                 snapshot
                 if snapshot.clean
-                else changes.read_changes(top, store=self._ensure_object_folder(), last=snapshot)
+                else changes.read_git_snapshot(top, store=self._ensure_object_folder(), last=snapshot)
             )
             if not stored.tree:
                 raise UnreadableError(stored.notes[-1])

@@ -38,14 +38,14 @@ _NON_INTERACTIVE_ENV = {
 }
 
 
-def is_installed() -> bool:
+def is_gh_installed() -> bool:
     """Return whether `gh` is on the PATH."""
     return any(os.access(os.path.join(folder, "gh"), os.X_OK) for folder in os.get_exec_path())
 
 
-def run(folder: str, *args: str, timeout: float = TIMEOUT_S, stdin_data: bytes = b"") -> GitResult:
+def run_gh(folder: str, *args: str, timeout: float = TIMEOUT_S, stdin_data: bytes = b"") -> GitResult:
     """Run gh in `folder`. On failure, `error` is one of this module's standard messages, or gh's first stderr line."""
-    if not is_installed():
+    if not is_gh_installed():
         return GitResult(ok=False, out=b"", error=MISSING)
     try:
         code, out, stderr = timed_process.run_with_timeout(

@@ -146,7 +146,7 @@ def find_repository(cwd: str) -> Repository:
         result = run(cwd, "worktree", "list", "--porcelain")
         trees = [
             _flag_worktree_if_locked_or_missing(tree)
-            for tree in worktrees.parse_worktree_list(worktrees.to_nul_separated(result.out))
+            for tree in worktrees.parse_worktree_list(worktrees.convert_worktree_list_to_nul_format(result.out))
         ]
     if not result.ok or not trees:
         raise RefusedError(f"there is no repository to look at here: {result.error}")
@@ -212,10 +212,13 @@ def _counts_as_process_using_worktree(pid: int, ignored_rows: Collection[str]) -
     )
     if variables is processes.UNKNOWN:
         return processes.find_row_id_of_process(pid) not in ignored_rows
-    row, argv = variables.pop(processes.ROW_VARIABLE, None), processes.read_cmdline(pid)
+    row, argv = variables.pop(processes.ROW_VARIABLE, None), processes.read_arguments_or_process_name(pid)
     if not argv or row in ignored_rows or (variables and os.path.basename(argv[0]) in {"git", "gh"}):
         return False
-    return argv != processes.read_cmdline(os.getpid()) or next(processes.iter_ancestors(pid), 0) != os.getpid()
+    return (
+        argv != processes.read_arguments_or_process_name(os.getpid())
+        or next(processes.iter_ancestors(pid), 0) != os.getpid()
+    )
 
 
 def find_path_merge_would_overwrite(path: str, base: str) -> str:

@@ -101,7 +101,7 @@ def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, 
 
     Generated folders and unchanged copies made by sot-tui do not count. Raises RefusedError if git fails.
     """
-    generated, copied = project.read_settings(top).generated, {}
+    generated, copied = project.read_project_settings(top).generated, {}
     with suppress(OSError), open(f"{git.find_git_folder(top)}/{COPIED_LIST_FILE}", "rb") as record:
         copied = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
 

@@ -47,14 +47,16 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
             raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
         if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
             raise RefusedError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
-        setup = project.read_settings(top).setup
+        setup = project.read_project_settings(top).setup
         start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)
         fallbacks = (
-            base_branch.BaseFinder(GitReader(top), common).list_base_branch_chain(start.base) if start.base else ()
+            base_branch.BaseBranchFinder(GitReader(top), common).list_base_branch_chain(start.base)
+            if start.base
+            else ()
         )
-        journal.begin_operation(worktree_journal.JournalEntry(worktree_journal.CREATION, branch, start.commit))
+        journal.begin_operation(worktree_journal.WorktreeJournalEntry(worktree_journal.CREATION, branch, start.commit))
         warnings = [*start.warnings, *_add_worktree(top, path, branch, start.commit, journal)]
-        git_folder = worktrees.read_git_folder_link(path)
+        git_folder = worktrees.read_gitdir_from_dot_git_file(path)
         if setup:
             try:
                 open(f"{git_folder}/{project.SETUP_PENDING_FILE}", "wb").close()
@@ -62,7 +64,7 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
                 warnings.append(f"its set-up will not run by itself: {setup}")
         source = (git.read_output_or_empty(folder, "rev-parse", "--show-toplevel") or folder) if repo.main.bare else top
         warnings += ignored_files.copy_worktreeinclude_files(source, path)
-        warnings += worktree_hooks.install_hooks(source, path)
+        warnings += worktree_hooks.copy_ignored_git_hooks_to_worktree(source, path)
         warnings += _create_missing_base_branch(top, start)
         try:
             base_branch.write_worktree_origin(git_folder, WorktreeOrigin(start.base, start.commit, fallbacks))
@@ -86,7 +88,7 @@ def _add_worktree(
     )  # fmt: skip
     if result.ok:
         return []
-    git_folder = worktrees.read_git_folder_link(path)
+    git_folder = worktrees.read_gitdir_from_dot_git_file(path)
     if git_folder and os.path.exists(f"{git_folder}/index") and not os.path.exists(f"{git_folder}/locked"):
         return [f"git's post-checkout hook failed: {result.error}"]  # the checkout is complete, and git keeps it
     try:
@@ -98,7 +100,7 @@ def _add_worktree(
     raise RefusedError(f"{result.error}; nothing was made")
 
 
-def _create_missing_base_branch(top: str, start: start_point.StartPoint) -> list[str]:
+def _create_missing_base_branch(top: str, start: start_point.BranchStartPoint) -> list[str]:
     """Create a local branch to merge into if the base exists only on a remote, as `git switch` would."""
     if not start.missing_base_ref:
         return []

@@ -59,12 +59,12 @@ class ProjectSettings(NamedTuple):
     """Patterns for ignored folders that can be regenerated (`sot-tui.made`)."""
 
 
-def read_settings(folder: str) -> ProjectSettings:
+def read_project_settings(folder: str) -> ProjectSettings:
     """Read the settings of the repository that contains `folder`.
 
     Raises RefusedError if git fails, so that an unreadable check command is not mistaken for no check.
     """
-    return parse_settings(read_git_config(folder))
+    return parse_project_settings(read_git_config(folder))
 
 
 def read_git_config(folder: str) -> list[tuple[str, str]]:
@@ -73,7 +73,7 @@ def read_git_config(folder: str) -> list[tuple[str, str]]:
     return [(key, value) for key, _, value in entries]
 
 
-def parse_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings:
+def parse_project_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings:
     """Pick the `sot-tui.*` values from a list of git settings."""
     last = {key: value.strip() for key, value in config}
     generated = (word for key, value in config if key == "sot-tui.made" for word in value.replace(",", " ").split())
@@ -88,7 +88,7 @@ def find_pending_setup_command(top: str) -> tuple[str, str]:
     """
     flag_file = f"{git.find_git_folder(top)}/{SETUP_PENDING_FILE}" if os.path.isfile(f"{top}/.git") else ""
     with suppress(SotError):
-        return read_settings(top).setup if os.path.exists(flag_file) else "", flag_file
+        return read_project_settings(top).setup if os.path.exists(flag_file) else "", flag_file
     return "", ""
 
 
@@ -173,7 +173,7 @@ def run_program(
     with process, ExitStack() as watchdog:
         try:
             watchdog.enter_context(_stop_process_group_if_parent_dies(process.pid))
-            code = _forward_output(process, on_output)
+            code = _forward_output_until_exit(process, on_output)
         finally:
             for signal_number in [signal.SIGTERM, signal.SIGKILL] if code is None else [signal.SIGTERM] * stop_children:
                 with suppress(OSError, subprocess.TimeoutExpired):
@@ -196,7 +196,7 @@ def _stop_process_group_if_parent_dies(group: int) -> Iterator[None]:
         watchdog.communicate(b"\n")
 
 
-def _forward_output(process: Popen[bytes], on_output: Callable[[bytes], None]) -> int:
+def _forward_output_until_exit(process: Popen[bytes], on_output: Callable[[bytes], None]) -> int:
     import select  # noqa: PLC0415  (slow to import)
 
     pipes, code, pause = [process.stdout.fileno()] if process.stdout else [], None, _POLL_SECS

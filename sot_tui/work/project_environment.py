@@ -43,12 +43,12 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
     loaded = cleaned.get("DIRENV_DIR", "").removeprefix("-")
     if loaded and not _is_inside_folder(root, loaded) and not _is_inside_folder(loaded, root):
         before = _revert_direnv(cleaned)
-        cleaned = _remove_variables(cleaned, loaded, _DIRENV) if before is None else before
+        cleaned = _remove_env_vars_and_folder_paths(cleaned, loaded, _DIRENV) if before is None else before
     for variable, companions in _PYTHON_ENV_VARIABLES.items():
         folder = cleaned.get(variable, "")
         is_base = variable == "CONDA_PREFIX" and cleaned.get("CONDA_DEFAULT_ENV") == "base"
         if folder and not is_base and not _is_project_python_env(folder, root, cleaned.get("PWD", "")):
-            cleaned = _remove_variables(cleaned, folder, companions)
+            cleaned = _remove_env_vars_and_folder_paths(cleaned, folder, companions)
             cleaned.pop(variable, None)
     for folder in cleaned.get("PATH", "").split(":"):
         if folder.endswith("/node_modules/.bin") and "/global/" not in folder:
@@ -56,7 +56,7 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
             cleaned = (
                 cleaned
                 if _is_inside_folder(root, project) or _is_inside_folder(project, root)
-                else _remove_variables(cleaned, folder, ())
+                else _remove_env_vars_and_folder_paths(cleaned, folder, ())
             )
     return cleaned
 
@@ -71,7 +71,9 @@ def _is_project_python_env(python: str, root: str, cwd: str) -> bool:
     return _is_inside_folder(cwd if is_central and not _is_inside_folder(python, root) else python, root)
 
 
-def _remove_variables(environ: Mapping[str, str], folder: str, prefixes: tuple[str, ...]) -> dict[str, str]:
+def _remove_env_vars_and_folder_paths(
+    environ: Mapping[str, str], folder: str, prefixes: tuple[str, ...]
+) -> dict[str, str]:
     """Return a copy of `environ` without the variables whose names start with one of `prefixes`.
 
     Paths inside `folder` are also removed from the remaining values, such as PATH, unless `folder` contains the home

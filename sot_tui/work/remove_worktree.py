@@ -59,7 +59,7 @@ def find_stacked_worktree_blocker(repo: Repository, tree: Worktree, target: str)
     return f"{child.path} is based on it" if child else ""
 
 
-def find_blocker_not_shown_by_git_status(path: str, ending: Collection[str] = ()) -> str:
+def find_hidden_reason_to_keep_worktree(path: str, ending: Collection[str] = ()) -> str:
     """Return a reason not to remove a worktree that `git status` would miss, or "".
 
     The reasons are files hidden from git's status, submodules, and a process running in the folder. Processes in the
@@ -93,7 +93,9 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
     worktree could not be removed.
     """
     top = repo.main.path
-    with worktree_journal.lock_journal(repo, worktrees.shortname_from_path(tree.path, repo.project_path)) as journal:
+    with worktree_journal.lock_journal(
+        repo, worktrees.worktree_name_from_path(tree.path, repo.project_path)
+    ) as journal:
         _save_unreachable_commits(top, tree)
         stacked = _plan_new_bases_of_stacked_worktrees(repo, tree)
         if journal.read_entry() and not journal.is_worktree_complete():
@@ -107,7 +109,7 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
             raise RefusedError("it has files that are not committed")
         disposable = tuple(entry[3:] for entry in status)
         journal.begin_operation(
-            worktree_journal.JournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, disposable)
+            worktree_journal.WorktreeJournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, disposable)
         )
         removal = git.run(
             top, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal.lock
@@ -155,7 +157,7 @@ def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> di
     base. Returns the updated origin records, keyed by each worktree's git folder.
     """
     stacked = {}
-    for git_folder in filter(None, (worktrees.read_git_folder_link(other.path) for other in repo.linked)):
+    for git_folder in filter(None, (worktrees.read_gitdir_from_dot_git_file(other.path) for other in repo.linked)):
         origin = base_branch.read_worktree_origin(git_folder)
         if origin and tree.branch in (chain := (origin.base, *origin.fallbacks)):
             below = worktree_state.find_base_branch(repo, tree).name

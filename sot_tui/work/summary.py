@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
-from sot_tui.base.git.status import NO_BASE, sum_changes
+from sot_tui.base.git.status import NO_BASE, sum_changed_files_and_lines
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.github.status_text import status_as_json
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
+    from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
     from sot_tui.github.values import PullRequestStatus
     from sot_tui.work.changes import GitSnapshot
 
@@ -18,7 +18,7 @@ def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str
     return f"+{added}" if added else "", f"−{removed}" if removed else ""
 
 
-def format_change_totals(totals: ChangeTotals) -> str:
+def format_change_totals(totals: ChangedFileAndLineCounts) -> str:
     """Summarize changed files, such as `2 files changed +3 −2`."""
     count = f"{totals.files:,} file{'s' * (totals.files > 1)} changed" if totals.files else "no changes"
     return " ".join(filter(None, (count, *format_line_counts(totals.added, totals.removed))))
@@ -50,7 +50,7 @@ def format_age(at: float, now: float) -> str:
     return f"{format_duration(now - at)} ago" if now - at >= 60 else "just now"
 
 
-def describe_git_status_notes(status: GitStatus) -> list[str]:
+def list_git_status_notes_for_display(status: GitStatus) -> list[str]:
     """Return a checkout's git status notes for display, with `NO_BASE` replaced by "no branch to merge into"."""
     return ["no branch to merge into" if note == NO_BASE else note for note in status.notes]
 
@@ -62,14 +62,20 @@ def build_git_summary_parts(status: GitStatus, now: float, pull_request: str = "
     return list(
         filter(
             None,
-            (status.branch, amount, *describe_git_status_notes(status), pull_request, *describe_branch_status(status)),
+            (
+                status.branch,
+                amount,
+                *list_git_status_notes_for_display(status),
+                pull_request,
+                *describe_branch_status(status),
+            ),
         )
     )
 
 
 def git_state_as_json(snapshot: GitSnapshot, pull_request: PullRequestStatus) -> dict[str, object]:
     """Return a checkout's git state in the documented JSON format."""
-    added, removed = (None, None) if snapshot.files is None else sum_changes(snapshot.files)[1:]
+    added, removed = (None, None) if snapshot.files is None else sum_changed_files_and_lines(snapshot.files)[1:]
     return {
         "branch": snapshot.work_tree.branch or None,
         "base": snapshot.base or None,

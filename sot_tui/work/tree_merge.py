@@ -20,7 +20,7 @@ _FIXED_IDENTITY = {
 """With a fixed date, merging the same trees again writes no new objects."""
 
 
-class MergedTree(NamedTuple):
+class TreeMergeResult(NamedTuple):
     """The result of merging two git trees. Conflicting files contain conflict markers."""
 
     tree: str
@@ -29,7 +29,7 @@ class MergedTree(NamedTuple):
     """The words that git has put after the opening and the closing conflict markers."""
 
 
-def merge_trees(reader: GitReader, base_commit: str, ours: str, theirs: str) -> MergedTree:
+def merge_trees(reader: GitReader, base_commit: str, ours: str, theirs: str) -> TreeMergeResult:
     """Merge two trees or commits that both started from `base_commit`. Raises UnreadableError if git fails."""
     reader.environ |= _FIXED_IDENTITY
     # Before git 2.40, merge-tree takes only commits and finds their merge base itself.
@@ -49,4 +49,4 @@ def merge_trees(reader: GitReader, base_commit: str, ours: str, theirs: str) -> 
         raise UnreadableError("git merge-tree gave no result")
     # A file that is in the way of a folder is reported as PATH~LABEL.
     paths = (path.removesuffix(f"~{first}").removesuffix(f"~{second}") for path in conflicts if path)
-    return MergedTree(tree, tuple(dict.fromkeys(paths)), (first, second))
+    return TreeMergeResult(tree, tuple(dict.fromkeys(paths)), (first, second))

@@ -12,7 +12,7 @@ from sot_tui.base.errors import SotError, describe_error
 from sot_tui.work import git, ignored_files, worktrees
 
 
-def install_hooks(source: str, top: str) -> tuple[str, ...]:
+def copy_ignored_git_hooks_to_worktree(source: str, top: str) -> tuple[str, ...]:
     """Copy a repository's git-ignored hook files from the checkout `source` into the new worktree `top`.
 
     Returns warnings about hooks that will not run in the new worktree.
@@ -31,7 +31,7 @@ def install_hooks(source: str, top: str) -> tuple[str, ...]:
         except (OSError, SotError) as error:
             errors = (f"the hooks in {folder} were not copied: {describe_error(error)}",)
     if missing := _find_missing_hooks(source, top, folder):
-        names_text = worktrees.join_truncated(missing, 4)
+        names_text = worktrees.join_names_with_limit(missing, 4)
         return (*errors, f"these git hooks will not run there, because its {folder} lacks them: {names_text}")
     return errors
 

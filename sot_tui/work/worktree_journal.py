@@ -28,7 +28,7 @@ JOURNAL_FOLDER = "sot-tui-unfinished"
 CREATION, REMOVAL = "creation", "removal"
 
 
-class JournalEntry(NamedTuple):
+class WorktreeJournalEntry(NamedTuple):
     """An unfinished creation or removal of a worktree."""
 
     operation: str
@@ -52,12 +52,12 @@ def find_unfinished_operation(common: str, top: str, head: str) -> str:
     `top` is the worktree's folder. The journal entry counts only if it was made at the commit `head`.
     """
     for name in list_journaled_worktree_names(common):
-        if top.endswith(f"-wt-{name}") and (entry := _read_entry(f"{common}/{JOURNAL_FOLDER}/{name}")):
+        if top.endswith(f"-wt-{name}") and (entry := _read_journal_entry_file(f"{common}/{JOURNAL_FOLDER}/{name}")):
             return entry.operation if entry.commit == head else ""
     return ""
 
 
-def is_half_removed(folder: str) -> bool:
+def is_worktree_half_removed(folder: str) -> bool:
     """Return whether `folder` is the leftover of an interrupted worktree removal that already deleted its `.git`."""
     match = re.fullmatch(r"(.*)/worktrees/([^/]+?)-wt-([^/]+)", folder)
     if not match or os.path.lexists(f"{folder}/.git"):
@@ -66,7 +66,7 @@ def is_half_removed(folder: str) -> bool:
     return any(os.path.exists(f"{common}/{JOURNAL_FOLDER}/{match[3]}") for common in commons)
 
 
-def _read_entry(path: str) -> JournalEntry | None:
+def _read_journal_entry_file(path: str) -> WorktreeJournalEntry | None:
     try:
         with open(path, "rb") as file:
             text = os.fsdecode(file.read())
@@ -75,7 +75,7 @@ def _read_entry(path: str) -> JournalEntry | None:
     fields = text.split("\0")
     if len(fields) < 4 or fields[-1] != "\n" or fields[0] not in {CREATION, REMOVAL}:
         return None  # git is started only after the whole record is written
-    return JournalEntry(fields[0], fields[1], fields[2], tuple(fields[3:-1]))
+    return WorktreeJournalEntry(fields[0], fields[1], fields[2], tuple(fields[3:-1]))
 
 
 @contextmanager
@@ -95,7 +95,7 @@ def lock_journal(repo: Repository, shortname: str) -> Iterator[WorktreeJournal]:
             try:
                 yield journal
             finally:
-                if _read_entry(journal.path) is None:
+                if _read_journal_entry_file(journal.path) is None:
                     os.unlink(journal.path)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
@@ -111,10 +111,10 @@ class WorktreeJournal:
         self.lock = -1
         """The locked file descriptor, to pass to git as its stdin."""
 
-    def read_entry(self) -> JournalEntry | None:
-        return _read_entry(self.path)
+    def read_entry(self) -> WorktreeJournalEntry | None:
+        return _read_journal_entry_file(self.path)
 
-    def begin_operation(self, entry: JournalEntry) -> None:
+    def begin_operation(self, entry: WorktreeJournalEntry) -> None:
         os.ftruncate(self.lock, 0)
         os.write(self.lock, git.join_with_nul([*entry[:3], *entry.disposable]) + b"\n")
         os.fsync(self.lock)
@@ -147,12 +147,12 @@ class WorktreeJournal:
 
     def is_worktree_complete(self) -> bool:
         """Return whether the folder is a worktree whose checkout is complete."""
-        if not os.path.exists(f"{worktrees.read_git_folder_link(self.folder)}/index"):
+        if not os.path.exists(f"{worktrees.read_gitdir_from_dot_git_file(self.folder)}/index"):
             return False
         deleted = git.run(self.folder, "ls-files", "--deleted")
         return deleted.ok and not deleted.out
 
-    def describe_work_at_risk(self, entry: JournalEntry) -> str:
+    def describe_work_at_risk(self, entry: WorktreeJournalEntry) -> str:
         """Describe the work that deleting a half-created or half-removed worktree would lose, or return "".
 
         Raises RefusedError or OSError.
@@ -177,7 +177,7 @@ class WorktreeJournal:
         began = os.stat(self.path).st_mtime_ns
         if entry.operation == CREATION:  # git may have been killed before it wrote anything to a file
             changed = [name for name in changed if os.lstat(f"{self.folder}/{name}").st_size]
-            if others and worktrees.read_git_folder_link(self.folder):
+            if others and worktrees.read_gitdir_from_dot_git_file(self.folder):
                 others = list(ignored_files.find_files_blocking_removal(self.folder, others))
         else:
             folders = tuple(name for name in entry.disposable if name.endswith("/"))
@@ -188,7 +188,7 @@ class WorktreeJournal:
                 or os.lstat(f"{self.folder}/{name}").st_mtime_ns > began
             ]
         names = changed + others
-        return f"it has files that exist only there: {worktrees.join_truncated(names, 3)}" if names else ""
+        return f"it has files that exist only there: {worktrees.join_names_with_limit(names, 3)}" if names else ""
 
     def _compare_folder_with_commit(self, commit: str) -> tuple[list[str], list[str]]:
         """Return two lists of the folder's files: those that differ from `commit`, and those that are not in `commit`.
@@ -216,7 +216,7 @@ class WorktreeJournal:
                         return candidate
         return ""
 
-    def _find_reason_to_keep_branch(self, entry: JournalEntry) -> str:
+    def _find_reason_to_keep_branch(self, entry: WorktreeJournalEntry) -> str:
         repo = git.find_repository(self._top)
         if any(tree.branch == entry.branch for tree in (repo.main, *repo.linked)):
             return "it is checked out elsewhere"

@@ -10,7 +10,7 @@ from sot_tui.comm import registry
 from sot_tui.work import git, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, landed, refs
 from sot_tui.work.timed_process import GitReader
-from sot_tui.work.worktrees import UncommittedCounts, WorktreeState
+from sot_tui.work.worktrees import UncommittedFileCounts, WorktreeState
 
 if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
 def find_base_branch(repo: Repository, tree: Worktree) -> base_branch.BaseBranch:
     """Return the base branch of a linked worktree. Raises SotError if git fails."""
-    git_folder = worktrees.read_git_folder_link(tree.path)
-    finder = base_branch.BaseFinder(GitReader(repo.main.path), git.find_common_git_folder(repo.main.path))
+    git_folder = worktrees.read_gitdir_from_dot_git_file(tree.path)
+    finder = base_branch.BaseBranchFinder(GitReader(repo.main.path), git.find_common_git_folder(repo.main.path))
     head = tree.head if tree.head.strip("0") else ""
     return finder.find_base(tree.branch, head, base_branch.read_worktree_origin(git_folder) if git_folder else None)
 
@@ -41,7 +41,10 @@ def read_worktree_state(
         if sessions is not None and registry.is_entry_recently_seen(sessions.entry(handle), now)
     )
     state = WorktreeState(
-        tree, worktrees.worktree_shortname(repo.project_path, tree), None, base or repo.main.branch or repo.main.head,
+        tree,
+        worktrees.get_standard_worktree_name(repo.project_path, tree),
+        None,
+        base or repo.main.branch or repo.main.head,
         None, None, None, "", handles, live,
     )  # fmt: skip
     if tree.missing:
@@ -53,8 +56,10 @@ def read_worktree_state(
             operation=worktrees.detect_git_operation_in_progress(os.listdir(git_folder)),
         )
         state = state._replace(shortname=state.shortname or _find_name_before_rename(repo, state))
-        state = _add_uncommitted_files(repo, state)
-        state = _add_comparison_with_base(state._replace(base=base or find_base_branch(repo, tree).name or state.base))
+        state = _add_uncommitted_counts_to_state(repo, state)
+        state = _add_base_comparison_to_state(
+            state._replace(base=base or find_base_branch(repo, tree).name or state.base)
+        )
     except (SotError, OSError) as error:
         errors.append(describe_error(error))
     return state._replace(error="; ".join(errors))
@@ -62,13 +67,13 @@ def read_worktree_state(
 
 def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
     """Return the name that sot-tui gave a worktree at creation, if its branch has since been renamed; else ""."""
-    name = worktrees.shortname_from_path(state.tree.path, repo.project_path)
+    name = worktrees.worktree_name_from_path(state.tree.path, repo.project_path)
     branch = worktrees.branch_name_for_worktree(name)
     if not state.origin or not state.tree.branch or not worktrees.is_valid_worktree_name(name):
         return ""
     if refs.find_name_after_branch_rename(GitReader(state.tree.path), branch) != state.tree.branch:
         return ""
-    return worktrees.worktree_shortname(repo.project_path, state.tree._replace(branch=branch))
+    return worktrees.get_standard_worktree_name(repo.project_path, state.tree._replace(branch=branch))
 
 
 def find_interrupted_operation(repo: Repository, path: str) -> str:
@@ -76,7 +81,7 @@ def find_interrupted_operation(repo: Repository, path: str) -> str:
 
     Returns "" otherwise, and also if the leftover folder holds work that deleting it would lose.
     """
-    name = worktrees.shortname_from_path(path, repo.project_path)
+    name = worktrees.worktree_name_from_path(path, repo.project_path)
     if not worktrees.is_valid_worktree_name(name):
         return ""
     journal = worktree_journal.WorktreeJournal(repo, name)
@@ -88,9 +93,9 @@ def find_interrupted_operation(repo: Repository, path: str) -> str:
     )
 
 
-def _add_uncommitted_files(repo: Repository, state: WorktreeState) -> WorktreeState:
+def _add_uncommitted_counts_to_state(repo: Repository, state: WorktreeState) -> WorktreeState:
     if interrupted := find_interrupted_operation(repo, state.tree.path):
-        return state._replace(interrupted=interrupted, changes=UncommittedCounts(), blocking_ignored=())
+        return state._replace(interrupted=interrupted, changes=UncommittedFileCounts(), blocking_ignored=())
     status = git.read_output(
         state.tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal",
         "--ignore-submodules=none",
@@ -99,21 +104,21 @@ def _add_uncommitted_files(repo: Repository, state: WorktreeState) -> WorktreeSt
     return state._replace(changes=worktrees.count_uncommitted_files(os.fsencode(status)), blocking_ignored=ignored)
 
 
-def _add_comparison_with_base(state: WorktreeState) -> WorktreeState:
+def _add_base_comparison_to_state(state: WorktreeState) -> WorktreeState:
     reader = GitReader(state.tree.path)
     head = reader.read_output_text("rev-parse", "--verify", "HEAD")
-    comparison = landed.compare_with_target(reader, state.base, head, state.tree.branch)
+    comparison = landed.compare_commit_with_target_branch(reader, state.base, head, state.tree.branch)
     base = refs.read_branch_refs(reader, state.base)
     ahead = len(comparison.unmerged)
     if comparison.squashed:
         ahead = int(
-            reader.read_output_text("rev-list", "--count", head, "--not", base.preferred_ref, *base.remotes, "--")
+            reader.read_output_text("rev-list", "--count", head, "--not", base.local_or_remote_ref, *base.remotes, "--")
         )
     return state._replace(
         ahead=ahead,
         behind=comparison.behind,
         unsaved=len(comparison.unmerged) if ahead else None,
         reverted=len(comparison.reverted),
-        base_ref=base.preferred_ref,
+        base_ref=base.local_or_remote_ref,
         has_commits=bool(ahead or comparison.reverted) or landed.has_commit_made_on_branch(reader, state.tree.branch),
     )

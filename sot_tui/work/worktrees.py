@@ -61,7 +61,7 @@ class WorktreeOrigin(NamedTuple):
     """The base's own base, then that branch's base and so on, for when the base has been deleted."""
 
 
-class UncommittedCounts(NamedTuple):
+class UncommittedFileCounts(NamedTuple):
     """The numbers of changed, untracked and ignored paths in a worktree."""
 
     changed: int = 0
@@ -79,7 +79,7 @@ class WorktreeState(NamedTuple):
     """None if sot-tui did not create it."""
     base: str
     """The branch or commit that it is compared with."""
-    changes: UncommittedCounts | None
+    changes: UncommittedFileCounts | None
     ahead: int | None
     """Number of its own commits that are not in the base's history."""
     behind: int | None
@@ -128,7 +128,7 @@ def branch_name_for_worktree(shortname: str) -> str:
     return f"{BRANCH_PREFIX}{shortname}"
 
 
-def worktree_shortname(main: str, tree: Worktree) -> str:
+def get_standard_worktree_name(main: str, tree: Worktree) -> str:
     """Return `<name>` for a worktree at `<repo>-wt-<name>` on the branch `wt/<name>` (NAM-08), otherwise ""."""
     name = tree.branch.removeprefix(BRANCH_PREFIX) if tree.branch.startswith(BRANCH_PREFIX) else ""
     return (
@@ -138,7 +138,7 @@ def worktree_shortname(main: str, tree: Worktree) -> str:
     )
 
 
-def shortname_from_path(path: str, main: str) -> str:
+def worktree_name_from_path(path: str, main: str) -> str:
     """Return `<name>` for a folder called `<repo>-wt-<name>`, given the path of the main worktree."""
     return os.path.basename(path).removeprefix(os.path.basename(main) + _NAME_INFIX)
 
@@ -165,13 +165,13 @@ def parse_worktree_list(listing: bytes) -> list[Worktree]:
     return trees
 
 
-def to_nul_separated(listing: bytes) -> bytes:
+def convert_worktree_list_to_nul_format(listing: bytes) -> bytes:
     """Convert the output of `git worktree list --porcelain` to the `-z` format, allowing for newlines in paths."""
     records = re.findall(rb"(?ms)^(worktree .*?)\n((?:HEAD [0-9a-f]{40,}|bare)$.*?)\n\n", listing)
     return b"".join(path + b"\0" + fields.replace(b"\n", b"\0") + b"\0\0" for path, fields in records)
 
 
-def count_uncommitted_files(status: bytes) -> UncommittedCounts:
+def count_uncommitted_files(status: bytes) -> UncommittedFileCounts:
     """Count the changed, untracked and ignored paths in `git status --porcelain=v1 -z --ignored` output."""
     counts = {b"??": 0, b"!!": 0, b"": 0}
     entries = iter(status.split(b"\0"))
@@ -181,7 +181,7 @@ def count_uncommitted_files(status: bytes) -> UncommittedCounts:
         counts[entry[:2] if entry[:2] in counts else b""] += 1
         if b"R" in entry[:2] or b"C" in entry[:2]:
             next(entries, b"")  # skip the old name
-    return UncommittedCounts(counts[b""], counts[b"??"], counts[b"!!"])
+    return UncommittedFileCounts(counts[b""], counts[b"??"], counts[b"!!"])
 
 
 def detect_git_operation_in_progress(names: list[str]) -> str:
@@ -202,7 +202,7 @@ def parse_worktree_origin(text: str) -> WorktreeOrigin | None:
     return WorktreeOrigin(fields["base"], fields["start"], tuple(fields.get("fallbacks", "").split()))
 
 
-def read_git_folder_link(top: str) -> str:
+def read_gitdir_from_dot_git_file(top: str) -> str:
     """Return the git folder that a linked worktree's `.git` file names, or "" if there is no such file."""
     try:
         with open(f"{top}/.git", "rb") as file:
@@ -214,7 +214,7 @@ def read_git_folder_link(top: str) -> str:
 
 def list_created_worktrees(top: str) -> list[str]:
     """Return the folders of the worktrees that sot-tui created in a checkout's repository, without running git."""
-    link = read_git_folder_link(top)
+    link = read_gitdir_from_dot_git_file(top)
     records, folders = os.path.dirname(link) if link else f"{top}/.git/worktrees", []
     with suppress(OSError):
         for name in os.listdir(records):
@@ -229,7 +229,7 @@ def list_created_worktrees(top: str) -> list[str]:
 def list_handles_registered_in_folder(sessions: Registry, path: str) -> tuple[str, ...]:
     """Return the addresses of the agent sessions that registered from the folder `path`."""
     root = os.fsencode(os.path.realpath(path)).decode("utf-8", "replace")
-    return tuple(handle for handle in sessions.agents if (sessions.entry(handle) or {}).get("root") == root)
+    return tuple(handle for handle in sessions.entries_by_handle if (sessions.entry(handle) or {}).get("root") == root)
 
 
 def find_removal_blocker(state: WorktreeState, cwd: str, *, named: bool, ignored: bool) -> str:
@@ -284,12 +284,12 @@ def find_reason_to_keep_base_worktree(state: WorktreeState, others: Iterable[Wor
     return "" if dependent is None else f"{dependent.tree.path} is based on it"
 
 
-def join_truncated(names: Sequence[str], limit: int = 8, separator: str = ", ") -> str:
+def join_names_with_limit(names: Sequence[str], limit: int = 8, separator: str = ", ") -> str:
     """Join the first `limit` names, followed by "and N more" if there are others."""
     return separator.join([*names[:limit], *[f"and {len(names) - limit:,} more"] * (len(names) > limit)])
 
 
-def _describe_unsaved_work(state: WorktreeState, changes: UncommittedCounts, *, named: bool, ignored: bool) -> str:
+def _describe_unsaved_work(state: WorktreeState, changes: UncommittedFileCounts, *, named: bool, ignored: bool) -> str:
     ahead = state.ahead if state.unsaved is None else state.unsaved
     blocking = changes.ignored if state.blocking_ignored is None else len(state.blocking_ignored)
     if count := changes.changed + changes.untracked:

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from sot_tui.agents.doors.request_form import format_name_value_lines
-from sot_tui.fleet.values import Request
+from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 
@@ -33,5 +33,5 @@ def request(entry, project, **fields):
         lines = (text, "-half = total / 2", "+delete(token, force=True)")
         action = {"action": verb, "paths": tuple(text.split(" | ")), "lines": lines}
     options = ("Yes", "Yes, and don't ask again", "No")
-    plain = Request("id", "session", "hook", 0, "permission", "", (), options, folder=project.root)
+    plain = PendingAgentRequest("id", "session", "hook", 0, "permission", "", (), options, folder=project.root)
     return plain._replace(**action | fields)

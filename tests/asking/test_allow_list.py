@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.fleet.values import Request
+from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.notify.phone import risk, shell_syntax
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 from sot_tui.notify.phone.risk import PhoneApprovalLevel
@@ -210,7 +210,8 @@ def test_screen_when_it_has_hints_or_wraps_then_the_request_alone_decides(projec
     options = ("Yes", "Yes, and always allow access to /tmp", "No")
     lines = (*text.split("\n"), "/permissions to update rules", "❯ 1. Yes", f"  2. {options[1]}", "  3. No")
     assert (
-        risk.assess_risk(Request("id", "s", "keys", 0, "permission", "", lines, options), project).approval is expected
+        risk.assess_risk(PendingAgentRequest("id", "s", "keys", 0, "permission", "", lines, options), project).approval
+        is expected
     )
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import client, hook, settings
-from sot_tui.notify.socket_lines import NotifyFrame
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.asking.conftest import events, start
 from tests.asking.crew import COMMAND, Member
 from tests.machine import until
@@ -48,11 +48,12 @@ def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, 
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
         event = hook.build_event_from_hook_payload(
-            get_current_comm_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
+            get_current_comm_home(),
+            hook.parse_notify_hook_payload(json.dumps({**said, "session_id": session}).encode()),
         )
         until(
             lambda: client.submit_to_notify_daemon(
-                NotifyFrame(event, "", False),
+                NotifyRequestFrame(event, "", False),
                 settings.get_notify_socket_path(os.environ),
                 get_current_comm_home().clock,
                 60,

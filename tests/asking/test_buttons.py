@@ -5,23 +5,25 @@ import json
 import pytest
 
 from sot_tui.comm.home import CommHome
-from sot_tui.fleet.values import Request
+from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.notify.decide import BLOCKED, DONE, PushNotification
 from sot_tui.notify.phone import buttons
 from sot_tui.notify.phone.budget import PushRateLimiter
-from sot_tui.notify.phone.envelope import PushEnvelope
+from sot_tui.notify.phone.envelope import PushTitleAndReplyTopic
 from sot_tui.notify.phone.risk import PhoneApprovalLevel, RiskAssessment
 from sot_tui.notify.sender import PushSender
 from sot_tui.notify.settings import PushTarget
 from tests.sessions import NOW, FrozenClock
 
-ENVELOPE = PushEnvelope("shop · box", PushTarget(f"https://push.invalid/sot-answers-{'0' * 32}", ""))
+ENVELOPE = PushTitleAndReplyTopic("shop · box", PushTarget(f"https://push.invalid/sot-answers-{'0' * 32}", ""))
 OPTIONS = ("Yes", "Yes, and don't ask again", "Always allow", "Yes, for this session", "No", "No, and stop the turn")
 REFUSALS = {5: "No", 6: "No, and stop the turn"}
 
 
 def compose(text="ls", approval=PhoneApprovalLevel.ONE_TAP, confirming=False, envelope=ENVELOPE, **fields):
-    request = Request("id", "s", "hook", 0, "permission", "", tuple(text.split("\n")), OPTIONS)._replace(**fields)
+    request = PendingAgentRequest("id", "s", "hook", 0, "permission", "", tuple(text.split("\n")), OPTIONS)._replace(
+        **fields
+    )
     return buttons.build_push_content(request, RiskAssessment(approval, "why"), envelope, confirming=confirming)
 
 

@@ -13,7 +13,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import client, hook, settings
 from sot_tui.notify.phone import switch
-from sot_tui.notify.socket_lines import NotifyFrame
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 from sot_tui.wire import daemon_lock
 from tests.asking.conftest import events, start
 from tests.asking.crew import COMMAND, Member
@@ -59,12 +59,13 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
         event = hook.build_event_from_hook_payload(
-            get_current_comm_home(), hook.parse_payload(json.dumps({**said, "session_id": session}).encode())
+            get_current_comm_home(),
+            hook.parse_notify_hook_payload(json.dumps({**said, "session_id": session}).encode()),
         )
         path = settings.get_notify_socket_path(os.environ)
         until(
             lambda: client.submit_to_notify_daemon(
-                NotifyFrame(event, "", False), path, get_current_comm_home().clock, 60
+                NotifyRequestFrame(event, "", False), path, get_current_comm_home().clock, 60
             )
         )
 

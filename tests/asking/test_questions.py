@@ -12,7 +12,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm import mounts, questions
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.fleet import needs, open_questions
-from sot_tui.fleet.values import Agent, Fleet, Mail
+from sot_tui.fleet.values import Agent, Fleet, InboxSummary
 from sot_tui.session import replying
 from tests.asking.conftest import events
 from tests.asking.crew import COMMAND, Member
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.e2e
 @pytest.fixture
 def pair(machine):
     ensure_comm_home(get_current_comm_home())
-    mounts.record_lock_manager(get_current_comm_home(), named_hub=True)
+    mounts.write_lock_manager_file_if_hub(get_current_comm_home(), named_hub=True)
     return Member(machine.folder, "a"), Member(machine.folder, "b")
 
 
@@ -42,7 +42,7 @@ def test_answer_when_a_number_words_or_text_then_the_asker_gets_what_was_meant(m
 def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
     def tries(words):
         try:
-            return bool(replying.send_reply(home, os.environ, "b", asked, asked.parse_answer(words)))
+            return bool(replying.send_reply_to_mail_question(home, os.environ, "b", asked, asked.parse_answer(words)))
         except RefusedError:
             return False
 
@@ -122,7 +122,11 @@ def test_question_when_an_agent_is_named_like_the_person_then_it_is_not_asked_in
 
 
 def test_needs_when_an_asker_has_no_line_then_its_question_is_listed_though_read():
-    asked = open_questions.question_to_request(questions.MailQuestion("0" * 8, "far", "me", "which?", (), since=1.0))
+    asked = open_questions.convert_mailed_question_to_request(
+        questions.AgentToAgentQuestion("0" * 8, "far", "me", "which?", (), since=1.0)
+    )
     for unread, now, count in ((1, 2, 1), (0, 2, 1), (0, 100_000, 0)):
-        fleet = Fleet(operator="me", agents={"me": Agent("me")}, mail={"me": Mail(unread=unread, questions=(asked,))})
+        fleet = Fleet(
+            operator="me", agents={"me": Agent("me")}, mail={"me": InboxSummary(unread=unread, questions=(asked,))}
+        )
         assert [one["id"] for one in needs.list_items_needing_user(fleet, {}, now)].count(asked.id) == count

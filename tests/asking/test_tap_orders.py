@@ -36,7 +36,10 @@ class World:
 
     def push(self, fates=("sent", "sent", "refused", "crashed")):
         for need in sorted(self.waiting - self.book.get_already_pushed_request_keys()):
-            (offer, codes), fate = self.book.add(need, need, (1, 2), self.now), self.random.choice(fates)
+            (offer, codes), fate = (
+                self.book.register_push_and_button_codes(need, need, (1, 2), self.now),
+                self.random.choice(fates),
+            )
             self.save()
             if fate != "refused":
                 self.pushes.append((need, self.now, *codes))
@@ -75,7 +78,7 @@ class World:
                 if not late:
                     self.given.append((offer.need, offer.answers[hash_secret(code)]))
                     self.waiting -= set() if crashes else {offer.need}
-                    self.restart() if crashes else self.book.finish_button_tap(offer, "")
+                    self.restart() if crashes else self.book.mark_button_tap_handled(offer, "")
                     self.save()
                 assert len(self.book.notes) == notes + bool(late or crashes)
 

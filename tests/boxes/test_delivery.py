@@ -61,7 +61,7 @@ class Three(NamedTuple):
 def three(rig: Rig) -> Three:
     """Return the three boxes, all daemons up and both links."""
     hub, lab, desk = rig.make("hub", "lab", "desk")
-    if not mounts.identify_lock_manager(CommHome(str(lab.comm))).startswith("local "):
+    if not mounts.identify_file_locking_system(CommHome(str(lab.comm))).startswith("local "):
         pytest.skip(f"a box files what it is offered on a disk of its own alone, and {lab.own} lies on none")
     daemons = {}
     for box in (hub, lab, desk):

@@ -55,7 +55,7 @@ home, name, count, wait = CommHome(sys.argv[1]), sys.argv[2], int(sys.argv[3]), 
 print("ready", flush=True)
 sys.stdin.readline()
 for number in range(count):
-    manager = mounts.get_lock_manager_if_append_allowed(home)
+    manager = mounts.get_lock_manager_if_may_write_inbox(home)
     assert manager and manager.startswith("nfs4 "), manager
     line = frames.encode_frame(name, "reader", "r", f"{name} {number}", "2026-05-29T18:04:00Z")
     filed = inbox.append_lines(home, "reader", line, manager, wait)
@@ -72,7 +72,7 @@ sys.stdin.readline()
 seen = 0
 with open(shown, "wb") as out:
     while seen < count:
-        assert mounts.get_lock_manager_if_append_allowed(home)
+        assert mounts.get_lock_manager_if_may_write_inbox(home)
         batch = inbox.read_unread_batch(home, "reader", None, wait)
         assert isinstance(batch, inbox.UnreadMessageBatch), batch
         assert not batch.note and not batch.warning, batch
@@ -98,7 +98,7 @@ print("ready", flush=True)
 sys.stdin.readline()
 for _ in range(count):
     written = registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
-    assert isinstance(written, registry.RegistryWritten), written
+    assert isinstance(written, registry.RegistryWriteSucceeded), written
 """
 
 

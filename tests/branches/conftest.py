@@ -40,7 +40,7 @@ class Shop:
 
     def compare(self, branch, target="main", **options):
         tip = self.sh(f"git rev-parse {branch}")
-        return landed.compare_with_target(GitReader(str(self.top)), target, tip, branch, **options)
+        return landed.compare_commit_with_target_branch(GitReader(str(self.top)), target, tip, branch, **options)
 
 
 @pytest.fixture

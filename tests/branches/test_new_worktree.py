@@ -44,7 +44,7 @@ def test_worktree_when_created_then_it_starts_from_the_fetched_base(cloned, befo
     assert cloned.sh("git rev-parse wt/a main").split() == [cloned.sh(f"git rev-parse {start}"), local]
     assert [line[: len(warning)] for line in made.errors] == [warning] * bool(warning)
     cloned.sh("save a 1", A)
-    snapshot = changes.read_changes(made.path)
+    snapshot = changes.read_git_snapshot(made.path)
     assert (snapshot.ahead, [file.path for file in snapshot.files]) == (1, ["a"])
 
 

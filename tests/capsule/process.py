@@ -118,12 +118,12 @@ class CapsuleRow:
             assert wire.ask("hello", lane=1)["ok"] is True
         return wire
 
-    def record(self, run: str = "") -> run_folder.RunRecord | None:
+    def record(self, run: str = "") -> run_folder.AgentRunRecord | None:
         """Return what is on disk of a run, the current one."""
         run = run or run_folder.read_current_run_id(Disk(), str(self.folder))
-        return run_folder.read_record(Disk(), str(self.folder), run)
+        return run_folder.read_run_record(Disk(), str(self.folder), run)
 
-    def ended(self) -> run_folder.RunRecord:
+    def ended(self) -> run_folder.AgentRunRecord:
         """Wait until the run's end is on disk and its capsule is gone; return its record."""
         until(lambda: not any(map(alive, self.pids)), "the capsule has ended")
         found = self.record()

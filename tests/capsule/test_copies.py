@@ -14,10 +14,10 @@ async def test_copy_when_a_viewer_asks_later_then_it_gets_only_the_later_ones(ro
     row.up("sh", "-c", COPIER)
     async with lane_to(row) as lane:
         copies = []
-        await lane.type(b"early\n")
+        await lane.send_raw_input(b"early\n")
         await see(lane, "copied early")
         lane.on_copied(copies.append)
-        await lane.type(b"late\n")
+        await lane.send_raw_input(b"late\n")
         await see(lane, "copied late")
-        await lane.status()
+        await lane.fetch_terminal_status()
         assert copies == ["late"]

@@ -36,7 +36,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.engine.rows.agent_process import AgentProcess
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.capsule_loop import AgentRun
-from sot_tui.engine.rows.run_folder import RunRecord, RunFolderWriter
+from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
 from sot_tui.wake.terminal import TerminalEmulator
 
 class Broken(TerminalEmulator):
@@ -51,7 +51,7 @@ agent = "trap 'echo drawn anew' WINCH; echo BOOM; while :; do sleep 0.02; done"
 child = AgentProcess(["/bin/sh", "-c", agent], dict(os.environ), 80, 24)
 kept = RunFolderWriter(Disk(), row, run_id)
 kept.open()
-record = RunRecord(run_id, ("sh",), "/", time.time())
+record = AgentRunRecord(run_id, ("sh",), "/", time.time())
 emulation = QueuedEmulator(80, 24, Broken)
 run = AgentRun(SystemClock(), child, emulation, kept.create_recorder(SystemClock(), 80, 24), kept, record, (80, 24))
 deadline = time.monotonic() + 60
@@ -103,7 +103,7 @@ from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
 from sot_tui.engine.rows.agent_process import AgentProcess
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.capsule_loop import CapsuleLoop, AgentRun
-from sot_tui.engine.rows.run_folder import RunRecord, RunFolderWriter
+from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
 
 class Faulty(AgentRun):
     def read_output(self, **how):
@@ -117,7 +117,7 @@ kept = RunFolderWriter(Disk(), row, run_id)
 kept.open()
 listener, path = capsule_server.create_listening_socket(Disk(), row)
 child = AgentProcess(["/bin/sh", "-c", "echo up; sleep 0.3; echo more; exit 9"], dict(os.environ), 80, 24)
-record = RunRecord(run_id, ("sh",), "/", time.time())
+record = AgentRunRecord(run_id, ("sh",), "/", time.time())
 recording = kept.create_recorder(SystemClock(), 80, 24)
 run = Faulty(SystemClock(), child, QueuedEmulator(80, 24), recording, kept, record, (80, 24))
 CapsuleLoop(run, listener, CapsuleIdentity(row, os.getpid(), "0")).serve_until_exit()
@@ -279,7 +279,7 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
         until(lambda: not agents_of(row), f"round {number}: no agent is left")
         until(lambda: not capsule_start.is_row_locked(Disk(), str(row.folder)), f"round {number}: nobody holds the row")
         pointer = run_folder.read_current_run_id(Disk(), str(row.folder))
-        record = run_folder.read_record(Disk(), str(row.folder), run)
+        record = run_folder.read_run_record(Disk(), str(row.folder), run)
         assert pointer != run or record is not None, "a pointer names no run that is not there"
         phases.add((pointer == run, record is not None, record is not None and record.ended is not None))
     assert {(False, False, False), (True, True, False), (True, True, True)} <= phases, "no moment was missed"

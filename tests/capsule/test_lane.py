@@ -293,7 +293,7 @@ async def see(lane: CapsuleClient, words: str) -> Any:
     changed = asyncio.Event()
     lane.on_changed(changed.set)
     async with asyncio.timeout(60):
-        while words not in shown(snapshot := await lane.snapshot()):
+        while words not in shown(snapshot := await lane.fetch_screen_snapshot()):
             await changed.wait()
             changed.clear()
     return snapshot
@@ -303,7 +303,7 @@ async def test_client_when_the_agent_draws_then_its_screen_is_the_capsules_whole
     """The client merges changed rows; what it has then equals what a viewer who asks for everything is sent."""
     wire = row.up(sys.executable, "-I", "-c", DRAWER, size=(60, 12))
     async with lane_to(row) as lane:
-        snapshot = await lane.snapshot()
+        snapshot = await lane.fetch_screen_snapshot()
         for number in range(40):
             await lane.send_keys([KeyPress("enter")])
             snapshot = await see(lane, f"step {number + 1}.")
@@ -332,14 +332,14 @@ while True:
 async def test_client_when_it_types_then_it_is_told_what_was_taken(row: CapsuleRow) -> None:
     shell(row)
     async with lane_to(row) as lane:
-        assert await lane.type(b"typed\n") == ""
+        assert await lane.send_raw_input(b"typed\n") == ""
         await see(lane, "typed")
         assert await lane.paste("pasted\n") == ""
         await see(lane, "pasted")
         assert await lane.send_mouse_event(MouseInput("press", 0, 0)) == ""
         assert (await lane.send_keys([KeyPress("\x1b")])) == "there is no such key"
-        assert "more than 65536 bytes" in await lane.type(b"x" * 65537)
-        status = await lane.status()
+        assert "more than 65536 bytes" in await lane.send_raw_input(b"x" * 65537)
+        status = await lane.fetch_terminal_status()
         assert (status.pid, status.phase, status.row) == (row.pids[0], "ready", str(row.folder))
         history = await lane.read_scrollback(0, 10)
         assert history == (0, 0, 0, (), ())
@@ -367,7 +367,7 @@ async def test_client_when_the_terminal_wraps_a_line_then_its_rows_are_told_on_t
         assert written == " ".join(str(number) for number in range(1, 501))
         assert set(history.wrapped[: long - 1]) == {columns}
         assert not any(history.wrapped[long:])
-        screen = (await lane.snapshot()).screen
+        screen = (await lane.fetch_screen_snapshot()).screen
         assert [place for place, cells in enumerate(screen.wrapped) if cells] == [
             place for place, cells in enumerate(screen.rows) if "".join(cell.data for cell in cells).startswith("1 2 3")
         ]
@@ -378,13 +378,13 @@ async def test_client_when_the_run_ends_then_it_is_told(row: CapsuleRow) -> None
     async with lane_to(row) as lane:
         poked = asyncio.Event()
         lane.on_closed(poked.set)
-        assert await lane.end("enough") == ""
+        assert await lane.request_agent_stop("enough") == ""
         async with asyncio.timeout(60):
             await lane.closed.wait()
         assert lane.has_ended
         assert poked.is_set()
         with pytest.raises(CapsuleUnreachable):
-            await lane.status()
+            await lane.fetch_terminal_status()
 
 
 async def test_client_when_the_capsule_is_killed_then_it_is_gone_and_has_not_ended(row: CapsuleRow) -> None:
@@ -395,7 +395,7 @@ async def test_client_when_the_capsule_is_killed_then_it_is_gone_and_has_not_end
             await lane.closed.wait()
         assert not lane.has_ended
         with pytest.raises(CapsuleUnreachable):
-            await lane.snapshot()
+            await lane.fetch_screen_snapshot()
     until(lambda: not alive(row.pids[0]), "it is gone")
     with pytest.raises(CapsuleUnreachable):
         await CapsuleClient.open(row.lane)
@@ -453,7 +453,7 @@ async def opened_and_asked(path: str) -> None:
     """Open a lane with little patience, and ask how it stands."""
     lane = await CapsuleClient.open(path, 0.3)
     try:
-        await lane.status()
+        await lane.fetch_terminal_status()
     finally:
         await lane.close()
 
@@ -478,6 +478,6 @@ async def test_client_when_a_screen_cannot_be_read_then_the_lane_is_gone(
     ):
         lane = await CapsuleClient.open(path, 2)
         with pytest.raises(CapsuleUnreachable):
-            await lane.snapshot()
+            await lane.fetch_screen_snapshot()
         assert lane.closed.is_set()
         await lane.close()

@@ -36,7 +36,7 @@ def test_start_when_all_is_well_then_one_process_is_left_that_says_who_it_is(row
     up = row.start("sh", "-c", "echo up; exec cat")
     assert up.code == 0, up
     said = json.loads(up.line)
-    assert said == {"pid": up.pid, "start": SystemProcessInfo().start_time(up.pid), "run": up.run}
+    assert said == {"pid": up.pid, "start": SystemProcessInfo().read_process_start_time(up.pid), "run": up.run}
     assert row.processes() == [up.pid]
     status = row.wire().status()
     assert {name: status[name] for name in ("lane", "pid", "start", "run", "row")} == {
@@ -56,8 +56,8 @@ def test_process_when_looked_at_then_it_shows_its_row_as_every_session_inside_lo
     assert any(word.endswith(b"/workspaces/ws-1") for word in words[: words.index(b"--")])
     home = CommHome("/")
     walk = ancestry.read_ancestors(home, wire.agent())
-    assert ancestry.analyze_ancestry(walk, "ws-1").verdict is ancestry.CapsuleCheckResult.OK
-    assert ancestry.analyze_ancestry(walk, "ws-2").verdict is ancestry.CapsuleCheckResult.OTHER_CAPSULE
+    assert ancestry.analyze_ancestry(walk, "ws-1").verdict is ancestry.TerminalAncestryCheckResult.OK
+    assert ancestry.analyze_ancestry(walk, "ws-2").verdict is ancestry.TerminalAncestryCheckResult.OTHER_CAPSULE
 
 
 def test_process_when_up_then_it_holds_nothing_of_whoever_started_it(row: CapsuleRow) -> None:

@@ -23,8 +23,8 @@ def edit(line, value):
 
 
 def predict(*folders, busy=(), forecaster=None):
-    snapshots = [changes.read_changes(str(folder)) for folder in folders]
-    forecasts = (forecaster or ConflictForecaster()).predict(snapshots, [str(folder) for folder in busy])
+    snapshots = [changes.read_git_snapshot(str(folder)) for folder in folders]
+    forecasts = (forecaster or ConflictForecaster()).predict_conflicts(snapshots, [str(folder) for folder in busy])
     assert not any(forecast.error for forecast in forecasts.values())
     return {
         os.path.basename(top): {conflict.branch: conflict.paths for conflict in forecast.conflicts}
@@ -105,7 +105,7 @@ def test_forecast_when_git_is_too_old_then_it_says_so(repo, gh):
     real = shutil.which("git")
     (gh.folder / "git").write_text(f'#!/bin/sh\ncase "$*" in *merge-tree*) exit 129; esac\nexec "{real}" "$@"\n')
     (gh.folder / "git").chmod(0o755)
-    (forecast,) = ConflictForecaster().predict([changes.read_changes(str(one))]).values()
+    (forecast,) = ConflictForecaster().predict_conflicts([changes.read_git_snapshot(str(one))]).values()
     assert forecast == ((), "git 2.38 or newer is needed")
 
 
@@ -133,8 +133,10 @@ async def test_engine_when_at_rest_or_unwatched_then_it_starts_no_git(comm_home,
     (two / "cart.py").write_text(edit(1, "two"))
     put(comm_home, one={"root": str(one), "state": "idle"}, two={"root": str(two), "state": "idle"})
     monkeypatch.setattr(status, "STAT_SECS", 0.02)
-    polls, list_outdated = [], status._list_outdated_folders
-    monkeypatch.setattr(status, "_list_outdated_folders", lambda known: polls.append(1) or list_outdated(known))
+    polls, list_outdated = [], status._list_folders_with_outdated_status
+    monkeypatch.setattr(
+        status, "_list_folders_with_outdated_status", lambda known: polls.append(1) or list_outdated(known)
+    )
 
     async def rest(engine):
         """Wait for twenty polls of the registry, and as many of the `.git` folders if it is watching them."""

@@ -82,7 +82,7 @@ def test_checkout_when_unusual_then_a_word_says_so(repo, steps, folder, notes, a
     commit(repo, more="x\n")
     for step in steps:
         git(repo, *step.split(), check=False)
-    facts = changes.read_changes(str(repo / folder))
+    facts = changes.read_git_snapshot(str(repo / folder))
     assert (facts.notes, facts.ahead) == (notes, ahead)
 
 
@@ -102,7 +102,7 @@ def test_conflict_and_submodule_when_there_then_both_are_shown(repo):
 def test_git_when_it_hangs_then_nothing_is_guessed(repo, gh):
     shutil.copy(gh.folder / "gh", gh.folder / "git")
     gh.does("sleep 1000")
-    facts = changes.read_changes(str(repo), 0.1)
+    facts = changes.read_git_snapshot(str(repo), 0.1)
     assert (facts.notes, facts.files, facts.clean) == (("changes not known: git took too long",), None, None)
 
 
@@ -220,13 +220,13 @@ def test_snapshot_when_the_agent_commits_while_the_base_is_looked_up_then_it_is_
         commit(repo, late="late\n")
         return add_base_and_notes(located, reader)
 
-    assert not changes.read_changes(str(repo)).is_outdated()
+    assert not changes.read_git_snapshot(str(repo)).is_outdated()
     monkeypatch.setattr(checkout, "add_base_and_notes", commit_first)
-    assert changes.read_changes(str(repo)).is_outdated()
+    assert changes.read_git_snapshot(str(repo)).is_outdated()
 
 
 def test_snapshot_when_only_git_status_fails_then_the_branch_is_known_and_the_changes_are_not(repo):
     (repo / git(repo, "rev-parse", "--git-path", "index").strip()).write_bytes(b"no index")
-    snapshot = changes.read_changes(str(repo))
+    snapshot = changes.read_git_snapshot(str(repo))
     assert (snapshot.base, snapshot.clean, snapshot.files) == ("main", None, None)
     assert snapshot.notes[-1].startswith("changes not known: ")

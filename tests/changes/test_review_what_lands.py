@@ -7,7 +7,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.client import LoadDrafts, LoadReview, ReadDiff, ReadFileLines, SaveReviewComment
+from sot_tui.engine.client import LoadDrafts, LoadReview, ReadDiff, ReadFileLinesForDiff, SaveReviewComment
 from sot_tui.engine.ops import json_values
 from sot_tui.engine.service import Engine
 from sot_tui.work import diff
@@ -200,8 +200,8 @@ async def test_commands_when_their_input_is_bad_then_they_say_why_and_results_su
         result = await engine.run_command(ReadDiff(str(repo), DiffRange.SINCE_SEEN))
         assert json_values.decode_value(type(result), json_values.encode_value(result)) == result
         blob = result.diff.files[0].file.blobs[1]
-        assert (await engine.run_command(ReadFileLines(str(repo), blob))).lines == ("\udcfc",)
-        assert "not the id" in (await engine.run_command(ReadFileLines(str(repo), "--batch"))).fault
+        assert (await engine.run_command(ReadFileLinesForDiff(str(repo), blob))).lines == ("\udcfc",)
+        assert "not the id" in (await engine.run_command(ReadFileLinesForDiff(str(repo), "--batch"))).fault
         assert (await engine.run_command(ReadDiff("relative"))).fault == "folder is gone"
         outcome = await engine.run_command(SaveReviewComment(str(repo), ReviewComment("../x", text="x")))
         assert (outcome.good, outcome.sentence) == (False, "a comment's id must be a number")

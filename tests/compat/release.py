@@ -15,7 +15,7 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import identify_lock_manager
+from sot_tui.comm.mounts import identify_file_locking_system
 from tests.e2e import forks
 from tests.e2e.box import COMMAND
 
@@ -38,7 +38,7 @@ def unpack(home):
             path.chmod(member.mode)
     # The record names the kind of disk, too.
     comm = CommHome(f"{home}/.sot-comm")
-    Path(comm.lock_manager_file_path).write_text(f"{identify_lock_manager(comm)}\n{comm.procs.machine_id()}\n")
+    Path(comm.lock_manager_file_path).write_text(f"{identify_file_locking_system(comm)}\n{comm.procs.machine_id()}\n")
 
 
 @pytest.fixture

@@ -83,7 +83,7 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
     assert agent in row.text()
     new = int(engine().pid)
     assert processes.read_environment(new)["ONLY_THE_DAEMON_HAS"] == "\udcff"
-    assert "--while-rows" in processes.read_cmdline(new)
+    assert "--while-rows" in processes.read_arguments_or_process_name(new)
     assert processes.read_cwd(new) == str(machine.project)
     assert (
         subprocess.check_output([SOTD, "stop"], text=True) == "Background service stopped. 1 agent is still running\n"
@@ -178,7 +178,7 @@ def test_dashboard_when_the_daemon_is_older_then_it_replaces_it_unless_read_only
     machine.plain(f"{COMMAND} --readonly").shows("read-only")
     assert engine().pid == str(machine.daemon.pid)
     machine.plain(COMMAND).shows(UPGRADED)
-    assert (engine().process_kind, engine().version) == ("daemon", about.version())
+    assert (engine().process_kind, engine().version) == ("daemon", about.get_package_version())
 
 
 @pytest.fixture
@@ -194,7 +194,7 @@ def test_daemon_when_systemd_runs_it_then_systemd_restarts_it(machine, install, 
     start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {SOTD} run")
     subprocess.run(command, check=True)
     assert systemctl.read_text() == "--user restart sotd.service\n"
-    until(lambda: engine().version == about.version())
+    until(lambda: engine().version == about.get_package_version())
 
 
 @pytest.mark.parametrize("fault", ["another install", "ends the agents"])
@@ -230,6 +230,6 @@ def test_command_when_a_killed_upgrade_left_its_marker_then_it_goes_on(machine):
     ],
 )
 def test_order_when_versions_differ_then_only_a_known_older_one_is_older(monkeypatch, what, version, built, is_older):
-    monkeypatch.setattr(about, "version", lambda: "0.2.0+ga")
+    monkeypatch.setattr(about, "get_package_version", lambda: "0.2.0+ga")
     monkeypatch.setattr(about, "read_commit_time", lambda: "100")
     assert versions.is_engine_older_than_client(DaemonLockHolder("1", "/", what, version, built)) is is_older

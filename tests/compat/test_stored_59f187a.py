@@ -7,7 +7,7 @@ import tomllib
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work.review.store import ReviewStore
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import COUPONS, WORKTREE, start_of
@@ -47,9 +47,9 @@ def test_commands_when_they_read_the_stored_data_then_all_is_there(stored):
 
 
 def test_marks_and_comments_when_they_are_opened_then_each_keeps_its_state(stored):
-    marks = MarksFile(get_current_comm_home(), os.environ).read()
+    marks = UserPreferencesFile(get_current_comm_home(), os.environ).read()
     (row,) = stored.home.glob(f".local/state/sot/workspaces/ws-{WORKTREE}-*")
-    mark = marks.for_agent(f"row:{row.name}")
+    mark = marks.get_agent_annotations(f"row:{row.name}")
     assert (mark.name, mark.note, mark.pinned) == ("Spring sale", "ask Ben about VAT", True)
     assert "light" in marks.get_saved_preference("theme")
     review = ReviewStore(os.environ, f"{stored.home}/src/worktrees/{WORKTREE}")

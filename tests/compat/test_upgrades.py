@@ -26,7 +26,7 @@ from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet import snoozes, unopened_mail
-from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure, Snooze
+from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, Fleet, ServiceFailure
 from tests.compat.release import run
 from tests.compat.test_old_client import HELLO, connection
 from tests.daemons import daemon
@@ -50,7 +50,7 @@ def kinds(home):
 
     return {
         "aside": (
-            lambda: snoozes.write_snoozes(home, env, {"a": Snooze()}),
+            lambda: snoozes.write_snoozes(home, env, {"a": AgentStateWhenSnoozed()}),
             lambda: snoozes.read_snoozes(home, env).by_handle,
         ),
         "waiting": (
@@ -64,13 +64,13 @@ def kinds(home):
         "row": (lambda: rows.has_file("a") or rows.save(Row("ws-a", "a", "a", "/", 1)), lambda: rows.load()[0]),
         "run": (
             lambda: run_folder.RunFolderWriter(home.disk, state, "r").write_record(
-                run_folder.RunRecord("r", (), "/", 1)
+                run_folder.AgentRunRecord("r", (), "/", 1)
             ),
-            lambda: run_folder.read_record(home.disk, state, "r"),
+            lambda: run_folder.read_run_record(home.disk, state, "r"),
         ),
         "session": (
             lambda: handle_links.link_handle_to_session(home, env, "a", "s"),
-            lambda: handle_links.read_handle_links(home, env, {"a": 1}),
+            lambda: handle_links.read_address_to_session_links(home, env, {"a": 1}),
         ),
         "machine": (hosts, hosts),
     }
@@ -99,12 +99,12 @@ def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm
 @settings(max_examples=20)
 @given(st.dictionaries(st.sampled_from(["later", "pins"]), st.none() | st.lists(st.integers()), min_size=1))
 def test_fleet_when_it_has_unknown_fields_at_any_depth_then_the_rest_is_read(more):
-    fleet = Fleet(faults=(ServiceFailure("a", "b", 1),), aside={"a": Snooze("done")})
-    said = fleet_deltas.compute_delta(Fleet(), fleet)
+    fleet = Fleet(faults=(ServiceFailure("a", "b", 1),), aside={"a": AgentStateWhenSnoozed("done")})
+    said = fleet_deltas.compute_fleet_delta(Fleet(), fleet)
     del said["aside"]["put"]["a"]["oldest"]
     for record in (said, said["faults"][0], said["aside"]["put"]["a"]):
         record.update(more)
-    assert fleet_deltas.apply_delta(Fleet(), said) == fleet
+    assert fleet_deltas.apply_fleet_delta(Fleet(), said) == fleet
 
 
 async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_names_the_restart(comm_home, monkeypatch):
@@ -113,7 +113,7 @@ async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_na
     with closing(GrowingThreadPool("test", 2)) as pool:
         async with daemon(home, no_person=lambda *_: "") as other:
             other.desk.outcome = {"good": True, "later": 1}
-            window = await socket_client.connect(home, environ(), other.path, pool.run)
+            window = await socket_client.connect_to_engine(home, environ(), other.path, pool.run)
             try:
                 assert "sotd restart" in window.fleet.faults[-1].sentence
                 assert await window.run_command(SnoozeWaitingAgent("a")) == CommandOutcome(good=True)
@@ -157,7 +157,7 @@ async def test_rows_when_the_machine_is_renamed_under_them_then_nothing_changes(
     laptop = Laptop()
     home = get_current_comm_home()._replace(procs=laptop)
     async with Engine(home, os.environ) as engine:
-        await until(lambda: engine.rows and engine.rows.has_started, "the rows")
+        await until(lambda: engine.rows and engine.rows.has_finished_startup_checks, "the rows")
         assert (await engine.run_command(CreateRow("", str(machine.project), "none"))).good
         for laptop.name in ("", "HOME", "dhcp-7.example"):
             assert (

@@ -472,7 +472,7 @@ async def test_file_when_an_nfs_3_hub_recorded_itself_then_it_serves_other_boxes
     home = home_at(comm_home, disk=MountedDisk(nfs3), h=live(host="hub"))
     record = comm_home / "inbox-lock-manager"
     record.unlink()
-    assert mounts.record_lock_manager(home, named_hub=True).error == ""
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=True).error == ""
     assert record.read_text() == "none@m1\nm1\n"
     async with daemon(home) as one:
         assert await burst(one.path, "comm.file", {**MAIL, "forwarded": True}, host="hub") == {"ok": True}
@@ -670,7 +670,7 @@ async def test_destroy_when_the_run_is_not_proved_ended_then_the_row_stays(one: 
     one.rows.refuses = TerminalRequestRefused("capsule_end_not_reached", words)
     said = await burst(one.path, "workspace.destroy", {"workspace_id": "web"})
     assert said == {"error": words, "code": "capsule_end_not_reached"}
-    assert one.rows.find("web")
+    assert one.rows.find_terminal("web")
 
 
 async def test_activate_when_a_person_moves_there_then_viewed_and_else_not(one: Daemon) -> None:
@@ -751,13 +751,16 @@ async def test_input_when_the_row_does_not_run_then_a_stopped_one_is_started_and
 async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_nothing_is_started(one: Daemon) -> None:
     """A daemon that has just started reports `stopped` even for a row whose capsule is alive."""
     row = one.rows.add("web", phase=TerminalPhase.STOPPED)
-    one.rows.has_started, one.rows.refuses = False, TerminalRequestRefused("capsule_not_ready", "its capsule lives")
+    one.rows.has_finished_startup_checks, one.rows.refuses = (
+        False,
+        TerminalRequestRefused("capsule_not_ready", "its capsule lives"),
+    )
     async with Caller(one.path) as caller:
         await caller.greet()
         caller.say(request("pty.input", typing("web", b"x"), 2))
         assert await caller.ask("ping", {}, 3) == {"ok": True}
         one.rows.rows[row.id] = replace(row, phase=TerminalPhase.READY)
-        one.rows.has_started = True
+        one.rows.has_finished_startup_checks = True
         assert (await caller.frame("pty.input"))["payload"]["ok"] is True
 
 

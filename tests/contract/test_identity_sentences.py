@@ -200,7 +200,7 @@ def test_row_when_joined_with_no_daemon_then_a_warning_says_what_it_does_not_lea
 def test_sender_when_its_entry_is_gone_then_it_is_told_how_to_reclaim_it(session: Session) -> None:
     """WRI-22: a sender whose entry has vanished is pointed to `comm-join.sh --name <handle>`."""
     session.claims("h\nrepo=alpha\nroot={root}\n").book({})
-    fault = identity.send_refusal_reason(session.who_am_i())
+    fault = identity.explain_why_cannot_send(session.who_am_i())
     assert fault is not None
     assert fault.endswith("reclaim it with comm-join.sh --name h")
 
@@ -208,7 +208,7 @@ def test_sender_when_its_entry_is_gone_then_it_is_told_how_to_reclaim_it(session
 def test_sender_when_its_handle_has_come_to_another_project_then_it_may_not_send(session: Session) -> None:
     """A reply would go to another session's inbox."""
     session.claims("h\nrepo=alpha\nroot={root}\n").book({"h": session.entry(root="/elsewhere")})
-    fault = identity.send_refusal_reason(session.who_am_i())
+    fault = identity.explain_why_cannot_send(session.who_am_i())
     assert fault is not None
     assert fault.startswith("@h is held by /elsewhere, not by this project")
 
@@ -228,14 +228,14 @@ def test_join_when_nobody_is_there_then_its_inbox_is_made_and_nobody_else_is_nam
 
 def test_join_and_leave_when_an_older_version_named_the_self_file_then_none_of_the_two_stays(session: Session) -> None:
     """A second file would name this session once more, under the handle it had then."""
-    raw = Path(session.home.identity_folder, "Box-A__nopane.txt")
+    raw = Path(session.home.session_identity_files_folder, "Box-A__nopane.txt")
     session.claims("h\nrepo=alpha\nroot={root}\n", raw).book({"h": None})
     assert session.joined().handle == "h"
     assert session.slot.read_text().startswith("h\n")
     assert not raw.exists()
     session.slot.unlink()
     session.claims("h\nrepo=alpha\nroot={root}\n", raw)
-    assert isinstance(joining.leave(session.home, session.who_am_i()), joining.LeaveSuccess)
+    assert isinstance(joining.unregister_session(session.home, session.who_am_i()), joining.LeaveSuccess)
     assert not raw.exists()
 
 
@@ -245,11 +245,13 @@ def test_join_and_leave_when_an_older_version_named_the_self_file_then_none_of_t
 def test_leave_when_joined_then_the_entry_and_the_self_file_go(session: Session) -> None:
     """VRB-12: leaving deletes the session's own entry."""
     session.joined()
-    outcome = joining.leave(session.home, session.who_am_i())
+    outcome = joining.unregister_session(session.home, session.who_am_i())
     assert outcome == joining.LeaveSuccess("Left sot-comm (@alpha-Box-A removed).")
     assert session.agents() == {}
     assert not session.slot.exists()
-    assert joining.leave(session.home, session.who_am_i()) == joining.LeaveSuccess("Not joined — nothing to do.")
+    assert joining.unregister_session(session.home, session.who_am_i()) == joining.LeaveSuccess(
+        "Not joined — nothing to do."
+    )
 
 
 @pytest.mark.parametrize("holder", [{"root": "/elsewhere"}, {"workspace_id": "ws-9"}], ids=["project", "row"])
@@ -260,7 +262,7 @@ def test_leave_when_the_entry_has_come_to_another_meanwhile_then_it_stays(
     session.joined()
     here = session.who_am_i()
     session.book({"alpha-Box-A": session.entry(**holder)})
-    joining.leave(session.home, here)
+    joining.unregister_session(session.home, here)
     assert "alpha-Box-A" in session.agents()
     assert not session.slot.exists()
 
@@ -269,7 +271,7 @@ def test_leave_when_the_registry_is_unreadable_then_nothing_is_removed(session: 
     """WRI-17: with an unreadable registry, leave fails and changes nothing."""
     failed = joining.LeaveFailure("FAILED: the registry could not be read; nothing was removed")
     session.claims("h\nrepo=alpha\nroot={root}\n").registry("broken")
-    assert joining.leave(session.home, session.who_am_i()) == failed
+    assert joining.unregister_session(session.home, session.who_am_i()) == failed
     assert joining.remove_other_sessions_entry(session.home, session.who_am_i(), "x") == failed
     assert session.slot.exists()
     assert Path(session.home.registry_path).read_text() == "broken"

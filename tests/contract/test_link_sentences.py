@@ -360,5 +360,5 @@ async def test_link_when_it_pings_and_then_is_silent_then_it_is_linked_no_more(
     async with linked(one, "quiet", "lab") as (quiet, lab):
         assert await lab.ask("ping", {}) == OK
         assert await lab.ends() == b""
-        await until(lambda: one.server._hub.linked_hosts() == ("quiet",))
+        await until(lambda: one.server._hub.list_connected_host_names() == ("quiet",))
         assert await quiet.ask("accounts.list", {})

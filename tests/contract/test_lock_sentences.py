@@ -15,12 +15,12 @@ import pytest
 from sot_tui.base.process_proof import ProcessRecord
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.registry import RegistryWriteFailed, RegistryWritten, update_registry
+from sot_tui.comm.registry import RegistryWriteFailed, RegistryWriteSucceeded, update_registry
 from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
     LockAlreadyFree,
     LockNotAcquired,
-    LockNotCleared,
+    RegistryLockNotCleared,
     RegistryLockTimeout,
     StaleLockCleared,
     acquire_registry_lock,
@@ -52,11 +52,13 @@ class Here(CommHome):
             os.mkdir(at)
         else:
             with open(at, "wb") as file:
-                file.write(content.lock_file_line.encode() if isinstance(content, ProcessRecord) else content)
+                file.write(
+                    content.serialized_lock_file_line.encode() if isinstance(content, ProcessRecord) else content
+                )
         os.utime(at, (self.clock.now() - 3, self.clock.now() - 3))
 
     def marker(self, record: ProcessRecord) -> str:
-        return f"{self.lock_path}.reclaim.{record.id}"
+        return f"{self.lock_path}.reclaim.{record.file_name_id}"
 
     def said(self, wait: RegistryLockTimeout = RegistryLockTimeout.HEARTBEAT) -> str:
         outcome = acquire_registry_lock(self, wait)
@@ -65,7 +67,7 @@ class Here(CommHome):
 
     def refused(self) -> str:
         outcome = clear_stale_lock(self)
-        assert isinstance(outcome, LockNotCleared), outcome
+        assert isinstance(outcome, RegistryLockNotCleared), outcome
         return outcome.message
 
 
@@ -418,4 +420,4 @@ def test_replace_when_a_step_fails_then_says_which_and_nothing_was_written(
     ) == RegistryWriteFailed(sentence)
     assert here.disk.read(here.registry_path) == before
     assert sorted(os.listdir(here.path)) == ["inbox", "read", "registry.json", "self"]
-    assert isinstance(update_registry(here, lambda _: True, RegistryLockTimeout.RULED), RegistryWritten)
+    assert isinstance(update_registry(here, lambda _: True, RegistryLockTimeout.RULED), RegistryWriteSucceeded)

@@ -208,8 +208,8 @@ def test_filing_when_another_machine_wrote_the_record_then_the_hub_says_how_to_g
     """RT1-15: the hub never overwrites another machine's record; it logs an error instead."""
     with open(home.lock_manager_file_path, "w") as file:
         file.write("local m9\nm9\n")
-    own = mounts.identify_lock_manager(home)
-    assert mounts.record_lock_manager(home, named_hub=True).error == (
+    own = mounts.identify_file_locking_system(home)
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=True).error == (
         f"the inbox lock record names local m9, written by machine m9, a different lock manager from this hub's {own}: "
         f"stop every daemon on this comm folder, delete {home.lock_manager_file_path}, then start the hub"
     )
@@ -220,7 +220,7 @@ def test_filing_when_the_hub_has_no_machine_id_then_it_says_what_to_give(home: C
     """RT1-16: without a machine id the hub writes no record, files nothing, and explains the fix."""
     nameless = home._replace(procs=Machine("-"))
     os.unlink(home.lock_manager_file_path)
-    assert mounts.record_lock_manager(nameless, named_hub=True).error.endswith(
+    assert mounts.write_lock_manager_file_if_hub(nameless, named_hub=True).error.endswith(
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon"
     )
     assert not os.path.exists(home.lock_manager_file_path)

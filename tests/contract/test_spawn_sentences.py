@@ -90,11 +90,11 @@ def docs(session: Session) -> Path:
 
 
 def spawn(session: Session, folder: Path, **wish: Any) -> TerminalCommandSuccess | TerminalCommandFailure:
-    return spawning.spawn(session.home, session.environ, session.who_am_i(), SpawnRequest(str(folder), **wish))
+    return spawning.spawn_agent(session.home, session.environ, session.who_am_i(), SpawnRequest(str(folder), **wish))
 
 
 def despawn(session: Session, target: str) -> TerminalCommandSuccess | TerminalCommandFailure:
-    return spawning.despawn(session.home, session.environ, session.who_am_i(), target)
+    return spawning.despawn_agent(session.home, session.environ, session.who_am_i(), target)
 
 
 def probe(session: Session, name: str, line: str = "") -> TerminalCommandSuccess | TerminalCommandFailure:

@@ -36,7 +36,7 @@ class Verbs:
         self.comm.chmod(0o700)
         (self.comm / "self" / "box__nopane.txt").write_text(f"h\nrepo=alpha\nroot={self.project}\n")
         home = CommHome(str(self.comm))
-        manager, machine = mounts.identify_lock_manager(home), home.procs.machine_id()
+        manager, machine = mounts.identify_file_locking_system(home), home.procs.machine_id()
         (self.comm / "inbox-lock-manager").write_text(f"{manager}\n{machine}\n")
         self.book({"h": self.entry(), "peer": self.entry()})
 
@@ -400,7 +400,7 @@ def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_
     home = CommHome(str(run.comm))
     here = identity.resolve_identity(home, {"SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}, str(run.project))
     assert (
-        hook_events.record_answer(
+        hook_events.record_question_answered(
             home, here, HookInput({"tool_name": "AskUserQuestion", "tool_use_id": "toolu_01/x y"})
         )
         == ""

@@ -45,7 +45,7 @@ def test_own_server_when_it_comes_up_then_it_ends_with_its_terminal_else_none_is
         one.kill()
     assert said == (f"--remote unix://{path} -C {machine.home} resume\n" if serves else "--no-daemon resume\n")
     if serves:
-        until(lambda: not processes.read_cmdline(int(written(machine.home / "pid"))))
+        until(lambda: not processes.read_arguments_or_process_name(int(written(machine.home / "pid"))))
 
 
 def test_threads_when_on_the_shared_server_then_each_is_itself_and_none_its_starter(machine):

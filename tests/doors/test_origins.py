@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from sot_tui.engine.client import CommandChannel, CommandOrigin
-from sot_tui.engine.refusal_log import BURST, REFILL_SECS, RefusalLog
+from sot_tui.engine.client import CommandOrigin, CommandOriginChannel
+from sot_tui.engine.refusal_log import BURST, REFILL_SECS, RefusalLogRateLimiter
 from tests.asking.conftest import events
 from tests.doors.test_answers import DIALOG, TYPE_ONE
 from tests.e2e.box import COMMAND
@@ -51,7 +51,7 @@ def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude)
 
 
 def test_flood_of_refusals_is_counted_instead_of_logged():
-    log, origin = RefusalLog(), CommandOrigin(CommandChannel.SOCKET, 7)
+    log, origin = RefusalLogRateLimiter(), CommandOrigin(CommandOriginChannel.SOCKET, 7)
     lines = [line for _ in range(5000) if (line := log.build_refusal_log_line("answer_need", origin, "an agent", 1.0))]
     assert len(lines) == BURST
     assert "only counted" in lines[-1].text

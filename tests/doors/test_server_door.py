@@ -6,7 +6,7 @@ from sot_tui.agents.doors import server_forms
 from sot_tui.agents.sessions.codex_server import CodexRequest
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.answers.requests import PendingRequests
-from sot_tui.engine.answers.server_requests import CodexServerRequests
+from sot_tui.engine.answers.server_requests import CodexServerRequestTracker
 from sot_tui.engine.core import EngineCore
 from sot_tui.fleet.values import Fleet
 
@@ -14,7 +14,7 @@ from sot_tui.fleet.values import Fleet
 def test_request_is_listed_once_and_removed_when_it_is_settled(comm_home):
     core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(home=str(comm_home), host="box"))
     door, form = (
-        CodexServerRequests(PendingRequests(core), None, None),
+        CodexServerRequestTracker(PendingRequests(core), None, None),
         server_forms.form_from_codex_request(server_forms.COMMAND, {"command": "ls"}),
     )
     found = [(object(), CodexRequest(1, "thread", "turn", "item", 1.0, form, "thread", ""))]

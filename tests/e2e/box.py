@@ -14,7 +14,7 @@ from typing import Any
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import identify_lock_manager
+from sot_tui.comm.mounts import identify_file_locking_system
 from tests.e2e import forks
 
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
@@ -71,7 +71,7 @@ class Box:
         book["agents"]["beta-box"] = {**book["agents"]["alpha-box"], "root": "/elsewhere", "last_seen": now}
         self.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
         home = CommHome(str(self.comm))
-        record = f"{identify_lock_manager(home)}\n{home.procs.machine_id()}\n"
+        record = f"{identify_file_locking_system(home)}\n{home.procs.machine_id()}\n"
         self.comm.joinpath("inbox-lock-manager").write_text(record, encoding="ascii")
         self.comm.joinpath("inbox-lock-manager").chmod(0o600)
 

@@ -171,7 +171,7 @@ class Terminal:
     def until_gone(self, pid: int, secs: float = DEADLINE_SECS) -> None:
         """Wait until a process has ended."""
         deadline = time.monotonic() + secs
-        while SystemProcessInfo().start_time(pid) is not None:
+        while SystemProcessInfo().read_process_start_time(pid) is not None:
             assert time.monotonic() < deadline, f"pid {pid} goes on"
             time.sleep(LOOK_SECS)
 
@@ -182,7 +182,7 @@ class Terminal:
         for pid in dashboards:
             self._wait_for(pid)
         left = daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
-        if left.process_kind == "daemon" and SystemProcessInfo().start_time(int(left.pid)) is not None:
+        if left.process_kind == "daemon" and SystemProcessInfo().read_process_start_time(int(left.pid)) is not None:
             parent = subprocess.run(["ps", "-o", "ppid=", "-p", left.pid], capture_output=True, text=True, check=False)
             if parent.stdout.strip() != str(os.getpid()):  # one that a test has started is that test's
                 with suppress(ProcessLookupError):
@@ -200,5 +200,5 @@ class Terminal:
     @staticmethod
     def _wait_for(pid: int) -> None:
         deadline = time.monotonic() + DEADLINE_SECS
-        while SystemProcessInfo().start_time(pid) is not None and time.monotonic() < deadline:
+        while SystemProcessInfo().read_process_start_time(pid) is not None and time.monotonic() < deadline:
             time.sleep(LOOK_SECS)

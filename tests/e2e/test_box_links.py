@@ -21,7 +21,7 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import identify_lock_manager
+from sot_tui.comm.mounts import identify_file_locking_system
 from tests.boxes.rig import until_filed
 from tests.caller import hello, request
 from tests.e2e.test_sotd import SOTD, asked, heard, until
@@ -110,7 +110,9 @@ class There:
         assert code == 0, err
         # As its hub's daemon would write it, were the folder known to lie on a disk of its own.
         home = CommHome(str(self.comm))
-        (self.comm / "inbox-lock-manager").write_text(f"{identify_lock_manager(home)}\n{home.procs.machine_id()}\n")
+        (self.comm / "inbox-lock-manager").write_text(
+            f"{identify_file_locking_system(home)}\n{home.procs.machine_id()}\n"
+        )
 
     def serve(self) -> subprocess.Popen[bytes]:
         one = subprocess.Popen(

@@ -150,7 +150,7 @@ def test_editor_when_the_dashboard_is_told_to_end_then_it_ends_with_it(
     terminal.until(lambda: terminal.says("ended with 0"), "a clean end")
     terminal.press("x")
     terminal.until(lambda: "x" in terminal.text(), "the terminal takes keys")
-    terminal.until(lambda: SystemProcessInfo().start_time(pid) is None, "the editor is gone too")
+    terminal.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None, "the editor is gone too")
 
 
 def test_editor_when_the_terminal_is_lost_while_it_is_open_then_the_dashboard_ends(
@@ -168,7 +168,7 @@ def test_editor_when_the_terminal_is_lost_while_it_is_open_then_the_dashboard_en
     pids = (terminal.dashboard(), int((editor / "pid").read_text()))
     terminal.close()
     deadline = time.monotonic() + DEADLINE_SECS
-    while any(SystemProcessInfo().start_time(pid) is not None for pid in pids):
+    while any(SystemProcessInfo().read_process_start_time(pid) is not None for pid in pids):
         assert time.monotonic() < deadline, "it goes on without a terminal"
         time.sleep(LOOK_SECS)
     (draft,) = (comm_home.parent / "state").rglob("drafts/*.json")

@@ -124,7 +124,7 @@ class Windows:
             one.communicate()
         # The one that a window left behind is nobody's child by now.
         said = holder()
-        if said.process_kind == "daemon" and SystemProcessInfo().start_time(int(said.pid)) is not None:
+        if said.process_kind == "daemon" and SystemProcessInfo().read_process_start_time(int(said.pid)) is not None:
             os.kill(int(said.pid), signal.SIGKILL)
         end_below(f"{self.comm.parent}/state/sot/workspaces/")
 

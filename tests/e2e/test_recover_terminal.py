@@ -63,7 +63,8 @@ def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cle
     terminal.until(lambda: terminal.says("Clear the dead lock on the address book?"), "the dialog")
     terminal.until(
         lambda: isinstance(
-            registry.update_last_seen(home, "anna", registry.RegistryLockTimeout.HEARTBEAT), registry.RegistryWritten
+            registry.update_last_seen(home, "anna", registry.RegistryLockTimeout.HEARTBEAT),
+            registry.RegistryWriteSucceeded,
         ),
         "a heartbeat",
     )

@@ -66,7 +66,7 @@ def with_row(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Calla
         async with Engine(CommHome(str(comm_home)), {**os.environ, "PS1": "$ "}) as engine:
             await until(lambda: engine.rows is not None)
             assert engine.rows is not None
-            row = await engine.rows.create(NewTerminalSpec("api", str(project), command=command))
+            row = await engine.rows.create_terminal(NewTerminalSpec("api", str(project), command=command))
             assert isinstance(row, Row), row
             await until(lambda: engine.fleet.rows[row.id].phase == "ready")
 

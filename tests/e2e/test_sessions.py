@@ -41,7 +41,7 @@ def claude(machine, pid, folder=".claude", **more):
     said = {
         "sessionId": f"s{pid}",
         "cwd": str(machine.project),
-        "procStart": PROCS.start_time(pid),
+        "procStart": PROCS.read_process_start_time(pid),
         "pidDomain": domain,
     }
     machine.write(

@@ -128,9 +128,9 @@ def test_dashboard_when_told_to_end_while_something_is_open_then_gives_the_termi
         "0",
         "1",
     )
-    held = daemon_lock.try_acquire(CommHome(str(comm_home)), os.environ)
+    held = daemon_lock.try_acquire_daemon_lock(CommHome(str(comm_home)), os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
-    daemon_lock.release(CommHome(str(comm_home)), held)
+    daemon_lock.release_daemon_lock(CommHome(str(comm_home)), held)
 
 
 @pytest.mark.parametrize(
@@ -145,8 +145,8 @@ def test_dashboard_when_its_window_is_closed_then_ends_and_leaves_no_lock(
         terminal.press(key)
     terminal.close()
     terminal.until_gone(pid)
-    held = daemon_lock.try_acquire(CommHome(str(comm_home)), os.environ)
+    held = daemon_lock.try_acquire_daemon_lock(CommHome(str(comm_home)), os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
-    daemon_lock.release(CommHome(str(comm_home)), held)
+    daemon_lock.release_daemon_lock(CommHome(str(comm_home)), held)
     events = comm_home.parent / "state" / "sot" / "tui" / "events.log"
     assert events.read_text(encoding="utf-8").splitlines()[-1].endswith("engine stopped")

@@ -113,9 +113,9 @@ def is_unharmed(home: CommHome, before: dict[str, object]) -> None:
     assert entry(home, "anna") == before
     assert not isinstance(registry.read_registry(home), registry.RegistryReadFailed)
     assert not os.path.lexists(home.lock_path)
-    held = daemon_lock.try_acquire(home, os.environ)
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
-    daemon_lock.release(home, held)
+    daemon_lock.release_daemon_lock(home, held)
 
 
 @pytest.mark.parametrize(
@@ -209,7 +209,7 @@ def test_dashboard_when_its_terminal_is_gone_and_nobody_passes_it_on_then_it_end
         output += leader.read_nonblocking(65536, DEADLINE_SECS)
     dashboard = int(daemon_lock.read_last_lock_holder(home, os.environ).pid)
     os.close(leader.child_fd)
-    until(lambda: SystemProcessInfo().start_time(dashboard) is None, "it ends without a terminal")
+    until(lambda: SystemProcessInfo().read_process_start_time(dashboard) is None, "it ends without a terminal")
     leader.wait()
 
 

@@ -18,9 +18,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 STEPS = (
-    "open", "read_all", "read_at", "size", "stat", "target_stat", "real_path", "is_on_local_mount", "listdir",
+    "open", "read_all", "read_at", "size", "stat", "stat_following_links", "real_path", "is_on_local_mount", "listdir",
     "statvfs",
-    "revalidate", "close", "write", "flush", "flush_folder", "truncate", "link", "rename", "unlink", "mkdir", "rmdir",
+    "refresh_folder_cache", "close", "write", "flush", "flush_folder", "truncate", "link", "rename", "unlink",
+    "mkdir", "rmdir",
     "chmod", "fstat", "lock",
 )  # fmt: skip
 """Every method of the seam but the whole reads, which are made of these, save that of the mounts."""
@@ -70,9 +71,9 @@ class Counting(Disk):
             self._opened.discard(step.args[0])
         return found
 
-    def mount_table(self) -> bytes:
+    def read_mount_table(self) -> bytes:
         """Say, in one step, that reads are fresh here."""
-        told: bytes = self.step(Step("mount_table", ()), lambda: FRESH_MOUNT)
+        told: bytes = self.step(Step("read_mount_table", ()), lambda: FRESH_MOUNT)
         return told
 
     def bury(self) -> None:

@@ -27,8 +27,8 @@ def _put(disk: Disk, path: str) -> None:
 
 def test_steps_when_the_seam_gains_a_method_then_it_is_a_step_too() -> None:
     methods = {name for name in vars(Disk) if not name.startswith("_") and callable(getattr(Disk, name))}
-    made_of_steps = {"read", "read_up_to", "write_new_file", "replace", "exists"}
-    assert methods - made_of_steps - {"mount_table"} == set(STEPS)
+    made_of_steps = {"read", "read_with_size_limit", "write_new_file", "replace", "exists"}
+    assert methods - made_of_steps - {"read_mount_table"} == set(STEPS)
 
 
 def test_counting_when_a_file_is_written_then_notes_each_step_in_order(tmp_path: Path) -> None:

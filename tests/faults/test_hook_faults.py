@@ -38,7 +38,7 @@ class _Next(NamedMachine):
 
     PID = 70_001
 
-    def start_time(self, pid: int) -> str | None:
+    def read_process_start_time(self, pid: int) -> str | None:
         return "78" if pid == self.PID else None
 
 
@@ -51,7 +51,7 @@ def prepare(session: JoinedSession) -> None:
     Path(session.home.registry_path + ".tmp").unlink(missing_ok=True)
     session.facts(floor="user", note="n", dialog="d")
     session.mail("peer")
-    scratch.write(session.home, "askq-t.marker")
+    scratch.write_file(session.home, "askq-t.marker")
 
 
 def acts(session: JoinedSession) -> dict[str, Act]:
@@ -60,8 +60,8 @@ def acts(session: JoinedSession) -> dict[str, Act]:
 
     def stop(home: CommHome) -> object:
         outcome = turn_end.decide_whether_turn_may_end(home, here, turn)
-        if isinstance(outcome, turn_end.TurnExtended):
-            turn_end.commit_turn_extension(home, outcome)
+        if isinstance(outcome, turn_end.ContinueTurnDecision):
+            turn_end.record_that_turn_was_extended(home, outcome)
         return outcome
 
     asked = session.event(tool_use_id="t", tool_input={"questions": [{"question": "q?"}]})
@@ -69,7 +69,7 @@ def acts(session: JoinedSession) -> dict[str, Act]:
         "stop": stop,
         "prompt": lambda home: hook_events.record_turn_start(home, here, "go", KEY),
         "ask": lambda home: hook_events.record_question(home, here, asked),
-        "answer": lambda home: hook_events.record_answer(home, here, asked),
+        "answer": lambda home: hook_events.record_question_answered(home, here, asked),
         "dialog": lambda home: hook_events.record_permission_dialog(home, here, asked, ""),
         "beat": lambda home: hook_events.record_heartbeat(home, here, KEY, resumes=True),
     }
@@ -107,7 +107,7 @@ def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
         outcome = on(session, disk, act)
         disk.bury()
         check_whole(session)
-        if isinstance(outcome, turn_end.TurnExtended):
+        if isinstance(outcome, turn_end.ContinueTurnDecision):
             assert "run comm-poll.sh" in outcome.reason  # the mail, or that the count failed
         elif name == "stop":
             pytest.fail(f"the turn ended with unread mail: {disk.steps[at - 1]}: {outcome}")
@@ -133,7 +133,7 @@ def test_hook_when_its_process_dies_at_any_step_then_the_next_one_does_the_work(
         if name == "stop":
             told = (session.scratch(f"mail-{KEY}.tick") or "") == "1"
             assert told
-            assert isinstance(outcome, turn_end.TurnExtended) or "floor" not in entry
+            assert isinstance(outcome, turn_end.ContinueTurnDecision) or "floor" not in entry
         elif name == "prompt":
             assert entry["floor"] == "user"
             assert "dialog" not in entry
@@ -166,7 +166,7 @@ def test_stop_when_the_process_dies_between_telling_and_remembering_then_it_is_t
 ) -> None:
     prepare(session)
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(session.transcript), last_message="")
-    assert isinstance(session.check(turn), turn_end.TurnExtended)  # told, and never remembered
+    assert isinstance(session.check(turn), turn_end.ContinueTurnDecision)  # told, and never remembered
     assert session.held(held_before=True) == MAIL
     feedback = session.scratch(f"stop-feedback-{KEY}.jsonl") or ""
     assert [json.loads(line) for line in feedback.splitlines()] == [MAIL, MAIL]

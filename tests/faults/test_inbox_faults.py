@@ -230,7 +230,7 @@ def test_count_and_peek_when_any_step_fails_then_an_answer_or_failed_and_never_l
     (tmp_path / "read" / "a.cursor").write_text(cursor.format_cursor(1, OLD))
     for look in (
         lambda disk: inbox.count_unread(home._replace(disk=disk), "a", wait_s=0),
-        lambda disk: inbox_pages.peek_inbox(home._replace(disk=disk), "a", 5),
+        lambda disk: inbox_pages.read_inbox_page_without_marking_read(home._replace(disk=disk), "a", 5),
     ):
         for number in range(1, len(steps_of(look)) + 1):
             disk = Failing(number, errno.EIO)
@@ -259,10 +259,10 @@ def test_record_when_any_step_fails_or_dies_then_whole_or_as_before_and_the_next
             (folder / "inbox-lock-manager").write_text(before)
 
     def start(folder: Path, disk: Disk) -> mounts.LockManagerCheckResult:
-        return mounts.record_lock_manager(mail_home_here(folder, disk), named_hub=True)
+        return mounts.write_lock_manager_file_if_hub(mail_home_here(folder, disk), named_hub=True)
 
     lay(tmp_path / "count")
-    own = mounts.identify_lock_manager(mail_home_here(tmp_path / "count", MountedDisk()))
+    own = mounts.identify_file_locking_system(mail_home_here(tmp_path / "count", MountedDisk()))
     for number, step in enumerate(steps_of(lambda disk: start(tmp_path / "count", disk)), 1):
         folder = tmp_path / str(number)
         lay(folder)

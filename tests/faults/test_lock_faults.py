@@ -64,8 +64,8 @@ class Scene:
         return record
 
     def write(self, record: ProcessRecord, of: ProcessRecord | None = None) -> None:
-        with open(f"{self.lock}.reclaim.{of.id}" if of else self.lock, "w", encoding="ascii") as file:
-            file.write(record.lock_file_line)
+        with open(f"{self.lock}.reclaim.{of.file_name_id}" if of else self.lock, "w", encoding="ascii") as file:
+            file.write(record.serialized_lock_file_line)
 
     def holder(self) -> str:
         try:
@@ -184,7 +184,7 @@ def check_alive(scene: Scene, guarded: str, mode: str) -> None:
     """Whatever `me` met, it lives: it holds the lock alone, or nobody's lock was touched; then all get through."""
     holder = scene.holder()
     if scene.held is not None:
-        assert holder == scene.held.record.lock_file_line, mode
+        assert holder == scene.held.record.serialized_lock_file_line, mode
         registry_lock._reset_mutex_after_fork()  # the other one is another process, whose turn is its own
         refusal = acquire_registry_lock(scene.home(), RegistryLockTimeout.HEARTBEAT)
         assert isinstance(refusal, LockNotAcquired), mode
@@ -243,7 +243,7 @@ def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_
         me = scene.record(scene.me)
         scene.machine.end(scene.me.procs.pid())
         if point.scene in GUARDED:
-            assert scene.holder() == scene.record(scene.live).lock_file_line or point.scene is live_reclaimer
+            assert scene.holder() == scene.record(scene.live).serialized_lock_file_line or point.scene is live_reclaimer
             assert scene.holder(), mode
             os.unlink(scene.lock)
         outcome = acquire_registry_lock(scene.home(), RegistryLockTimeout.RULED)
@@ -251,11 +251,11 @@ def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_
             # RSD-03: the lock and its marker name the same dead process, so only manual removal helps.
             assert point.scene is left_by_a_thread, mode
             assert (
-                f"names {me.lock_file_line.strip()}, which its reclaim chain already holds, so no reclaim can pass it"
-                in (outcome.message)
+                f"names {me.serialized_lock_file_line.strip()}, which its reclaim chain already holds, so "
+                "no reclaim can pass it" in (outcome.message)
             )
             continue
-        assert scene.holder() == outcome.record.lock_file_line
+        assert scene.holder() == outcome.record.serialized_lock_file_line
         release_registry_lock(scene.home(), outcome)
         gets_through(scene.home())
 
@@ -282,6 +282,6 @@ def test_lock_when_another_process_acts_at_a_step_then_there_is_never_a_second_h
     point.scene(scene)
     assert not (held and scene.held), "two holders"
     if held:
-        assert scene.holder() == held[0][1].record.lock_file_line
+        assert scene.holder() == held[0][1].record.serialized_lock_file_line
     elif scene.held:
-        assert scene.holder() == scene.held.record.lock_file_line
+        assert scene.holder() == scene.held.record.serialized_lock_file_line

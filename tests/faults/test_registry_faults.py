@@ -1,7 +1,7 @@
 """The registry, with the disk failing, lying or dying at every single step of a replace and of `ensure_comm_home`.
 
 The invariants: the registry is the old one or the new one, whole, never absent or partial; what was answered
-`RegistryWritten` stands there and what was answered "nothing was written" does not; nothing is ever repaired;
+`RegistryWriteSucceeded` stands there and what was answered "nothing was written" does not; nothing is ever repaired;
 the next writer gets through.
 """
 
@@ -20,7 +20,13 @@ import pytest
 
 from sot_tui.comm import registry, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteFailed, RegistryWritten, update_registry
+from sot_tui.comm.registry import (
+    Registry,
+    RegistryLockTimeout,
+    RegistryWriteFailed,
+    RegistryWriteSucceeded,
+    update_registry,
+)
 from tests.faults.disks import Counting, Dying, Failing, Step, dies, steps_of
 from tests.seams import JumpingClock, Machine, MountedDisk
 
@@ -49,7 +55,7 @@ class Scene:
         clock, self.machine = JumpingClock(), Machine()
         self.me = CommHome(f"{path}/comm", disk, clock, self.machine.start())
         self.other = CommHome(f"{path}/comm", Quick(), clock, self.machine.start())
-        self.outcome: RegistryWritten | RegistryWriteFailed | None = None
+        self.outcome: RegistryWriteSucceeded | RegistryWriteFailed | None = None
         if made:
             ensure_comm_home(self.other)
             with open(self.me.registry_path, "wb") as file:
@@ -67,7 +73,7 @@ class Scene:
 
 def writes(text: str) -> Callable[[Registry], bool]:
     def change(found: Registry) -> bool:
-        found.agents["a-box"]["n"] = text
+        found.entries_by_handle["a-box"]["n"] = text
         return True
 
     return change
@@ -122,7 +128,7 @@ def next_writers_get_through(scene: Scene) -> None:
     before = scene.state()
     for home in (scene.me._replace(disk=Quick()), scene.other):
         written = update_registry(home, writes(before + "+"), RegistryLockTimeout.RULED)
-        assert isinstance(written, RegistryWritten), written
+        assert isinstance(written, RegistryWriteSucceeded), written
         assert scene.state() == before + "+"
     left = set(os.listdir(scene.me.path)) - {"inbox", "read", "self", "registry.json"}
     assert all(name.startswith(".registry.lock.tmp.") for name in left), left
@@ -138,8 +144,8 @@ def test_replace_when_a_step_fails_then_its_answer_is_true(tmp_path: Path, step:
         scene = Scene(str(folder), Failing(step, error, until=step + until, lie=lie))
         scene.replace()
         state = scene.state()
-        assert isinstance(scene.outcome, RegistryWritten | RegistryWriteFailed)
-        if isinstance(scene.outcome, RegistryWritten):
+        assert isinstance(scene.outcome, RegistryWriteSucceeded | RegistryWriteFailed)
+        if isinstance(scene.outcome, RegistryWriteSucceeded):
             assert state == "new"
         else:
             assert scene.outcome.message.startswith(("FAILED: the registry ", "ERROR: registry lock "))
@@ -162,7 +168,7 @@ def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or
         renamed = REPLACE.index(next(label for label in REPLACE if label.endswith("rename"))) + 1
         assert scene.state() == ("new" if step > renamed or (step == renamed and after) else "old")
         written = update_registry(scene.other, writes("next"), RegistryLockTimeout.RULED)
-        assert isinstance(written, RegistryWritten)
+        assert isinstance(written, RegistryWriteSucceeded)
         assert scene.state() == "next"
         assert not os.path.exists(f"{scene.me.registry_path}.tmp")
 
@@ -238,7 +244,7 @@ class Beside(Counting):
 
 
 def joins_first(found: Registry) -> bool:
-    found.agents["first"] = {}
+    found.entries_by_handle["first"] = {}
     return True
 
 

@@ -48,7 +48,7 @@ class Held(Disk):
     def __init__(self, data: bytes) -> None:
         self.data = data
 
-    def read_up_to(self, path: str, limit: int) -> bytes:
+    def read_with_size_limit(self, path: str, limit: int) -> bytes:
         if len(self.data) > limit:
             raise OSError(errno.EFBIG, "File too large", path)
         return self.data
@@ -108,23 +108,23 @@ def notify(data: bytes) -> None:
     """A line is one whole request, which can be said again, or is refused."""
     try:
         found = requests.decode_request_frame(data)
-    except requests.InvalidFrame:
+    except requests.InvalidNotifyRequest:
         return
     assert requests.decode_request_frame(requests.encode_request_frame(found)) == found
 
 
 def hooks(data: bytes) -> None:
     """An agent's words are refused in a few words, or make an event that every daemon takes."""
-    said = hook_input.parse_input(data)
+    said = hook_input.parse_hook_input(data)
     if isinstance(said, hook_input.InvalidHookInput):
         readable(said.reason)
     try:
-        payload = hook.parse_payload(data)
+        payload = hook.parse_notify_hook_payload(data)
         event = hook.build_event_from_hook_payload(CommHome("/nowhere"), payload._replace(transcript_path=""))
-    except (hook.InvalidHookPayload, events.InvalidEvent) as error:
+    except (hook.InvalidHookPayload, events.InvalidNotifyEvent) as error:
         readable(error.message)
         return
-    notify(requests.encode_request_frame(requests.NotifyFrame(event, "")))
+    notify(requests.encode_request_frame(requests.NotifyRequestFrame(event, "")))
 
 
 # -- the comm home ----------------------------------------------------------------------------------------------------
@@ -136,10 +136,10 @@ def registry(data: bytes) -> None:
         found, wanted = registry_json.parse_registry(text), _strictly(text)
         assert (found is None) == (wanted is None)
         if found is not None and wanted is not None:
-            assert {**found.document, "agents": dict(found.agents)} == wanted
+            assert {**found.document, "agents": dict(found.entries_by_handle)} == wanted
             again = registry_json.parse_registry(registry_json.serialize_registry(found))
             assert again is not None
-            assert {**again.document, "agents": dict(again.agents)} == wanted
+            assert {**again.document, "agents": dict(again.entries_by_handle)} == wanted
 
 
 def _strictly(data: bytes) -> dict[str, object] | None:
@@ -182,7 +182,7 @@ def selves(data: bytes) -> None:
     """A self file claims three lines, and claims the same when they are written."""
     claim = self_files.parse_self_file(data)
     assert self_files.parse_self_file("{}\nrepo={}\nroot={}\n".format(*claim).encode()) == claim
-    self_files._audit_self_file("box__ws-api-9f31.txt", data)
+    self_files._compare_self_file_name_with_repo("box__ws-api-9f31.txt", data)
 
 
 # -- the person's files -----------------------------------------------------------------------------------------------
@@ -201,7 +201,7 @@ def hosts(data: bytes) -> None:
     """The file lists boxes of which each can be told its ways, or says in one sentence why it lists none."""
     found = topology.read_topology({"XDG_CONFIG_HOME": "/nowhere"}, Held(data))
     assert found is not None
-    if isinstance(found, topology.NoRoute):
+    if isinstance(found, topology.NoRouteToMachine):
         readable(found.reason)
         return
     readable(*found.warnings)
@@ -217,10 +217,10 @@ def rows(data: bytes) -> None:
     except ValueError:
         return
     assert names.is_file_safe_handle(row.id)
-    foreign = store.extract_other_toml_tables(text)
+    foreign = store.extract_third_party_toml_tables(text)
     written = store.format_terminal_record(row, foreign)
     assert store.parse_terminal_record(written, "api") == row
-    assert store.extract_other_toml_tables(written) == foreign
+    assert store.extract_third_party_toml_tables(written) == foreign
 
 
 # -- the screen -------------------------------------------------------------------------------------------------------

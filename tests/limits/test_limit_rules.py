@@ -8,7 +8,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.fleet import state as rules, state_changes, usage
-from sot_tui.fleet.status.attention import collect_attention_items, make_snooze
+from sot_tui.fleet.status.attention import capture_state_for_snooze, collect_attention_items
 from sot_tui.fleet.status.stopped_agents import list_agents_at_same_usage_limit
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 
@@ -38,7 +38,7 @@ def fleet_of(*reports, way="report"):
     ],
 )
 def test_reset_when_named_in_words(words, reset):
-    assert format_timestamp(limit_messages.parse_reset_time(words, NOW)) == reset
+    assert format_timestamp(limit_messages.parse_usage_limit_reset_time(words, NOW)) == reset
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_limit_when_of_two_accounts_then_two_needs():
 
 def test_limit_when_snoozed_then_back_at_its_reset():
     fleet = fleet_of(HIT, HIT)
-    fleet = fleet._replace(aside={"row:r0": make_snooze(fleet, rules.find_agent(fleet, "row:r0"))})
+    fleet = fleet._replace(aside={"row:r0": capture_state_for_snooze(fleet, rules.find_agent(fleet, "row:r0"))})
     assert [len(collect_attention_items(fleet, now)) for now in (NOW, RESET)] == [0, 1]
 
 

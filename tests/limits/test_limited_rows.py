@@ -100,7 +100,7 @@ def test_command_when_it_hangs_then_it_is_stopped_with_its_children(machine):
     machine.write("../config/sot/tui.toml", 'on_done = "sleep 987 & wait"\ncommand_secs = 1')
     start(machine, 1)
     until(lambda: logged(machine, "was stopped after 1 s"))
-    until(lambda: not any("987" in processes.read_cmdline(pid) for pid in machine.pids()))
+    until(lambda: not any("987" in processes.read_arguments_or_process_name(pid) for pid in machine.pids()))
 
 
 def test_move_all_when_one_went_on_while_the_person_was_asked_then_it_is_not_stopped(machine, open_dashboard):

@@ -35,9 +35,9 @@ def test_own_line_when_wrapped_then_same_bytes_in_and_out(tmp_path, shell, has_f
     if has_folder:
         Path(claude_files.usage_data_folder(environ)).mkdir(parents=True)
     for given in (b"", b'{"session_id":"../up"}', ' {\n "session_id": "a", "x": "é \\n %s $(id) *"}\n\n'.encode()):
-        assert run(status_line.with_status_line(own, environ), given, shell) == run(own, given)
+        assert run(status_line.with_status_line_installed(own, environ), given, shell) == run(own, given)
         for known in ("", "a"):
-            assert run(status_line.with_status_line({}, environ, known), given, shell) == (0, b"", b"")
+            assert run(status_line.with_status_line_installed({}, environ, known), given, shell) == (0, b"", b"")
     kept = [(one.name, one.stat().st_mode & 0o777) for one in tmp_path.glob("it*/**/*") if one.is_file()]
     assert kept == [("a", 0o600)] * has_folder
 
@@ -56,7 +56,8 @@ def test_install_when_used_and_undone_then_figures_are_listed_and_the_file_is_as
     assert (usage["model"], usage["context_percent"]) == ("Opus", None)
     assert [one["used_percent"] for one in usage["windows"]] == [None, 61.5]
     run(
-        status_line.with_status_line({}, os.environ, session.id), json.dumps({**said, "session_id": "another"}).encode()
+        status_line.with_status_line_installed({}, os.environ, session.id),
+        json.dumps({**said, "session_id": "another"}).encode(),
     )
     assert machine.listed()["sessions"][0]["usage"] is None
     machine.run("hooks", "uninstall")
@@ -65,10 +66,10 @@ def test_install_when_used_and_undone_then_figures_are_listed_and_the_file_is_as
 
 def test_uninstall_when_the_line_was_added_to_then_it_stays():
     for own in ({}, {"statusLine": OWN}):
-        edited = status_line.with_status_line(own, os.environ)
-        assert status_line.without_status_line(edited) == own
+        edited = status_line.with_status_line_installed(own, os.environ)
+        assert status_line.with_status_line_uninstalled(edited) == own
         edited["statusLine"]["command"] += "; date"
-        assert status_line.without_status_line(edited) == edited
+        assert status_line.with_status_line_uninstalled(edited) == edited
 
 
 def test_row_when_several_files_have_a_line_then_the_nearest_runs_and_in_doubt_ours_stays_away(machine):
@@ -78,8 +79,12 @@ def test_row_when_several_files_have_a_line_then_the_nearest_runs_and_in_doubt_o
         )
 
     for name in (".claude/settings.json", "../Api/.claude/settings.json", "../Api/.claude/settings.local.json"):
-        machine.write(name, status_line.with_status_line({"statusLine": {**OWN, "command": name}}, os.environ))
-        assert status_line.without_status_line(json.loads(arguments()[1])) == {"statusLine": {**OWN, "command": name}}
+        machine.write(
+            name, status_line.with_status_line_installed({"statusLine": {**OWN, "command": name}}, os.environ)
+        )
+        assert status_line.with_status_line_uninstalled(json.loads(arguments()[1])) == {
+            "statusLine": {**OWN, "command": name}
+        }
     assert not arguments(below="/package")
     assert not arguments(claude.TABLE._replace(start=("--settings=mine.json",)))
     for broken in ("{", {"statusLine": "date"}, {"statusLine": None}, {"statusLine": {"command": 1}}):
@@ -92,7 +97,7 @@ def test_figure_when_it_is_no_sensible_number_then_not_known(bad):
     said = {"context_window": {"used_percentage": bad}, "rate_limits": {"five_hour": {"used_percentage": bad}}}
     count = {"type": "token_count", "rate_limits": {"primary": {"used_percent": bad}, "secondary": bad}}
     count["info"] = {"last_token_usage": {"total_tokens": bad}, "model_context_window": 9}
-    of_claude = claude_files._parse_usage_figures(json.dumps(said).encode())[1]
+    of_claude = claude_files._parse_session_usage(json.dumps(said).encode())[1]
     for usage in (
         of_claude,
         follower.summarise_records(json.dumps({"payload": count}).encode(), codex_log.FORMAT).usage,

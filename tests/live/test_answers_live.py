@@ -35,12 +35,12 @@ def command(agent, line):
 
 
 def running(machine, words):
-    return [pid for pid in machine.pids() if words in " ".join(processes.read_cmdline(pid))]
+    return [pid for pid in machine.pids() if words in " ".join(processes.read_arguments_or_process_name(pid))]
 
 
 def waiting_hooks(machine):
     """Return the permission hooks that run. An agent started here also has their command in its `--settings`."""
-    return [pid for pid in machine.pids() if ("hook", "ask") in pairwise(processes.read_cmdline(pid))]
+    return [pid for pid in machine.pids() if ("hook", "ask") in pairwise(processes.read_arguments_or_process_name(pid))]
 
 
 def is_quiet(one):

@@ -140,7 +140,7 @@ def test_turn_cut_off_by_a_kill_needs_the_user_and_continues_in_its_conversation
     until(lambda: list(machine.folder.rglob("turns.json")) and one.api.heard("a long task"))
     until(lambda: any(b"a long task" in log.read_bytes() for log in machine.home.rglob("*-*.jsonl")))
     for pid in (machine.daemon.pid, *machine.pids()):
-        if pid != os.getpid() and processes.read_cmdline(pid):
+        if pid != os.getpid() and processes.read_arguments_or_process_name(pid):
             os.kill(pid, signal.SIGKILL)
     one.api.open.set()
     one.kill_engine()

@@ -65,7 +65,8 @@ def test_agent_when_its_terminal_is_killed_then_mode_arguments_and_newest_conver
     killed = [
         pid
         for pid in machine.pids()
-        if processes.find_row_id_of_process(pid) == row.id or row.id in str(processes.read_cmdline(pid))
+        if processes.find_row_id_of_process(pid) == row.id
+        or row.id in str(processes.read_arguments_or_process_name(pid))
     ]
     machine.stop()
     for pid in killed:

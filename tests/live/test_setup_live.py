@@ -78,7 +78,7 @@ def test_claude_when_hooks_are_installed_too_then_each_runs_once(machine, set_up
     (machine.home / ".claude").mkdir(exist_ok=True)
     if words:
         machine.run(*words)
-    row_setup.write_launch_files(get_current_comm_home(), catalog.DEFAULT, os.environ)
+    row_setup.write_agent_launch_files(get_current_comm_home(), catalog.DEFAULT, os.environ)
     ours = row_setup.build_launch_arguments(get_current_comm_home(), catalog.DEFAULT, os.environ, str(machine.project))
     command = ["claude", *ours, "-p", "hello", "--output-format=stream-json", "--verbose", "--include-hook-events"]
     out = subprocess.run(command, cwd=machine.project, input="", capture_output=True, text=True, check=True).stdout

@@ -48,7 +48,7 @@ class Typed:
         try:
             async with asyncio.timeout(WAIT_SECS):
                 while not (found := await fact()):
-                    assert self.rows.find(self.row).phase not in FINAL_PHASES, "the agent has ended"
+                    assert self.rows.find_terminal(self.row).phase not in FINAL_PHASES, "the agent has ended"
                     await asyncio.sleep(0.2)
         except TimeoutError:
             seen = await self.rows.read_screen(self.row)
@@ -95,7 +95,7 @@ async def typed(machine, set_up, supervised, agent, look):
     command = (shutil.which(agent), *without_shared_server(agent))
     size, colours = ((40, 18), {"NO_COLOR": "1"}) if look == "small" else ((110, 35), {})
     async with supervised(environ={**os.environ, **colours}) as rows:
-        row = await rows.create(NewTerminalSpec("api", str(machine.project), command=command, size=size))
+        row = await rows.create_terminal(NewTerminalSpec("api", str(machine.project), command=command, size=size))
         yield Typed(rows, row.id, agent, api)
 
 

@@ -53,7 +53,7 @@ def test_upgrade_in_place_when_agents_wait_then_list_prompt_and_answer_just_work
     until(lambda: len(machine.asked()) == 2, lambda: "\n".join(row.text() for row in rows.values()))
 
     def agent_pids():
-        programs = {pid: " ".join(processes.read_cmdline(pid)[:2]) for pid in machine.pids()}
+        programs = {pid: " ".join(processes.read_arguments_or_process_name(pid)[:2]) for pid in machine.pids()}
         return {pid for pid, program in programs.items() if any(agent in program for agent in (*AGENTS, "capsule"))}
 
     before = agent_pids()

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from sot_tui.engine.client import CreateRow, EndRow, KeyPress, SetAway, TerminalUnavailable
+from sot_tui.engine.client import CreateRow, KeyPress, SetAwayMode, StopAgentTerminal, TerminalUnavailable
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wire.machines.status import ConnectionState
 from tests.machine import DEADLINE_SECS
@@ -18,7 +18,9 @@ async def wait_for_text(viewer, text):
     changed = asyncio.Event()
     viewer.on_changed(changed.set)
     async with asyncio.timeout(DEADLINE_SECS):
-        while not any(text in "".join(cell.data for cell in row) for row in (await viewer.snapshot()).screen.rows):
+        while not any(
+            text in "".join(cell.data for cell in row) for row in (await viewer.fetch_screen_snapshot()).screen.rows
+        ):
             await changed.wait()
             changed.clear()
 
@@ -35,7 +37,7 @@ async def test_client_when_no_daemon_runs_there_then_starts_one_and_uses_its_ter
         for viewer in viewers:
             await wait_for_text(viewer, "every key arrives in order")
         assert (await viewers[0].read_scrollback(0, 10)).total == 0
-        assert (await client.run_command(EndRow(made.row, remove=False))).good
+        assert (await client.run_command(StopAgentTerminal(made.row, remove=False))).good
         await eventually(lambda: all(viewer.close_reason for viewer in viewers))
         ended = await client.open_viewer(made.row)
         assert isinstance(ended, TerminalUnavailable)
@@ -54,7 +56,7 @@ async def test_client_when_the_link_is_cut_then_keeps_the_agents_refuses_command
         assert (client.status.state, client.fleet.stance) == (ConnectionState.LOST, EngineRole.VIEWER)
         assert row in client.fleet.rows
         assert viewer.close_reason
-        refused = await client.run_command(SetAway(away=True))
+        refused = await client.run_command(SetAwayMode(away=True))
         assert not refused.good
         assert "atlas is not connected" in refused.sentence
         atlas.mend()

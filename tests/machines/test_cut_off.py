@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.engine.client import AnswerAgentRequest, SetAway
+from sot_tui.engine.client import AnswerAgentRequest, SetAwayMode
 from sot_tui.engine.machines import client as client_module
 from sot_tui.engine.ops import command_receipts
-from sot_tui.engine.ops.command_receipts import CommandReceipts, CommandRunStatus
+from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandResultCache
 from tests.machine import DEADLINE_SECS, until
 from tests.machines.test_client import eventually
 from tests.second_machine import BIN
@@ -63,8 +63,8 @@ async def test_command_when_the_machine_stays_away_then_a_notice_follows(atlas, 
     lose_next(atlas, lost, stay_down=True)
     notices = []
     async with atlas.client() as client:
-        client.listen_for_notices(notices.append)
-        assert "you will be told" in (await client.run_command(SetAway(away=True))).sentence
+        client.subscribe_to_late_command_results(notices.append)
+        assert "you will be told" in (await client.run_command(SetAwayMode(away=True))).sentence
         if restart:
             await asyncio.to_thread(subprocess.run, [f"{BIN}/sotd", "stop"], env=atlas.env, check=True)
         atlas.mend()
@@ -99,8 +99,8 @@ def test_command_when_it_arrives_after_the_user_was_told_that_it_had_not_then_it
 
 async def test_receipt_when_it_may_have_been_forgotten_then_the_fate_is_unknown(monkeypatch):
     monkeypatch.setattr(command_receipts, "RECEIPTS_LIMIT", 2)
-    receipts = CommandReceipts()
+    receipts = RemoteCommandResultCache()
     for at, name in enumerate("abc", 10):
         receipts.reserve_command_id(name, at)
-    assert (await receipts.look_up_or_cancel("a", sent_at=9, now=20)).fate is CommandRunStatus.UNKNOWN
-    assert (await receipts.look_up_or_cancel("d", sent_at=19, now=20)).fate is CommandRunStatus.NOT_RUN
+    assert (await receipts.get_result_or_cancel_command("a", sent_at=9, now=20)).fate is CommandRunStatus.UNKNOWN
+    assert (await receipts.get_result_or_cancel_command("d", sent_at=19, now=20)).fate is CommandRunStatus.NOT_RUN

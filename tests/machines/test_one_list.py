@@ -7,9 +7,9 @@ from contextlib import asynccontextmanager
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.screens.list.columns import ListEntryHeading
+from sot_tui.screens.list.columns import AgentNameAndTitle
 from sot_tui.screens.machines.connections import MachineConnections
-from sot_tui.screens.terminal_tab import build_tab_content
+from sot_tui.screens.terminal_tab import build_terminal_tab_title_and_status
 from sot_tui.wire.machines import stored
 from tests.screens.real import joined, put
 
@@ -52,10 +52,10 @@ def inbox(folder):
 async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_their_own_mail(comm_home, atlas):
     await ask_on(atlas, "which branch?")
     async with dashboard(comm_home, api={"state": "working"}) as opened:
-        await opened.until(lambda: opened.lines.keys[:2] == ("@atlas/api", "api"), "the remote need comes first")
+        await opened.until(lambda: opened.lines.line_keys[:2] == ("@atlas/api", "api"), "the remote need comes first")
         await opened.until(lambda: "1 needs you" in opened.says("#top"))
         assert "api@atlas" in opened.screen_text()
-        tab = build_tab_content(opened.app.window_state)
+        tab = build_terminal_tab_title_and_status(opened.app.window_state)
         assert (tab.title, tab.status.state) == ("sot box: 1 needs you, 1 working", "blocked")
         opened.nav.select("@atlas/api")
         await opened.pilot.press("r")
@@ -68,7 +68,7 @@ async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_
 async def test_remote_terminal_is_live_and_is_typed_into_again_after_an_outage(comm_home, atlas):
     row = await asyncio.to_thread(atlas.row, "cat")
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: f"@atlas/row:{row}" in opened.lines.keys, "the remote terminal")
+        await opened.until(lambda: f"@atlas/row:{row}" in opened.lines.line_keys, "the remote terminal")
         opened.nav.select(f"@atlas/row:{row}")
         await opened.until(lambda: opened.nav.pane.view.is_live, "it is live")
         await opened.pilot.press("enter", *"ping", "enter")
@@ -85,7 +85,7 @@ async def test_remote_terminal_is_live_and_is_typed_into_again_after_an_outage(c
 async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_kept_here(comm_home, atlas):
     await run(atlas, "join", "--name", "api")
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: "@atlas/api" in opened.lines.keys and "Nobody needs you" in opened.says("#top"))
+        await opened.until(lambda: "@atlas/api" in opened.lines.line_keys and "Nobody needs you" in opened.says("#top"))
         opened.nav.select("@atlas/api")
         await opened.pilot.press("r")
         await opened.until(lambda: opened.app.screen is not opened.nav, "the dialog")
@@ -98,7 +98,7 @@ async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_
         assert "Nobody" not in opened.says("#top")
         assert "nobody" not in opened.app.title
         assert " as of " in opened.line_of("@atlas/api")
-        assert build_tab_content(opened.app.window_state).status.state != "idle"
+        assert build_terminal_tab_title_and_status(opened.app.window_state).status.state != "idle"
         await opened.pilot.press("x")
         await opened.until(lambda: "Nothing was sent" in opened.says("#message"), "the refusal")
         assert opened.app.screen is opened.nav
@@ -107,7 +107,7 @@ async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_
         await opened.until(lambda: drafts.list_unsent()[0].stored, "it is on this machine's disk")
         atlas.mend()
         await opened.until(lambda: "offline" not in opened.says("#top"), "it reconnects by itself")
-        assert await drafts.send(drafts.list_unsent()[0])
+        assert await drafts.send_draft(drafts.list_unsent()[0])
         assert inbox(atlas.folder / "comm").count("keep me") == 1
 
 
@@ -115,14 +115,14 @@ async def test_x_removes_the_marked_agents_of_both_machines(comm_home, atlas):
     row = await asyncio.to_thread(atlas.row, "cat")
     async with dashboard(comm_home, gone={"last_seen": "2020-01-01T00:00:00Z"}) as opened:
         for key in (f"@atlas/row:{row}", "gone"):
-            await opened.until(lambda key=key: key in opened.lines.keys, key)
+            await opened.until(lambda key=key: key in opened.lines.line_keys, key)
             opened.nav.select(key)
             await opened.pilot.press("plus")
         await opened.pilot.press("x")
         await opened.until(lambda: "@atlas" in opened.says("#confirm-lines"), "the confirmation")
         await opened.pilot.press("left", "enter")
         await opened.until(lambda: opened.says("#message") == "Removed 2 agents", "the result")
-        await opened.until(lambda: not {f"@atlas/row:{row}", "gone"} & set(opened.lines.keys), "both are gone")
+        await opened.until(lambda: not {f"@atlas/row:{row}", "gone"} & set(opened.lines.line_keys), "both are gone")
 
 
 async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_machines):
@@ -138,29 +138,29 @@ async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_ma
         await opened.pilot.press("x")
         await opened.until(lambda: "Remove atlas?" in opened.screen_text(), "the question")
         await opened.pilot.press("right", "enter")
-        await opened.until(lambda: "@atlas/api" not in opened.lines.keys, "its agents are gone")
+        await opened.until(lambda: "@atlas/api" not in opened.lines.line_keys, "its agents are gone")
         assert not stored.list_machines(get_current_comm_home(), os.environ)
 
 
 async def test_window_on_one_machine_lists_no_local_agent_and_acts_there(comm_home, atlas):
     async with dashboard(comm_home, only="atlas", shop={"state": "blocked"}) as opened:
-        await opened.until(lambda: not opened.lines.keys and "Nobody needs you" in opened.says("#top"))
-        assert opened.nav.selection.machine_state.machine == "atlas"
+        await opened.until(lambda: not opened.lines.line_keys and "Nobody needs you" in opened.says("#top"))
+        assert opened.nav.selection.selected_agent_machine_state.machine == "atlas"
         await ask_on(atlas, "which branch?")
-        await opened.until(lambda: opened.lines.keys == ("@atlas/api",))
+        await opened.until(lambda: opened.lines.line_keys == ("@atlas/api",))
 
 
 async def test_key_from_another_machine_never_resolves_to_a_third_one(comm_home, other_machines):
     await ask_on(other_machines.add("atlas"), "which branch?")
     other_machines.add("borg")
     async with dashboard(comm_home, api={"state": "working"}) as opened:
-        await opened.until(lambda: "@atlas/api" in opened.lines.keys)
+        await opened.until(lambda: "@atlas/api" in opened.lines.line_keys)
         borg = opened.app.window_state.machines["borg"]
-        assert borg.find_entry("@atlas/api") is None
-        assert borg.find_entry("api") is None
+        assert borg.find_agent_list_entry("@atlas/api") is None
+        assert borg.find_agent_list_entry("api") is None
         assert borg.prefix_key_with_machine("@atlas/api") == "@borg/@atlas/api"
 
 
 @pytest.mark.parametrize(("cells", "shown"), [(14, "shop/li…@atlas"), (18, "shop/limits@atlas "), (7, "shop/l…")])
 def test_name_that_is_cut_keeps_its_machine(cells, shown):
-    assert ListEntryHeading("shop/limits@atlas", "").fit_to_width(cells) == (shown, "")
+    assert AgentNameAndTitle("shop/limits@atlas", "").fit_to_width(cells) == (shown, "")

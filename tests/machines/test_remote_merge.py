@@ -29,7 +29,7 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
     await asyncio.to_thread(shell, atlas, SET_UP)
     await run(atlas, "join", "--name", "api")
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: "@atlas/api" in opened.lines.keys)
+        await opened.until(lambda: "@atlas/api" in opened.lines.line_keys)
         opened.nav.select("@atlas/api")
         await opened.pilot.press("M")
         await opened.until(lambda: "On atlas: Merge work into main" in opened.screen_text())

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from bench.shared.transcripts import write
-from sot_tui.base.user_input import RemoteEnvironment
+from sot_tui.base.user_input import RemoteEnvironmentVariables
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CreateFolderForResume, FolderSuggestions, ReadConversationPage
 from sot_tui.screens.dialogs import set_up
@@ -79,7 +79,7 @@ async def test_history_of_another_machine_is_searched_previewed_and_resumed_ther
         await sees(opened, "Conversations on this machine  1 found")
         await opened.pilot.press("at")
         await sees(opened, "Conversations on atlas  1 found")
-        await opened.until(lambda: "an ox there" in opened.app.screen.preview_pane.text, "the preview")
+        await opened.until(lambda: "an ox there" in opened.app.screen.preview_pane.visible_text, "the preview")
         assert opened.app.screen.preview_pane._remote
         assert "~/api" in opened.screen_text()
         assert "ox here" not in opened.screen_text()
@@ -89,7 +89,7 @@ async def test_history_of_another_machine_is_searched_previewed_and_resumed_ther
         await opened.until(lambda: starts() and opened.app.screen is opened.nav, "it is resumed")
         assert starts()[0].startswith(f"{atlas.project} ")
         assert "--resume one" in starts()[0]
-        assert opened.nav.selection.entry.machine == "atlas"
+        assert opened.nav.selection.selected_entry.machine == "atlas"
 
         atlas.cut()
         await sees(opened, "atlas offline")
@@ -114,7 +114,7 @@ async def test_start_form_completes_and_starts_on_the_chosen_machine_and_keeps_t
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: starts() and opened.app.screen is opened.nav, "it has started")
         assert starts()[0].startswith(f"{atlas.project} ")
-        await opened.until(lambda: opened.nav.selection.entry.machine == "atlas", "it is selected")
+        await opened.until(lambda: opened.nav.selection.selected_entry.machine == "atlas", "it is selected")
         assert not opened.fleet.rows
         await opened.pilot.press("n")
         await sees(opened, "○ this machine   ● atlas")
@@ -126,7 +126,7 @@ async def test_start_form_completes_and_starts_on_the_chosen_machine_and_keeps_t
 )
 def test_typed_folder_for_another_machine_is_expanded_with_nothing_from_this_one(typed, root):
     form = StartAgentForm(typed, "command", command="ls ~/x $PATH")
-    request = form.build_request(FolderSuggestions(), RemoteEnvironment(HOME="/far"))
+    request = form.build_request(FolderSuggestions(), RemoteEnvironmentVariables(HOME="/far"))
     assert (request.root, request.command) == (root, ("ls", "/far/x", "$PATH"))
 
 
@@ -139,7 +139,7 @@ async def test_hooks_and_pushes_are_set_up_on_the_selected_agents_machine_only(c
         monkeypatch.setattr(set_up, "SERVER", server.url)
         async with dashboard(comm_home) as opened:
             opened.app.window_state.home = get_current_comm_home()
-            await opened.until(lambda: "@atlas/api" in opened.lines.keys and "offline" not in opened.says("#top"))
+            await opened.until(lambda: "@atlas/api" in opened.lines.line_keys and "offline" not in opened.says("#top"))
             opened.nav.select("@atlas/api")
             await opened.pilot.press("H")
             await sees(opened, "Set up your other terminals on atlas?")

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from sot_tui.engine.client import KeyPress, SetAway
+from sot_tui.engine.client import KeyPress, SetAwayMode
 from sot_tui.engine.machines import ssh_connection
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines.status import ConnectionState
@@ -117,7 +117,7 @@ async def test_connection_when_it_goes_silent_then_the_machine_is_lost(atlas, mo
 async def test_dashboard_when_an_agent_runs_it_then_it_only_looks(atlas):
     row = atlas.row("sh", "-c", "echo ready; cat")
     async with atlas.client(why_not_user=lambda _home, _pid: "it runs below claude") as client:
-        assert "it runs below claude" in (await client.run_command(SetAway(away=True))).sentence
+        assert "it runs below claude" in (await client.run_command(SetAwayMode(away=True))).sentence
         viewer = await client.open_viewer(row)
         await wait_for_text(viewer, "ready")
         assert "it runs below claude" in await viewer.send_keys([KeyPress("y")])

@@ -37,7 +37,7 @@ def test_add_when_only_the_login_shell_finds_sot_tui_then_it_is_found_and_the_da
     assert listed_machines() == (stored.RemoteMachine("atlas", "atlas", f"{BIN}/sot-tui"),)
     assert atlas.ask("ping")
     (atlas.home / ".profile").unlink()
-    assert laptop("machine", "list").stdout == f"atlas  atlas  connected, sot-tui {about.version()}\n"
+    assert laptop("machine", "list").stdout == f"atlas  atlas  connected, sot-tui {about.get_package_version()}\n"
     assert "keep running" in laptop("machine", "remove", "atlas").stdout
     assert listed_machines() == ()
     assert atlas.ask("ping")
@@ -60,8 +60,8 @@ def test_wheel_for_another_machine_runs_as_the_same_version(tmp_path):
     name, data = installing.build_wheel()
     zipfile.ZipFile(BytesIO(data)).extractall(tmp_path)
     printed = subprocess.check_output([sys.executable, "-S", "-m", "sot_tui", "--version"], cwd=tmp_path, text=True)
-    assert about.version() in name
-    assert about.version() in printed
+    assert about.get_package_version() in name
+    assert about.get_package_version() in printed
     assert "Requires-Dist: textual" in next(tmp_path.glob("*.dist-info/METADATA")).read_text()
 
 
@@ -155,14 +155,17 @@ def test_hub_is_listed_until_it_is_removed_and_linked_laptops_are_named(monkeypa
     hosts.parent.mkdir(parents=True, exist_ok=True)
     hosts.write_text('hub = "atlas"\n[host.atlas]\ndaemon = true\n[host.lap]\ndaemon = true\nfrontend = true\n')
     monkeypatch.setenv("SOT_SELF_HOST", "atlas")
-    assert (listed_machines(), stored.list_known_machines_not_added(get_current_comm_home(), os.environ)) == (
+    assert (listed_machines(), stored.list_hosts_toml_machines_not_added(get_current_comm_home(), os.environ)) == (
         (),
         ("lap",),
     )
     monkeypatch.setenv("SOT_SELF_HOST", "lap")
     assert listed_machines() == (stored.RemoteMachine("atlas", "atlas", is_hub=True),)
     stored.remove_machine(get_current_comm_home(), os.environ, "atlas")
-    assert (listed_machines(), stored.list_known_machines_not_added(get_current_comm_home(), os.environ)) == ((), ())
+    assert (listed_machines(), stored.list_hosts_toml_machines_not_added(get_current_comm_home(), os.environ)) == (
+        (),
+        (),
+    )
 
 
 def test_sotd_comm_when_the_verb_is_unknown_then_another_sotd_gets_it_and_doctor_says_so(tmp_path, monkeypatch):

@@ -19,7 +19,7 @@ from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.screens import actions
 from sot_tui.screens.messages import editor
-from sot_tui.screens.terminal.reserved_keys import ReservedKeys
+from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
 from tests.screens.list.scenes import cockpit, press
 from tests.screens.terminal.test_key_order import burst, typed
 from tests.unit.engine.test_engine_home import until
@@ -67,9 +67,9 @@ def test_keys_when_one_needs_fn_then_its_action_has_another():
 async def test_page_keys_when_pressed_without_fn_then_the_list_moves():
     async with cockpit(dict.fromkeys("abc", "o")) as window:
         await press(window, "ctrl+f")
-        assert window.lines.selected == "operator-box"  # the last line
+        assert window.lines.selected_key == "operator-box"  # the last line
         await press(window, "ctrl+b")
-        assert window.lines.selected == "a-box"
+        assert window.lines.selected_key == "a-box"
 
 
 @pytest.mark.parametrize(("platform", "agent_gets"), [("darwin", ""), ("linux", "^\\")])
@@ -85,9 +85,9 @@ async def test_ctrl_backslash_when_typed_in_a_terminal_then_only_a_mac_keeps_it(
 def test_ctrl_backslash_when_the_user_has_chosen_keys_then_the_choice_wins(monkeypatch):
     monkeypatch.setattr(sys, "platform", "darwin")
     backslash = KeyPress("\\", ctrl=True)
-    assert ReservedKeys().match_key(backslash) == KeyPress("f9")
-    assert ReservedKeys(leave_key=backslash).match_key(backslash) == backslash
-    assert ReservedKeys(next_need_key=None).match_key(backslash) is None
+    assert KeysReservedForDashboard().match_reserved_key(backslash) == KeyPress("f9")
+    assert KeysReservedForDashboard(leave_key=backslash).match_reserved_key(backslash) == backslash
+    assert KeysReservedForDashboard(next_need_key=None).match_reserved_key(backslash) is None
 
 
 async def test_away_when_it_ends_then_caffeinate_ends_and_a_failure_is_reported(install, tmp_path):
@@ -154,7 +154,7 @@ def test_daemon_when_a_joined_agent_is_live_then_a_mac_needs_it(monkeypatch, pla
     monkeypatch.setattr(sys, "platform", platform)
     now = time.time()
     agents = {agent.handle: agent._replace(last_seen=format_timestamp(now - age))}
-    assert hand_over.needs_daemon(Fleet(host="box", operator="you", agents=agents), now) is is_needed
+    assert hand_over.is_daemon_needed_after_exit(Fleet(host="box", operator="you", agents=agents), now) is is_needed
 
 
 async def test_help_when_ctrl_g_is_pressed_in_a_form_then_it_opens_and_closes():

@@ -36,8 +36,8 @@ with open(output, "w") as file:
 TYPE_A_KEY = (LANE_HELLO + b'{"id":2,"op":"type","data_b64":"MQ=="}\n').decode()
 REMOVAL_BLOCKER = """
 import sys
-from sot_tui.work.remove_worktree import find_blocker_not_shown_by_git_status
-print(find_blocker_not_shown_by_git_status(sys.argv[1], sys.argv[2:]), end="")
+from sot_tui.work.remove_worktree import find_hidden_reason_to_keep_worktree
+print(find_hidden_reason_to_keep_worktree(sys.argv[1], sys.argv[2:]), end="")
 """
 
 
@@ -116,9 +116,9 @@ if os.fork():
 while os.getppid() == parent:
     os.sched_yield()
 os.setsid()
-ask = "import os; from sot_tui.base import processes; print(processes.may_have_detached_from_agent(os.getpid()))"
+ask = "import os; from sot_tui.base import processes; print(processes.may_be_orphan_of_agent_terminal(os.getpid()))"
 subprocess.run([sys.executable, "-c", ask])
-daemon_lock.try_acquire(get_current_comm_home(), os.environ)
+daemon_lock.try_acquire_daemon_lock(get_current_comm_home(), os.environ)
 subprocess.run([sys.executable, "-c", ask])
 """
     assert run(mac, "python", "-c", program).split() == ["True", "False"]

@@ -41,7 +41,7 @@ def use_faulty_daemon(monkeypatch, fault):
     path = Path.home() / "sotd"
     path.write_text(f"#!{sys.executable}\nimport sys\n{fault}\nfrom sot_tui.sotd import main\nsys.exit(main())\n")
     path.chmod(0o700)
-    monkeypatch.setattr(services, "find_daemon_command", lambda: str(path))
+    monkeypatch.setattr(services, "find_sotd_executable", lambda: str(path))
 
 
 def levels(findings):

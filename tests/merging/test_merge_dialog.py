@@ -27,7 +27,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await opened.until(lambda: opened.says("#merge-facts").isdigit())
         pid = int(opened.says("#merge-facts"))
         await opened.pilot.press("escape")
-        await opened.until(lambda: SystemProcessInfo().start_time(pid) is None)
+        await opened.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
 
         await opens("seq 100; false")
         await opened.pilot.press("ctrl+s")

@@ -36,7 +36,7 @@ def wait_for_check(gate, number=1):
 
 
 def wait_until_gone(pid):
-    until(lambda: SystemProcessInfo().start_time(pid) is None)
+    until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
 
 
 def logged_merges():

@@ -86,7 +86,7 @@ async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_
         assert not opened.app.window_state.marked
         await opened.pilot.press("M", "X")
         await opened.until(lambda: states(opened) == [MergeState.CANCELLED] * 2)
-        await opened.until(lambda: SystemProcessInfo().start_time(pid) is None)
+        await opened.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
     assert project.tip("main") == before
 
 

@@ -140,7 +140,10 @@ def compare_with_git(key, drawn):
         plan = plans.plan_merge(home, f"{folder}/work", [], clean=False)
         context = MergeContext(home, list, lambda _: None, lambda _: None)
         options = plans.MergeOptions(drawn["method"], clean=False)
-        predicted, result = steps.dry_run_plan(context, plan, options), steps.execute_plan(context, plan, options)
+        predicted, result = (
+            steps.dry_run_merge(context, plan, options),
+            steps.execute_merge_plan(context, plan, options),
+        )
         assert predicted.ok == result.ok
         assume("A rebase would drop changes" not in result.message)  # git drops them without a word
         event(f"{drawn['method']}: {result.failure or 'landed'}")

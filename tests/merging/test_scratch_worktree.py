@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge import messages, plan as plans, records, steps
-from sot_tui.work.merge.context import MergeContext, MergeFailure, MergeStage
+from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeStage
 from tests.machine import until
 from tests.merging.project import LONG_AGO
 
@@ -25,7 +25,7 @@ def execute(project, name, *, method="merge", merge_id="", **callbacks):
     home = get_current_comm_home()
     context = MergeContext(home, list, lambda _: None, lambda _: None)._replace(**callbacks)
     plan = plans.plan_merge(home, str(project.tree(name)), [], clean=False)
-    return steps.execute_plan(context, plan, plans.MergeOptions(method, clean=False, merge_id=merge_id))
+    return steps.execute_merge_plan(context, plan, plans.MergeOptions(method, clean=False, merge_id=merge_id))
 
 
 def test_check_when_branches_pass_only_alone_or_with_a_forgotten_file_then_they_are_skipped(project):
@@ -111,7 +111,7 @@ def test_settings_when_they_depend_on_the_checkout_or_a_hook_is_tracked_then_the
 def test_target_when_it_moves_during_the_check_then_it_is_left_there(project):
     project.agent("a")
     project.git("config", "sot-tui.check", f"git -C {project.work} commit -q --allow-empty -m meanwhile")
-    assert execute(project, "a").failure is MergeFailure.TARGET_MOVED
+    assert execute(project, "a").failure is MergeFailureReason.TARGET_MOVED
     assert project.git("log", "--format=%s").split() == ["meanwhile", "one"]
 
 
@@ -124,7 +124,7 @@ def test_merges_when_one_is_running_or_killed_then_the_next_waits_and_builds_on_
         with project.box.start("merge", f"@{name}") as first, (tmp_path / "gate").open("wb", buffering=0) as gate:
             stages = []
             cancelled = execute(project, "b", on_stage=stages.append, is_cancelled=stages.__len__)
-            assert (cancelled.failure, stages) == (MergeFailure.CANCELLED, [MergeStage.WAITING])
+            assert (cancelled.failure, stages) == (MergeFailureReason.CANCELLED, [MergeStage.WAITING])
             if outcome == "killed":
                 first.kill()
                 until(lambda: has_no_reader(gate))
@@ -204,8 +204,8 @@ def test_leftovers_when_committed_then_a_refusal_keeps_the_index_and_staged_text
     home = get_current_comm_home()
     plan, context = plans.plan_merge(home, str(tree), []), MergeContext(home, list, lambda _: None, lambda _: None)
     project.write(tree, {"dir/new": "edited after the plan was shown"})
-    unseen = steps.execute_plan(context, plan, plans.MergeOptions("merge", commit_message="Finish"))
-    assert unseen.failure is MergeFailure.BRANCH_CHANGED
+    unseen = steps.execute_merge_plan(context, plan, plans.MergeOptions("merge", commit_message="Finish"))
+    assert unseen.failure is MergeFailureReason.BRANCH_CHANGED
 
     assert "Removed its worktree" in project.merge("a", "--commit-message", "Finish")
     assert project.git("log", "--format=%s").splitlines() == ["Finish", "Write a", "one"]

@@ -16,34 +16,34 @@ def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshe
     """NCL-05, NCL-06: a claim lasts 24 hours, and duplicates do not extend it."""
     clock = JumpingClock()
     claims = PushedTurnRegistry(clock)
-    first = claims.claim(K)
+    first = claims.reserve_turn_unless_duplicate(K)
     assert first
     clock.pass_(23.9 * HOUR)
-    assert claims.claim(K) is None
+    assert claims.reserve_turn_unless_duplicate(K) is None
     clock.pass_(0.1 * HOUR)
-    second = claims.claim(K)
+    second = claims.reserve_turn_unless_duplicate(K)
     assert second
     assert second != first
     clock.pass_(24 * HOUR)
-    assert claims.claim(K)
+    assert claims.reserve_turn_unless_duplicate(K)
 
 
 def test_release_when_the_token_is_the_claims_own_then_the_key_is_free_with_a_new_time() -> None:
     """NCL-09: a job whose delivery fails for good can release its own claim and no other."""
     clock = JumpingClock()
     claims = PushedTurnRegistry(clock)
-    first = claims.claim(K)
+    first = claims.reserve_turn_unless_duplicate(K)
     assert first is not None
-    claims.release(K, first)
+    claims.release_turn_for_retry(K, first)
     clock.pass_(HOUR)
-    second = claims.claim(K)
+    second = claims.reserve_turn_unless_duplicate(K)
     assert second is not None
-    claims.release(K, first)
-    assert claims.claim(K) is None
+    claims.release_turn_for_retry(K, first)
+    assert claims.reserve_turn_unless_duplicate(K) is None
     clock.pass_(23.9 * HOUR)
-    assert claims.claim(K) is None
+    assert claims.reserve_turn_unless_duplicate(K) is None
     clock.pass_(0.1 * HOUR)
-    assert claims.claim(K)
+    assert claims.reserve_turn_unless_duplicate(K)
 
 
 def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_younger() -> None:
@@ -52,14 +52,14 @@ def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_young
     claims = PushedTurnRegistry(clock)
     keys = [K._replace(completion_id=str(number)) for number in range(10_001)]
     for key in keys[:2]:
-        assert claims.claim(key)
+        assert claims.reserve_turn_unless_duplicate(key)
         clock.pass_(HOUR)
-    assert claims.claim(keys[0]) is None
+    assert claims.reserve_turn_unless_duplicate(keys[0]) is None
     for key in keys[2:]:
-        assert claims.claim(key)
+        assert claims.reserve_turn_unless_duplicate(key)
     assert len(claims) == 10_000
-    assert claims.claim(keys[1]) is None
-    assert claims.claim(keys[0])
+    assert claims.reserve_turn_unless_duplicate(keys[1]) is None
+    assert claims.reserve_turn_unless_duplicate(keys[0])
     assert len(claims) == 10_000
 
 
@@ -67,7 +67,7 @@ def test_claim_when_session_or_harness_differs_then_independent() -> None:
     """NCL-02, NCL-04: two events are duplicates only if harness, session and completion id all match."""
     claims = PushedTurnRegistry(JumpingClock())
     others = [K, K._replace(session_id="s2"), K._replace(harness="claude-code"), K._replace(completion_id="y")]
-    assert all(claims.claim(key) for key in others)
+    assert all(claims.reserve_turn_unless_duplicate(key) for key in others)
 
 
 def test_key_when_only_the_text_differs_then_the_same() -> None:
@@ -83,7 +83,7 @@ def test_claim_when_many_race_on_one_key_then_exactly_one_wins() -> None:
 
     def race() -> None:
         start.wait()
-        if claims.claim(K):
+        if claims.reserve_turn_unless_duplicate(K):
             won.append(1)
 
     threads = [Thread(target=race) for _ in range(8)]

@@ -13,9 +13,9 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import composer as composers
 from sot_tui.notify.composer import (
+    GeneratedPushSummary,
     SummaryCommandConfig,
     SummaryCommandRunner,
-    SummaryResult,
     encode_summary_request,
     make_push_text_generator,
     parse_summary_response,
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 GOOD = b'{"version":1,"ok":true,"body":"Tests pass."}\n'
 
 
-def composed(model: SummaryCommandConfig, limit: float = 30) -> SummaryResult:
+def composed(model: SummaryCommandConfig, limit: float = 30) -> GeneratedPushSummary:
     return SummaryCommandRunner(model, os.environ, SystemClock(), limit).compose(PI_TURN)
 
 
@@ -61,7 +61,9 @@ def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are
 def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp_path: Path) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read() + repr(sys.argv[1:]).encode())\n"
-    assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == SummaryResult("Tests pass.")
+    assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == GeneratedPushSummary(
+        "Tests pass."
+    )
     assert (tmp_path / "got").read_bytes() == (
         b'{"version":1,"operation":"compose","model":{"provider":"p","id":"m","thinking":"low"},'
         b'"input":{"user":"user","assistant":"assistant"},"label":{"current":"","refresh":false}}\n[]'
@@ -72,7 +74,7 @@ def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_pat
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read())\n"
     model = program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
     got = SummaryCommandRunner(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
-    assert got == SummaryResult("Tests pass.")
+    assert got == GeneratedPushSummary("Tests pass.")
     assert (tmp_path / "got").read_bytes().endswith(b',"label":{"current":"Fix the parser","refresh":true}}\n')
 
 
@@ -81,14 +83,14 @@ def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not
     model = program(tmp_path, code + "print(json.dumps({'version': 1, 'ok': True, 'body': words}))")
     secrets = {"STEWARD_NTFY_URL": "u", "STEWARD_NTFY_TOKEN_FILE": "t", "LISTEN_FDS": "1", "STEWARD_KEPT": "k"}
     writer = SummaryCommandRunner(model, {**os.environ, **secrets}, SystemClock(), 30)
-    assert writer.compose(PI_TURN) == SummaryResult("STEWARD_KEPT")
+    assert writer.compose(PI_TURN) == GeneratedPushSummary("STEWARD_KEPT")
 
 
 def test_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
     assert encode_summary_request(SummaryCommandConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
     model = program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
     got = SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
-    assert got == SummaryResult(error="invalid compose request")
+    assert got == GeneratedPushSummary(error="invalid compose request")
     assert SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
     assert encode_summary_request(model, PI_TURN, "月" * 40)
     assert not (tmp_path / "ran").exists()
@@ -123,16 +125,16 @@ def said(**changed: object) -> bytes:
     ],
 )
 def test_answer_when_it_is_not_exactly_one_then_a_failure(data: bytes, status: int) -> None:
-    assert parse_summary_response(data, status) == SummaryResult(error="invalid helper protocol")
+    assert parse_summary_response(data, status) == GeneratedPushSummary(error="invalid helper protocol")
 
 
 @pytest.mark.parametrize("body", ["", " \ufeff", "x" * 181, "月" * 181, "a\nb", "a\tb", "a\u202eb", "# x", "**x**"])
 def test_answer_when_its_body_cannot_be_shown_then_a_failure(body: str) -> None:
-    assert parse_summary_response(said(body=body), 0) == SummaryResult(error="invalid compose result")
+    assert parse_summary_response(said(body=body), 0) == GeneratedPushSummary(error="invalid compose result")
 
 
 def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
-    assert parse_summary_response(GOOD, 0) == SummaryResult("Tests pass.")
+    assert parse_summary_response(GOOD, 0) == GeneratedPushSummary("Tests pass.")
     assert (
         parse_summary_response(b'{"version":1,"ok":false,"error":"unavailable_model"}\n', 1).error
         == "helper model unavailable"
@@ -142,20 +144,20 @@ def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
 @pytest.mark.parametrize(
     ("more", "label", "refresh", "got"),
     [
-        ({"label": "Fix the parser"}, "", True, SummaryResult("x", "Fix the parser")),
-        ({"label": "Fix the new parser"}, "Fix the parser", True, SummaryResult("x", "Fix the new parser")),
-        ({}, "Fix the parser", True, SummaryResult("x")),
-        ({}, "Fix the parser", False, SummaryResult("x")),
-        ({}, "", False, SummaryResult("x")),
-        ({}, "", True, SummaryResult(error="invalid helper protocol")),
-        ({"label": "Fix the parser"}, "", False, SummaryResult(error="invalid helper protocol")),
-        ({"label": "Fix the parser"}, "Fix the parser", False, SummaryResult(error="invalid helper protocol")),
-        ({"label": None}, "Fix the parser", True, SummaryResult(error="invalid helper protocol")),
-        ({"label": 7}, "", True, SummaryResult(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "", True, GeneratedPushSummary("x", "Fix the parser")),
+        ({"label": "Fix the new parser"}, "Fix the parser", True, GeneratedPushSummary("x", "Fix the new parser")),
+        ({}, "Fix the parser", True, GeneratedPushSummary("x")),
+        ({}, "Fix the parser", False, GeneratedPushSummary("x")),
+        ({}, "", False, GeneratedPushSummary("x")),
+        ({}, "", True, GeneratedPushSummary(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "", False, GeneratedPushSummary(error="invalid helper protocol")),
+        ({"label": "Fix the parser"}, "Fix the parser", False, GeneratedPushSummary(error="invalid helper protocol")),
+        ({"label": None}, "Fix the parser", True, GeneratedPushSummary(error="invalid helper protocol")),
+        ({"label": 7}, "", True, GeneratedPushSummary(error="invalid helper protocol")),
     ],
 )
 def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
-    more: dict[str, object], label: str, refresh: bool, got: SummaryResult
+    more: dict[str, object], label: str, refresh: bool, got: GeneratedPushSummary
 ) -> None:
     assert parse_summary_response(said(**more), 0, label, refresh=refresh) == got
 
@@ -175,7 +177,7 @@ def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
     ],
 )
 def test_answer_when_the_name_is_none_then_a_failure(label: str) -> None:
-    assert parse_summary_response(said(label=label), 0, "Fix the parser", refresh=True) == SummaryResult(
+    assert parse_summary_response(said(label=label), 0, "Fix the parser", refresh=True) == GeneratedPushSummary(
         error="invalid compose result"
     )
 
@@ -219,7 +221,7 @@ def test_body_when_it_has_markup_then_not_plain(body: str) -> None:
 
 
 def test_program_when_missing_then_unavailable() -> None:
-    assert composed(SummaryCommandConfig("no-such-program-here", "p", "m", "low")) == SummaryResult(
+    assert composed(SummaryCommandConfig("no-such-program-here", "p", "m", "low")) == GeneratedPushSummary(
         error="helper unavailable"
     )
 
@@ -233,7 +235,7 @@ def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path
     os.mkfifo(tmp_path / "held")
     holder = os.open(tmp_path / "held", os.O_RDONLY | os.O_NONBLOCK)
     try:
-        assert composed(model._replace(program=str(launch)), limit=1) == SummaryResult(error="helper timed out")
+        assert composed(model._replace(program=str(launch)), limit=1) == GeneratedPushSummary(error="helper timed out")
         os.set_blocking(holder, True)
         assert os.read(holder, 1) == b""  # nobody has it open any more
     finally:
@@ -245,15 +247,15 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
     code = f"open({str(tmp_path / 'ran')!r}, 'w').close()\nimport signal\nsignal.pause()"
     model = program(tmp_path, code)
     writer = SummaryCommandRunner(model, os.environ, SystemClock(), 30)
-    got: list[SummaryResult] = []
+    got: list[GeneratedPushSummary] = []
     thread = Thread(target=lambda: got.append(writer.compose(PI_TURN)))
     thread.start()
     with open(tmp_path / "ran", encoding="utf-8") as ran:
         ran.read()  # it has started
     writer.cancel()
     thread.join(60)
-    assert got == [SummaryResult(error="helper canceled")]
-    assert writer.compose(PI_TURN) == SummaryResult(error="helper canceled")
+    assert got == [GeneratedPushSummary(error="helper canceled")]
+    assert writer.compose(PI_TURN) == GeneratedPushSummary(error="helper canceled")
     writer.cancel()
 
 
@@ -262,8 +264,8 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
 )
 def test_program_when_it_floods_then_it_is_ended_at_once(tmp_path: Path, code: str) -> None:
     assert composers.OUTPUT_BYTES == 4096
-    assert composed(program(tmp_path, code)) == SummaryResult(error="invalid helper protocol")
+    assert composed(program(tmp_path, code)) == GeneratedPushSummary(error="invalid helper protocol")
 
 
 def test_program_when_it_never_reads_then_its_answer_counts(tmp_path: Path) -> None:
-    assert composed(program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == SummaryResult("Tests pass.")
+    assert composed(program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == GeneratedPushSummary("Tests pass.")

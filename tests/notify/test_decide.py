@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.notify.decide import PushNotification, can_deduplicate_event, decide_push
-from sot_tui.notify.push_wording import build_notification, get_project_name_from_cwd
+from sot_tui.notify.push_wording import build_push_for_hook_event, get_project_name_from_cwd
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
 
 if TYPE_CHECKING:
@@ -67,18 +67,20 @@ def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: NotifyEve
 )
 def test_notice_when_an_input_says_nothing_then_what_it_needs(kind: str, body: str) -> None:
     event = ASKED._replace(notification_type=kind, message="")
-    assert build_notification(event, "blocked", "earth:3", "earth").body == body
+    assert build_push_for_hook_event(event, "blocked", "earth:3", "earth").body == body
 
 
 def test_notice_when_a_completion_then_project_and_workspace_name_it() -> None:
     event = PI_TURN._replace(cwd="/home/user/project")
-    assert build_notification(event, "done", "earth:3", "earth") == PushNotification(
+    assert build_push_for_hook_event(event, "done", "earth:3", "earth") == PushNotification(
         "project · earth:3", "assistant", "done"
     )
-    assert build_notification(event, "done", "", "earth").title == "project · earth"
-    assert build_notification(event, "done", "", "earth", label="Fix the parser").title == "Fix the parser · earth"
+    assert build_push_for_hook_event(event, "done", "", "earth").title == "project · earth"
+    assert (
+        build_push_for_hook_event(event, "done", "", "earth", label="Fix the parser").title == "Fix the parser · earth"
+    )
     needs = ASKED._replace(notification_type="agent_needs_input")
-    assert build_notification(needs, "blocked", "earth:3", "earth").title == "project · earth"
+    assert build_push_for_hook_event(needs, "blocked", "earth:3", "earth").title == "project · earth"
 
 
 @pytest.mark.parametrize(
@@ -90,7 +92,7 @@ def test_project_when_any_folder_then_its_last_element(cwd: str, name: str) -> N
 
 @pytest.mark.parametrize("said", ["", "```\n```", '{"a":1}', " \n "])
 def test_notice_when_the_assistant_said_nothing_readable_then_turn_complete(said: str) -> None:
-    assert build_notification(PI_TURN._replace(assistant=said), "done", "", "earth").body == "turn complete"
+    assert build_push_for_hook_event(PI_TURN._replace(assistant=said), "done", "", "earth").body == "turn complete"
 
 
 @pytest.mark.parametrize(

@@ -18,11 +18,11 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import pushing
-from sot_tui.engine.client import EventTopic, ReadEvents
+from sot_tui.engine.client import EventTopic, ReadEventLog
 from sot_tui.engine.maintenance import notifications
 from sot_tui.engine.pushing import PushService
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import EngineRole, Fleet, LockPhase, LockState, Mail, MailCountStatus
+from sot_tui.fleet.values import EngineRole, Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState
 from sot_tui.notify import (
     decision_log,
     decision_outcome as decisions,
@@ -33,7 +33,7 @@ from sot_tui.notify import (
     settings,
 )
 from sot_tui.notify.decide import PushNotification
-from sot_tui.notify.decision_log import SendResult
+from sot_tui.notify.decision_log import PushSendResult
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.running import ACCEPTED, DUPLICATE, PATIENT, Notifyd
 from tests.notify.test_quiet import around_now, settings as set_up
@@ -70,7 +70,7 @@ async def until(fact: Callable[[], object], what: str) -> None:
 
 async def said(one: Engine, words: str) -> bool:
     """Tell whether a line about pushes, or about who takes them, says so."""
-    lines = (await one.run_command(ReadEvents())).lines
+    lines = (await one.run_command(ReadEventLog())).lines
     return any(words in each.text for each in lines if each.what in {EventTopic.PUSH, EventTopic.ENGINE})
 
 
@@ -191,7 +191,7 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
         await until_said(one, "“Docs” was not delivered (turn finished)")
         lines = [
             each
-            for each in (await one.run_command(ReadEvents())).lines
+            for each in (await one.run_command(ReadEventLog())).lines
             if each.what in {EventTopic.PUSH, EventTopic.UNPUSHED}
         ]
         # At the moment of the decision, by which it is the same line in the log of every engine.
@@ -484,7 +484,9 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
         await until(one.decisions.is_set, "the first look at the log")
         assert one.fleet.stance is not EngineRole.HOST
         notice = PushNotification("T", "b", "info")
-        assert decision_log.log_engine_push_result(home, base, engine_pushes.MAIL, notice, SendResult(delivered=True))
+        assert decision_log.log_engine_push_result(
+            home, base, engine_pushes.MAIL, notice, PushSendResult(delivered=True)
+        )
         await until_said(one, "“T” was pushed (mail to the operator)")
 
 
@@ -561,7 +563,7 @@ async def two_rounds(home: CommHome, topic: Ntfy, fleet: Fleet) -> None:
         nonlocal rounds
         rounds += 1
 
-    duty = asyncio.create_task(pusher.push_engine_events(changed, well))
+    duty = asyncio.create_task(pusher.send_pushes_for_engine_events(changed, well))
     await until(lambda: rounds, "a round")
     changed.set()
     await until(lambda: rounds > 1, "another round")
@@ -573,8 +575,10 @@ async def two_rounds(home: CommHome, topic: Ntfy, fleet: Fleet) -> None:
 async def test_lock_when_nobody_clears_it_then_one_push_over_a_restart(comm_home: Path, topic: Ntfy) -> None:
     home = put(comm_home)
     now = home.clock.now()
-    wedged = LockState(LockPhase.HELD, "r", "lab pid 7 start 9", 200, verdict="not here", looks=3, looked_at=now)
-    fleet = Fleet(home=home.path, host="box", lock=wedged, mail={OPERATOR: Mail(MailCountStatus.COUNTED)})
+    wedged = RegistryLockState(
+        RegistryLockPhase.HELD, "r", "lab pid 7 start 9", 200, verdict="not here", looks=3, looked_at=now
+    )
+    fleet = Fleet(home=home.path, host="box", lock=wedged, mail={OPERATOR: InboxSummary(MailCountStatus.COUNTED)})
     for _ in range(2):
         await two_rounds(home, topic, fleet)
     assert [one.body for one in topic.got] == ["Held by lab pid 7 start 9 for 3m: not here"]

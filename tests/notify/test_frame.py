@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.notify import event as events, socket_lines as frames
 from sot_tui.notify.event import NotifyEvent
-from sot_tui.notify.socket_lines import NotifyFrame
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
 
 STRINGS = [name for name in NotifyEvent._fields if name not in {"version", "goal_active"}]
@@ -20,7 +20,7 @@ REFERENCE = (
 
 
 def refused(data: bytes) -> None:
-    with pytest.raises(frames.InvalidFrame) as caught:
+    with pytest.raises(frames.InvalidNotifyRequest) as caught:
         frames.decode_request_frame(data)
     assert caught.value.message == "notify: invalid frame"
 
@@ -33,23 +33,23 @@ def spoiled(**changed: object) -> bytes:
 
 def test_frame_when_written_and_read_then_it_is_the_same_and_holds_nothing_else() -> None:
     """NFY-01, NFR-11: the old `hook_input` format is rejected."""
-    written = frames.encode_request_frame(NotifyFrame(PI_TURN, "earth:3", True))
-    assert frames.decode_request_frame(written) == NotifyFrame(PI_TURN, "earth:3", True)
+    written = frames.encode_request_frame(NotifyRequestFrame(PI_TURN, "earth:3", True))
+    assert frames.decode_request_frame(written) == NotifyRequestFrame(PI_TURN, "earth:3", True)
     for word in (b"hook_input", b"transcript_path", b"environ", b"parent_pid"):
         assert word not in written
     refused(line({"hook_input": {"session_id": "s"}, "workspace": ""}))
 
 
 def test_frame_when_encoded_then_it_is_the_reference_bytes() -> None:
-    assert frames.encode_request_frame(NotifyFrame(PI_TURN, "earth:3")) == REFERENCE
+    assert frames.encode_request_frame(NotifyRequestFrame(PI_TURN, "earth:3")) == REFERENCE
 
 
 @pytest.mark.parametrize("event", [PI_TURN, STOP, STOP._replace(goal_active=True), ASKED, ENDED, IDLE])
 @pytest.mark.parametrize("dry_run", [False, True])
 def test_frame_when_any_legal_shape_then_it_comes_back(event: NotifyEvent, dry_run: bool) -> None:
-    assert frames.decode_request_frame(frames.encode_request_frame(NotifyFrame(event, "", dry_run))) == NotifyFrame(
-        event, "", dry_run
-    )
+    assert frames.decode_request_frame(
+        frames.encode_request_frame(NotifyRequestFrame(event, "", dry_run))
+    ) == NotifyRequestFrame(event, "", dry_run)
 
 
 def test_frame_when_a_further_key_then_rejected() -> None:
@@ -132,10 +132,11 @@ def test_completion_id_when_a_whole_pair_then_it_is_the_character() -> None:
 @pytest.mark.parametrize("workspace", ["w" * 257, "a\nb", "a\udc80"])
 def test_workspace_when_too_long_or_unfit_then_nothing_is_written(workspace: str) -> None:
     assert (
-        frames.decode_request_frame(frames.encode_request_frame(NotifyFrame(PI_TURN, "w" * 256))).workspace == "w" * 256
+        frames.decode_request_frame(frames.encode_request_frame(NotifyRequestFrame(PI_TURN, "w" * 256))).workspace
+        == "w" * 256
     )
-    with pytest.raises(frames.InvalidFrame):
-        frames.encode_request_frame(NotifyFrame(PI_TURN, workspace))
+    with pytest.raises(frames.InvalidNotifyRequest):
+        frames.encode_request_frame(NotifyRequestFrame(PI_TURN, workspace))
     refused(line(fields(workspace=workspace)))
 
 
@@ -194,8 +195,8 @@ def test_ignored_when_at_its_limits_then_accepted_and_a_longer_message_rejected(
 def test_event_when_its_shape_is_none_then_rejected(event: NotifyEvent) -> None:
     """NFR-10, NFR-13: a malformed event is neither decoded nor encoded."""
     refused(line(fields(event)))
-    with pytest.raises(frames.InvalidFrame):
-        frames.encode_request_frame(NotifyFrame(event, ""))
+    with pytest.raises(frames.InvalidNotifyRequest):
+        frames.encode_request_frame(NotifyRequestFrame(event, ""))
 
 
 @pytest.mark.parametrize(
@@ -219,7 +220,7 @@ def test_completion_when_both_ids_are_empty_then_valid() -> None:
 
 
 def test_event_when_invalid_then_the_sentence_is_fixed() -> None:
-    with pytest.raises(events.InvalidEvent) as caught:
+    with pytest.raises(events.InvalidNotifyEvent) as caught:
         events.validate_event(PI_TURN._replace(session_id="SECRET\n"))
     assert caught.value.message == "notify: invalid prepared event"
 
@@ -240,7 +241,7 @@ def test_line_when_no_utf8_or_a_mark_then_rejected(data: bytes) -> None:
 
 def test_longest_legal_event_when_encoded_then_it_fits_a_line() -> None:
     event = STOP._replace(user="\x01" * 8192, assistant="", cwd="<" * 4096, session_id="s" * 256)
-    assert frames.decode_request_frame(frames.encode_request_frame(NotifyFrame(event, ""))).event == event
+    assert frames.decode_request_frame(frames.encode_request_frame(NotifyRequestFrame(event, ""))).event == event
 
 
 @pytest.mark.parametrize("status", ["accepted", "duplicate", "rejected"])

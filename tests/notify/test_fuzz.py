@@ -335,7 +335,7 @@ class Fuzz:
         """Return the answer that a request deserves now, and note the push that must come of it."""
         try:
             frame = frames.decode_request_frame(line_of(data))
-        except frames.InvalidFrame:
+        except frames.InvalidNotifyRequest:
             return REJECTED
         event = frame.event
         if frame.dry_run:
@@ -346,7 +346,7 @@ class Fuzz:
             self.claimed.add(make_finished_turn_key(event))
         decision = decide.decide_push(event)
         if decision.outcome == decide.SEND:
-            self.due[push_wording.build_notification(event, decision.urgency, frame.workspace, "").body] += 1
+            self.due[push_wording.build_push_for_hook_event(event, decision.urgency, frame.workspace, "").body] += 1
         return ACCEPTED
 
 

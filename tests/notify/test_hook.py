@@ -32,13 +32,13 @@ STOP = {"hook_event_name": "Stop", "session_id": "s1", "cwd": "/w/project", "las
 
 def prepared(said: object, harness: str = "") -> NotifyEvent:
     return hook.build_event_from_hook_payload(
-        get_current_comm_home(), hook.parse_payload(json.dumps(said).encode(), harness)
+        get_current_comm_home(), hook.parse_notify_hook_payload(json.dumps(said).encode(), harness)
     )
 
 
 def refusal(data: bytes, harness: str = "") -> str:
     with pytest.raises(hook.InvalidHookPayload) as caught:
-        hook.parse_payload(data, harness)
+        hook.parse_notify_hook_payload(data, harness)
     return caught.value.message
 
 
@@ -63,7 +63,7 @@ def written(folder: Path, *records: object, end: str = "\n") -> str:
 
 def test_native_stop_when_all_fields_then_parsed_and_unknown_ones_ignored() -> None:
     said = {**STOP, "transcript_path": "/t", "agent_id": "a", "agent_type": "b", "x": {"session_id": 7, "y": [1]}}
-    got = hook.parse_payload(json.dumps(said).encode(), "claude-code")
+    got = hook.parse_notify_hook_payload(json.dumps(said).encode(), "claude-code")
     assert (got.harness, got.session_id, got.transcript_path, got.agent_type) == ("claude-code", "s1", "/t", "b")
 
 
@@ -86,7 +86,7 @@ def test_harness_when_unknown_then_refused() -> None:
 
 @pytest.mark.parametrize("rest", [b'{"session_id":"other"}', b"garbage", b"\xff\xfe", b"\n"])
 def test_stdin_when_more_follows_then_the_first_value_counts(rest: bytes) -> None:
-    assert hook.parse_payload(json.dumps(STOP).encode() + rest).session_id == "s1"
+    assert hook.parse_notify_hook_payload(json.dumps(STOP).encode() + rest).session_id == "s1"
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,7 @@ def test_canonical_when_half_of_its_marks_is_missing_then_refused(name: str) -> 
 
 def test_canonical_when_aliases_follow_then_the_exact_spelling_counts() -> None:
     said = b'{"schema_version":1,"Schema_Version":2,"harness":"pi","Harness":"codex","Session_ID":"x","session_id":"y",'
-    got = hook.parse_payload(said + b'"hook_event_name":"TurnComplete","completion_id":"c"}')
+    got = hook.parse_notify_hook_payload(said + b'"hook_event_name":"TurnComplete","completion_id":"c"}')
     assert (got.harness, got.session_id) == ("pi", "y")
 
 
@@ -188,7 +188,7 @@ def test_native_event_when_it_is_no_completion_then_its_kind(name: str, kind: st
 @pytest.mark.parametrize("changed", [{"session_id": "s" * 257}, {"cwd": "a\nb"}, {"agent_id": "\x7f"}])
 def test_prepare_when_metadata_is_unfit_then_no_event(changed: dict[str, object]) -> None:
     """NFR-21: no metadata field may contain a control character."""
-    with pytest.raises(events.InvalidEvent):
+    with pytest.raises(events.InvalidNotifyEvent):
         prepared({**STOP, **changed})
 
 
@@ -207,7 +207,9 @@ def test_pi_when_texts_are_long_then_they_share_the_budget_and_no_transcript_is_
 def test_pi_when_its_line_is_as_the_docs_have_it_then_it_is_a_completion() -> None:
     page = (Path(__file__).parents[2] / "docs" / "internals" / "phone.md").read_text(encoding="utf-8")
     line = page.partition("```json\n")[2].partition("```")[0]
-    got = hook.build_event_from_hook_payload(get_current_comm_home(), hook.parse_payload(line.encode(), "pi"))
+    got = hook.build_event_from_hook_payload(
+        get_current_comm_home(), hook.parse_notify_hook_payload(line.encode(), "pi")
+    )
     assert (got.kind, got.completion_id, got.assistant) == ("completion", "…", "…")
 
 
@@ -258,7 +260,9 @@ def test_scan_when_a_line_is_too_long_then_unreliable_but_the_goal_is_kept(tmp_p
     path = written(tmp_path, goal(), assistant("x"))
     with open(path, "a", encoding="utf-8") as file:
         file.write("x" * transcript.LINE_BYTES)
-    assert transcript.scan_transcript(get_current_comm_home(), path) == transcript.TranscriptScan(goal_active=True)
+    assert transcript.scan_transcript(get_current_comm_home(), path) == transcript.TranscriptScanResult(
+        goal_active=True
+    )
 
 
 def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
@@ -268,7 +272,7 @@ def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
             return self.mono
 
     path = written(tmp_path, *[assistant("x")] * 9)
-    assert transcript.scan_transcript(CommHome("/nowhere", clock=Slow()), path) == transcript.TranscriptScan()
+    assert transcript.scan_transcript(CommHome("/nowhere", clock=Slow()), path) == transcript.TranscriptScanResult()
 
 
 @pytest.mark.parametrize(
@@ -276,7 +280,7 @@ def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
 )
 def test_scan_when_the_last_record_is_none_then_unreliable(tmp_path: Path, line: str) -> None:
     path = written(tmp_path, assistant("x"), end=f"\n{line}\n")
-    assert not transcript.scan_transcript(get_current_comm_home(), path).is_reliable
+    assert not transcript.scan_transcript(get_current_comm_home(), path).has_reliable_latest_messages
     with open(path, "a", encoding="utf-8") as file:
         file.write("null\n\n" + json.dumps({"type": "system"}) + "\r\n" + json.dumps(assistant("y", "u9")) + "\r\n")
     assert transcript.scan_transcript(get_current_comm_home(), path).completion_id == "u9"

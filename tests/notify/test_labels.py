@@ -16,11 +16,11 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import delivery, labels
 from sot_tui.notify.composer import SummaryCommandRunner, make_push_text_generator
-from sot_tui.notify.decision_log import SendResult
-from sot_tui.notify.delivery import DeliveryContext
-from sot_tui.notify.labels import LabelsUnavailable, LabelUpdatePlan, SessionLabelStore, hash_string_pair
+from sot_tui.notify.decision_log import PushSendResult
+from sot_tui.notify.delivery import PushDeliveryContext
+from sot_tui.notify.labels import SessionLabelStore, SessionLabelStoreError, SessionLabelUpdatePlan, hash_string_pair
 from sot_tui.notify.push_wording import GeneratedPushText
-from sot_tui.notify.socket_lines import NotifyFrame
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.e2e.box import COMMAND
 from tests.faults.disks import Failing, steps_of
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, program
@@ -63,9 +63,9 @@ def kept(base: Path) -> dict[str, Any]:
 
 def named(store: SessionLabelStore, event: NotifyEvent = PI_TURN) -> None:
     """Give the event's session its name, as its first exchange."""
-    plan = store.count_turn_and_plan_update(event)
+    plan = store.count_turn_and_plan_label_update(event)
     assert plan.refresh
-    assert store.finish_update(plan, LABEL) == LABEL
+    assert store.save_generated_label(plan, LABEL) == LABEL
 
 
 def seen(folder: Path) -> dict[str, tuple[object, ...]]:
@@ -98,7 +98,7 @@ def test_digest_when_a_pair_is_named_then_the_references_own(pair: tuple[str, st
 def test_first_completion_when_planned_and_finished_then_a_private_record_of_nine_keys(
     base: Path, store: SessionLabelStore
 ) -> None:
-    plan = store.count_turn_and_plan_update(PI_TURN)
+    plan = store.count_turn_and_plan_label_update(PI_TURN)
     assert (plan.label, plan.refresh) == ("", True)
     planned = {
         "version": 1,
@@ -113,7 +113,7 @@ def test_first_completion_when_planned_and_finished_then_a_private_record_of_nin
     }
     assert kept(base) == planned
     assert list(kept(base)) == list(planned)
-    assert store.finish_update(plan, LABEL) == LABEL
+    assert store.save_generated_label(plan, LABEL) == LABEL
     assert kept(base) == {**planned, "label": LABEL, "last_successful_refresh_exchange": 1}
     assert stat.S_IMODE(file_of(base).stat().st_mode) == 0o600
     assert {stat.S_IMODE(path.stat().st_mode) for path in (base, base / labels.FOLDER)} == {0o700}
@@ -124,9 +124,9 @@ def test_label_when_the_answer_leaves_it_out_then_it_is_kept_and_counts_as_given
     base: Path, store: SessionLabelStore
 ) -> None:
     named(store)
-    plans = [store.count_turn_and_plan_update(turn(number)) for number in range(2, 6)]
+    plans = [store.count_turn_and_plan_label_update(turn(number)) for number in range(2, 6)]
     assert [plan.refresh for plan in plans] == [False, False, False, True]
-    assert store.finish_update(plans[-1], "") == LABEL
+    assert store.save_generated_label(plans[-1], "") == LABEL
     assert (kept(base)["label"], kept(base)["last_successful_refresh_exchange"]) == (LABEL, 5)
 
 
@@ -135,16 +135,16 @@ def test_plan_when_the_same_completion_comes_again_then_nothing_is_asked_or_writ
 ) -> None:
     named(store)
     before = seen(base)
-    assert store.count_turn_and_plan_update(PI_TURN)[:2] == (LABEL, False)
+    assert store.count_turn_and_plan_label_update(PI_TURN)[:2] == (LABEL, False)
     assert seen(base) == before
 
 
 def test_plan_when_an_attempt_failed_then_other_words_are_tried_and_the_same_are_not(
     base: Path, store: SessionLabelStore
 ) -> None:
-    assert store.count_turn_and_plan_update(turn(1)).refresh
-    assert not store.count_turn_and_plan_update(turn(2)._replace(user="question 1")).refresh
-    assert store.count_turn_and_plan_update(turn(3)).refresh
+    assert store.count_turn_and_plan_label_update(turn(1)).refresh
+    assert not store.count_turn_and_plan_label_update(turn(2)._replace(user="question 1")).refresh
+    assert store.count_turn_and_plan_label_update(turn(3)).refresh
     assert (kept(base)["exchange_count"], kept(base)["label"]) == (3, "")
 
 
@@ -153,8 +153,8 @@ def test_plan_when_words_were_never_tried_then_they_are_though_an_exchange_befor
 ) -> None:
     named(store, turn(1))
     for number in (2, 3, 4):
-        assert not store.count_turn_and_plan_update(turn(number)).refresh
-    assert store.count_turn_and_plan_update(turn(5)._replace(user="question 4")).refresh
+        assert not store.count_turn_and_plan_label_update(turn(number)).refresh
+    assert store.count_turn_and_plan_label_update(turn(5)._replace(user="question 4")).refresh
 
 
 def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
@@ -164,8 +164,8 @@ def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
     full = {**kept(base), "source_generation": labels.MAX_COUNTER, "exchange_count": labels.MAX_COUNTER}
     file_of(base).write_text(json.dumps(full))
     before = seen(base)
-    with pytest.raises(LabelsUnavailable):
-        store.count_turn_and_plan_update(turn(2))
+    with pytest.raises(SessionLabelStoreError):
+        store.count_turn_and_plan_label_update(turn(2))
     assert seen(base) == before
     assert labels.read_label_record(get_current_comm_home(), str(base), "pi", "session-1") is not None
 
@@ -173,10 +173,10 @@ def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
 def test_finish_when_a_later_completion_was_planned_then_the_record_stays_and_the_push_has_its_name(
     base: Path, store: SessionLabelStore
 ) -> None:
-    first = store.count_turn_and_plan_update(turn(1))
-    store.count_turn_and_plan_update(turn(2))
+    first = store.count_turn_and_plan_label_update(turn(1))
+    store.count_turn_and_plan_label_update(turn(2))
     before = seen(base)
-    assert store.finish_update(first, LABEL) == LABEL
+    assert store.save_generated_label(first, LABEL) == LABEL
     assert seen(base) == before
 
 
@@ -235,8 +235,8 @@ def test_record_when_its_bytes_are_none_then_unavailable_and_left_as_it_is(
 def unavailable(base: Path, store: SessionLabelStore) -> None:
     """See that nobody reads or writes the labels, and that all stays as it is."""
     before = seen(base.parent)
-    for act in (lambda: store.count_turn_and_plan_update(turn(2)), lambda: store.get_label(PI_TURN)):
-        with pytest.raises(LabelsUnavailable):
+    for act in (lambda: store.count_turn_and_plan_label_update(turn(2)), lambda: store.get_label(PI_TURN)):
+        with pytest.raises(SessionLabelStoreError):
             act()
     assert seen(base.parent) == before
 
@@ -274,12 +274,14 @@ def test_store_when_any_step_on_the_disk_fails_then_unavailable_or_the_whole_rec
     order = [step.name for step in steps]
     assert order.index("flush") < order.index("rename") < order.index("flush_folder")
     for step in range(1, len(steps) + 1):
-        with suppress(LabelsUnavailable):
+        with suppress(SessionLabelStoreError):
             act(Failing(step, errno.EIO))
         if file_of(base).exists():
             assert kept(base)["label"] in {"", LABEL}
             assert (
-                not SessionLabelStore(get_current_comm_home(), str(base)).count_turn_and_plan_update(PI_TURN).refresh
+                not SessionLabelStore(get_current_comm_home(), str(base))
+                .count_turn_and_plan_label_update(PI_TURN)
+                .refresh
             )  # it stands, and is sound
         clean()
 
@@ -298,15 +300,15 @@ class Pushes:
         self.sent: list[PushNotification] = []
         composer = SummaryCommandRunner(program(folder, head + code), os.environ, SystemClock(), 30)
         words = make_push_text_generator(composer, SessionLabelStore(get_current_comm_home(), str(base)))
-        self.channel = DeliveryContext(get_current_comm_home(), str(base), "earth", self.send, print, print, words)
+        self.channel = PushDeliveryContext(get_current_comm_home(), str(base), "earth", self.send, print, print, words)
 
-    def send(self, notice: PushNotification) -> SendResult:
+    def send(self, notice: PushNotification) -> PushSendResult:
         self.sent.append(notice)
-        return SendResult(delivered=True)
+        return PushSendResult(delivered=True)
 
     def tell(self, event: NotifyEvent) -> tuple[str, str, dict[str, str]]:
         """Return title and body of the push, and what the log says of it."""
-        delivery.deliver_event(self.channel, NotifyFrame(event, "earth:3"))
+        delivery.push_and_log_event(self.channel, NotifyRequestFrame(event, "earth:3"))
         log = (self.base / "notify-decisions.jsonl").read_text(encoding="utf-8").splitlines()
         return self.sent[-1].title, self.sent[-1].body, json.loads(log[-1])
 
@@ -399,8 +401,8 @@ def test_push_when_the_program_gives_no_name_at_first_then_the_project_is_the_ti
 def test_labels_when_no_completion_is_composed_for_then_no_folder_is_made(
     base: Path, pushes: Pushes, event: NotifyEvent
 ) -> None:
-    delivery.deliver_event(pushes.channel, NotifyFrame(event, ""))
-    delivery.deliver_event(pushes.channel, NotifyFrame(PI_TURN, "", dry_run=True))
+    delivery.push_and_log_event(pushes.channel, NotifyRequestFrame(event, ""))
+    delivery.push_and_log_event(pushes.channel, NotifyRequestFrame(PI_TURN, "", dry_run=True))
     assert not (base / labels.FOLDER).exists()
     assert not pushes.requests.exists()
 
@@ -412,8 +414,8 @@ def test_labels_when_no_composer_can_run_then_a_name_that_there_is_still_shows(
     before = seen(base)
     assert make_push_text_generator(None, store)(turn(2)) == GeneratedPushText(LABEL, error="invalid configuration")
     assert seen(base) == before
-    with pytest.raises(LabelsUnavailable):
-        store.finish_update(LabelUpdatePlan(), LABEL)
+    with pytest.raises(SessionLabelStoreError):
+        store.save_generated_label(SessionLabelUpdatePlan(), LABEL)
 
 
 # -- the command ------------------------------------------------------------------------------------------------------
@@ -443,7 +445,7 @@ def test_session_metadata_when_there_is_a_record_then_known_or_unavailable_and_n
     base: Path, store: SessionLabelStore
 ) -> None:
     named(store)
-    store.count_turn_and_plan_update(turn(2))
+    store.count_turn_and_plan_label_update(turn(2))
     words = ("--harness", "pi", "--session-id", "session-1", "--state-base", str(base))
     before = seen(base)
     code, out, err = metadata(*words)

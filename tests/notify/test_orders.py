@@ -15,10 +15,10 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import delivery, socket_lines as frames
-from sot_tui.notify.delivery import DeliveryContext
+from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.sender import PushSender
 from sot_tui.notify.settings import PushTarget
-from sot_tui.notify.socket_lines import NotifyFrame
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
 from tests.notify.running import ACCEPTED, DUPLICATE
 from tests.notify.test_server import DEADLINE_SECS, Daemon
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.notify.decide import PushNotification
-    from sot_tui.notify.decision_log import SendResult
+    from sot_tui.notify.decision_log import PushSendResult
     from sot_tui.notify.event import NotifyEvent
     from tests.notify.ntfy import Ntfy
 
@@ -48,7 +48,7 @@ class Pushing(Daemon):
         self.sender = sender(topic)
         super().__init__(folder)
 
-    def send(self, notice: PushNotification) -> SendResult:
+    def send(self, notice: PushNotification) -> PushSendResult:
         self.while_sending()
         return self.sender.send(notice)
 
@@ -237,9 +237,9 @@ class Order:
         go = Flag()
         self.daemon.while_sending = lambda: go.wait(DEADLINE_SECS)
         wanted = self.model.hook(event, lost=False, dry=False)
-        with self.daemon.asked(frames.encode_request_frame(NotifyFrame(event, ""))) as peer:
+        with self.daemon.asked(frames.encode_request_frame(NotifyRequestFrame(event, ""))) as peer:
             assert peer.recv(100) == wanted == ACCEPTED
-            assert self.daemon.answer(frames.encode_request_frame(NotifyFrame(event, ""))) == DUPLICATE
+            assert self.daemon.answer(frames.encode_request_frame(NotifyRequestFrame(event, ""))) == DUPLICATE
             go.set()
             assert peer.recv(100) == b""
         self.daemon.while_sending = bool
@@ -253,7 +253,7 @@ class Order:
         event = self.next_completion()
         self.model.hook(event, lost=False, dry=False)
         answers: list[bytes] = []
-        daemon, data = self.daemon, frames.encode_request_frame(NotifyFrame(event, ""))
+        daemon, data = self.daemon, frames.encode_request_frame(NotifyRequestFrame(event, ""))
         threads = [Thread(target=lambda: answers.append(daemon.answer(data))) for _ in range(4)]
         for thread in threads:
             thread.start()
@@ -277,7 +277,7 @@ class Order:
 
     def hook(self, event: NotifyEvent, *, lost: bool = False, dry: bool = False) -> None:
         """Do as a hook does: ask the daemon, and deliver what it does not take."""
-        frame = NotifyFrame(event, "", dry)
+        frame = NotifyRequestFrame(event, "", dry)
         wanted = self.model.hook(event, lost=lost, dry=dry)
         # To the end of the event, so that the next step finds it done.
         said = self.daemon.answer(frames.encode_request_frame(frame)) if self.daemon else b""
@@ -285,8 +285,8 @@ class Order:
         if lost or said not in {ACCEPTED, DUPLICATE}:
             inline, said_here = sender(self.topic), list[str]()
             send = inline.send
-            delivery.deliver_event(
-                DeliveryContext(
+            delivery.push_and_log_event(
+                PushDeliveryContext(
                     get_current_comm_home(), f"{self.room}/base", "earth", send, said_here.append, said_here.append
                 ),
                 frame,

@@ -9,14 +9,14 @@ import pytest
 from sot_tui.base import jsonline
 from sot_tui.comm import frames
 from sot_tui.comm.cursor import compute_line_checksum
-from sot_tui.fleet.values import LockPhase, LockState
+from sot_tui.fleet.values import RegistryLockPhase, RegistryLockState
 from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import INFO
 from sot_tui.notify.engine_pushes import InboxLineFingerprint, PushQueueState, ScannedInboxLine
 
 NOW = 1_780_000_000.0
-DEAD = LockState(
-    LockPhase.HELD,
+DEAD = RegistryLockState(
+    RegistryLockPhase.HELD,
     record="lab pid 7 start 9",
     holder="lab pid 7 start 9",
     age_s=100,
@@ -53,7 +53,7 @@ def test_mail_when_new_then_one_push_for_each_and_none_at_the_next_look() -> Non
         ("mail from @anna · box", "hello 1"),
         ("mail from @anna · box", "ask you 2"),
     ]
-    assert {push.push_notification.urgency for push in book.waiting} == {INFO}
+    assert {push.as_push_notification.urgency for push in book.waiting} == {INFO}
     assert after(book, found(1), found(2, "ask\n# you")) == book
 
 
@@ -101,24 +101,26 @@ def test_marks_when_an_inbox_grows_then_a_bounded_number_is_kept() -> None:
 
 
 def test_lock_when_it_stands_too_long_then_one_push_until_it_was_free() -> None:
-    book = engine_pushes.queue_stuck_lock_push(PushQueueState(), DEAD._replace(age_s=89), "box", NOW)
+    book = engine_pushes.queue_push_if_registry_lock_stuck(PushQueueState(), DEAD._replace(age_s=89), "box", NOW)
     assert book == PushQueueState()
-    book = engine_pushes.queue_stuck_lock_push(book, DEAD, "box", NOW)
+    book = engine_pushes.queue_push_if_registry_lock_stuck(book, DEAD, "box", NOW)
     assert [(push.title, push.body) for push in book.waiting] == [
         ("address book locked · box", "Held by lab pid 7 start 9 for 1m: it is dead")
     ]
-    assert engine_pushes.queue_stuck_lock_push(book, DEAD._replace(age_s=5000), "box", NOW + 4900) == book
-    assert engine_pushes.queue_stuck_lock_push(book, LockState(), "box", NOW) == book
-    free = engine_pushes.queue_stuck_lock_push(book, LockState(LockPhase.FREE), "box", NOW)
-    assert len(engine_pushes.queue_stuck_lock_push(free, DEAD, "box", NOW).waiting) == 2
+    assert engine_pushes.queue_push_if_registry_lock_stuck(book, DEAD._replace(age_s=5000), "box", NOW + 4900) == book
+    assert engine_pushes.queue_push_if_registry_lock_stuck(book, RegistryLockState(), "box", NOW) == book
+    free = engine_pushes.queue_push_if_registry_lock_stuck(book, RegistryLockState(RegistryLockPhase.FREE), "box", NOW)
+    assert len(engine_pushes.queue_push_if_registry_lock_stuck(free, DEAD, "box", NOW).waiting) == 2
 
 
-@pytest.mark.parametrize("phase", [LockPhase.UNPARSABLE, LockPhase.OLDER_VERSION, LockPhase.UNREADABLE])
-def test_lock_when_nobody_can_say_whose_it_is_then_a_push_too(phase: LockPhase) -> None:
-    strange = LockState(phase, age_s=100, looks=2, looked_at=NOW)
-    grip = "Unreadable" if phase is LockPhase.UNREADABLE else "Held"
+@pytest.mark.parametrize(
+    "phase", [RegistryLockPhase.UNPARSABLE, RegistryLockPhase.OLDER_VERSION, RegistryLockPhase.UNREADABLE]
+)
+def test_lock_when_nobody_can_say_whose_it_is_then_a_push_too(phase: RegistryLockPhase) -> None:
+    strange = RegistryLockState(phase, age_s=100, looks=2, looked_at=NOW)
+    grip = "Unreadable" if phase is RegistryLockPhase.UNREADABLE else "Held"
     assert (
-        engine_pushes.queue_stuck_lock_push(PushQueueState(), strange, "box", NOW).waiting[0].body
+        engine_pushes.queue_push_if_registry_lock_stuck(PushQueueState(), strange, "box", NOW).waiting[0].body
         == f"{grip} for 1m: its holder is not known"
     )
 
@@ -151,7 +153,7 @@ def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_s
 
 
 def test_book_when_kept_and_read_then_the_same() -> None:
-    book = engine_pushes.queue_stuck_lock_push(after(after(PushQueueState()), found(1)), DEAD, "box", NOW)
+    book = engine_pushes.queue_push_if_registry_lock_stuck(after(after(PushQueueState()), found(1)), DEAD, "box", NOW)
     assert (
         engine_pushes.decode_push_queue_state(json.loads(json.dumps(engine_pushes.encode_push_queue_state(book))))
         == book

@@ -15,9 +15,9 @@ import pytest
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import decision_log, delivery, quiet, quiet_queue
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
-from sot_tui.notify.decision_log import SendResult
+from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.quiet import QuietHours
-from sot_tui.notify.socket_lines import NotifyFrame
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 from sot_tui.verbs import notifyd
 from tests.e2e.box import COMMAND
 from tests.notify.pieces import ASKED, PI_TURN, STOP, fields, line
@@ -43,12 +43,12 @@ def settings(text: str) -> None:
     folder.joinpath("tui.toml").write_text(text)
 
 
-def taking(sent: list[PushNotification]) -> Callable[[PushNotification], SendResult]:
+def taking(sent: list[PushNotification]) -> Callable[[PushNotification], PushSendResult]:
     """Return a topic that takes everything, into a list."""
 
-    def send(notice: PushNotification) -> SendResult:
+    def send(notice: PushNotification) -> PushSendResult:
         sent.append(notice)
-        return SendResult(delivered=True)
+        return PushSendResult(delivered=True)
 
     return send
 
@@ -147,11 +147,11 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
         file.write(b'{"title":"torn')
     assert keeping.send_or_hold_push(taking([]), NEED).postponed
     telling = quiet_queue.HeldPushQueue(home, folder, None)
-    refused = telling.send_digest("box", lambda _notice: SendResult(delivered=False))
+    refused = telling.send_digest("box", lambda _notice: PushSendResult(delivered=False))
     assert refused is not None
     assert not refused.delivered
     assert telling.count_held_pushes() == 2
-    told = telling.send_digest("box", lambda _notice: SendResult(delivered=True))
+    told = telling.send_digest("box", lambda _notice: PushSendResult(delivered=True))
     assert told is not None
     assert told.notice == quiet.build_digest_of_held_pushes([TURN, NEED], "box")
 
@@ -168,15 +168,15 @@ def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:
     )
     sending, may_end = threading.Event(), threading.Event()
 
-    def slow(_notice: PushNotification) -> SendResult:
+    def slow(_notice: PushNotification) -> PushSendResult:
         sending.set()
-        return SendResult(may_end.wait(DEADLINE_SECS))
+        return PushSendResult(may_end.wait(DEADLINE_SECS))
 
     first = threading.Thread(target=quiet_queue.HeldPushQueue(home, folder, None).send_digest, args=("box", slow))
     first.start()
     assert sending.wait(DEADLINE_SECS)
     assert (
-        quiet_queue.HeldPushQueue(home, folder, None).send_digest("box", lambda _notice: SendResult(delivered=True))
+        quiet_queue.HeldPushQueue(home, folder, None).send_digest("box", lambda _notice: PushSendResult(delivered=True))
         is None
     )
     may_end.set()
@@ -193,10 +193,10 @@ def test_push_when_it_cannot_be_kept_then_it_is_sent(room: Path) -> None:
         home, str(room / "base"), QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
     sent: list[PushNotification] = []
-    channel = delivery.DeliveryContext(
+    channel = delivery.PushDeliveryContext(
         home, str(room / "state"), "box", lambda it: gate.send_or_hold_push(taking(sent), it), print, print
     )
-    assert delivery.deliver_event(channel, NotifyFrame(PI_TURN, "earth:3", False))
+    assert delivery.push_and_log_event(channel, NotifyRequestFrame(PI_TURN, "earth:3", False))
     assert [one.urgency for one in sent] == [DONE]
 
 
@@ -278,7 +278,10 @@ def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_un
     assert quiet_queue.HeldPushQueue(home, folder, hours).send_or_hold_push(taking([]), TURN).postponed
     over = Waits(6)
     notifyd._send_quiet_hours_digests(
-        quiet_queue.HeldPushQueue(home, folder, None), "box", lambda _: SendResult(answers.pop(0)), cast("Event", over)
+        quiet_queue.HeldPushQueue(home, folder, None),
+        "box",
+        lambda _: PushSendResult(answers.pop(0)),
+        cast("Event", over),
     )
     assert over.pauses == [0.0, 30.0, 60.0, 120.0, *[quiet_queue.RELEASE_SECS] * 3]
     assert answers == []

@@ -15,11 +15,11 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import decision_log, delivery, hook, sender as senders, settings
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.decision_log import DecisionLogEntry
-from sot_tui.notify.delivery import DeliveryContext
+from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.push_wording import GeneratedPushText
-from sot_tui.notify.sender import PushSender, SendResult
+from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
-from sot_tui.notify.socket_lines import NotifyFrame
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.pieces import ASKED, ENDED, PI_TURN, STOP
 from tests.seams import JumpingClock
 
@@ -36,16 +36,16 @@ def sender(topic: Ntfy, clock: JumpingClock | None = None, token: str = "") -> P
     return PushSender(PushTarget(topic.url, token), "earth", clock or JumpingClock())
 
 
-def channel(base: Path, **more: object) -> DeliveryContext:
+def channel(base: Path, **more: object) -> PushDeliveryContext:
     said: dict[str, object] = {
         "home": get_current_comm_home(),
         "state_dir": str(base),
         "host": "earth",
-        "send": lambda _: SendResult(delivered=True),
+        "send": lambda _: PushSendResult(delivered=True),
         "say": str,
         "warn": str,
     }
-    return DeliveryContext(**{**said, **more})  # type: ignore[arg-type]
+    return PushDeliveryContext(**{**said, **more})  # type: ignore[arg-type]
 
 
 def logged(base: Path) -> list[dict[str, str]]:
@@ -53,7 +53,7 @@ def logged(base: Path) -> list[dict[str, str]]:
 
 
 def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: Ntfy) -> None:
-    assert sender(topic).send(NOTICE) == SendResult(delivered=True, status=200)
+    assert sender(topic).send(NOTICE) == PushSendResult(delivered=True, status=200)
     (got,) = topic.got
     assert (got.path, got.body) == ("/topic", "Fertig – 完")
     assert got.headers["title"] == "project · earth:3"
@@ -81,7 +81,7 @@ def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
 ) -> None:
     sends = sender(topic)
     over = channel(tmp_path, send=sends.send)
-    assert delivery.deliver_event(over, NotifyFrame(event._replace(cwd="/home/user/project"), "earth:3"))
+    assert delivery.push_and_log_event(over, NotifyRequestFrame(event._replace(cwd="/home/user/project"), "earth:3"))
     (got,) = topic.got
     assert (got.headers["title"], got.body) == (title, body)
     assert (got.headers["priority"], got.headers["tags"]) == (priority, tags)
@@ -90,7 +90,7 @@ def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
 def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(topic: Ntfy, tmp_path: Path) -> None:
     sends = sender(topic)
     over = channel(tmp_path, send=sends.send, generate_text=lambda _: GeneratedPushText(body="完" * 100))
-    assert delivery.deliver_event(over, NotifyFrame(PI_TURN, ""))
+    assert delivery.push_and_log_event(over, NotifyRequestFrame(PI_TURN, ""))
     assert topic.bodies == ["完" * 65 + "…"]
     assert len(topic.bodies[0].encode()) <= 200
 
@@ -102,7 +102,7 @@ def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_i
     topic.script = [0, 0]
     url = topic.url.replace("//", "//SECRETUSER:SECRETWORD@").replace("/topic", "/SECRETTOPIC")
     sends = PushSender(PushTarget(url, "SECRETTOKEN"), "earth", JumpingClock())
-    delivered = delivery.deliver_event(channel(tmp_path, send=sends.send), NotifyFrame(PI_TURN, ""))
+    delivered = delivery.push_and_log_event(channel(tmp_path, send=sends.send), NotifyRequestFrame(PI_TURN, ""))
     assert not delivered
     assert len(topic.got) == 2
     (line,) = logged(tmp_path)
@@ -131,7 +131,7 @@ def test_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_mo
     """NFA-08: a failed HTTP request is retried a limited number of times."""
     topic.script, topic.headers = list(script), {"Location": topic.url + "/else"}
     clock = JumpingClock()
-    assert sender(topic, clock).send(NOTICE) == SendResult(delivered=status < 300, status=status)
+    assert sender(topic, clock).send(NOTICE) == PushSendResult(delivered=status < 300, status=status)
     assert len(topic.got) == requests
     assert clock.slept == [1.0] * (requests - 1)
     assert {got.path for got in topic.got} == {"/topic"}
@@ -149,7 +149,7 @@ def test_send_when_the_server_asks_for_patience_then_the_next_push_waits_and_non
     topic.script, topic.headers = [429], {"Retry-After": "7"}
     clock = JumpingClock()
     sends = sender(topic, clock)
-    assert sends.send(NOTICE) == SendResult(delivered=False, status=429)
+    assert sends.send(NOTICE) == PushSendResult(delivered=False, status=429)
     assert sends.send(NOTICE._replace(body="next")).delivered
     assert clock.slept == [7.0]
     assert topic.bodies == [NOTICE.body, "next"]
@@ -163,7 +163,7 @@ def test_send_when_the_patience_asked_for_is_longer_than_a_delivery_then_nothing
     clock = JumpingClock()
     sends = sender(topic, clock)
     sends.send(NOTICE)
-    assert sends.send(NOTICE) == SendResult(delivered=False, status=429, held=True)
+    assert sends.send(NOTICE) == PushSendResult(delivered=False, status=429, held=True)
     assert len(topic.got) == 1
     clock.pass_(3601)
     assert sends.send(NOTICE).delivered
@@ -176,7 +176,7 @@ def test_send_when_the_address_leads_nowhere_then_not_delivered(url: str) -> Non
     with socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
         url = url.format(port=deaf.getsockname()[1])
-        assert PushSender(PushTarget(url, ""), "", JumpingClock()).send(NOTICE) == SendResult(delivered=False)
+        assert PushSender(PushTarget(url, ""), "", JumpingClock()).send(NOTICE) == PushSendResult(delivered=False)
 
 
 def test_send_when_the_server_stays_mute_then_each_attempt_ends_in_its_time(
@@ -184,7 +184,7 @@ def test_send_when_the_server_stays_mute_then_each_attempt_ends_in_its_time(
 ) -> None:
     monkeypatch.setattr(senders, "ATTEMPT_SECS", 4.0)
     topic.script = [-1, 200]
-    assert sender(topic).send(NOTICE) == SendResult(delivered=True, status=200)
+    assert sender(topic).send(NOTICE) == PushSendResult(delivered=True, status=200)
     assert len(topic.got) == 2
 
 
@@ -208,7 +208,7 @@ def test_send_when_the_server_drips_its_answer_then_the_attempt_ends_all_the_sam
         thread = Thread(target=drip)
         thread.start()
         url = f"http://127.0.0.1:{listener.getsockname()[1]}/"
-        assert PushSender(PushTarget(url, ""), "", JumpingClock()).send(NOTICE) == SendResult(delivered=False)
+        assert PushSender(PushTarget(url, ""), "", JumpingClock()).send(NOTICE) == PushSendResult(delivered=False)
         thread.join(60)
         assert not thread.is_alive()
 
@@ -255,8 +255,8 @@ def test_workspace_when_the_multiplexer_answers_or_not_then_its_words_or_none(
 
 
 def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path) -> None:
-    delivery.deliver_event(channel(tmp_path), NotifyFrame(ASKED, ""))
-    delivery.deliver_event(channel(tmp_path), NotifyFrame(ENDED, ""))
+    delivery.push_and_log_event(channel(tmp_path), NotifyRequestFrame(ASKED, ""))
+    delivery.push_and_log_event(channel(tmp_path), NotifyRequestFrame(ENDED, ""))
     asked, ended = logged(tmp_path)
     assert list(asked) == ["time", "session_id", "event", "harness", "outcome", "reason", "urgency", "title", "body"]
     assert list(ended) == ["time", "session_id", "event", "harness", "outcome", "reason"]
@@ -294,7 +294,9 @@ def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path
 def test_log_when_a_completion_is_sent_then_its_composition_is_told(
     tmp_path: Path, event: NotifyEvent, words: GeneratedPushText | None, reason: str, outcome: str, error: str | None
 ) -> None:
-    delivery.deliver_event(channel(tmp_path, generate_text=words and (lambda _: words)), NotifyFrame(event, ""))
+    delivery.push_and_log_event(
+        channel(tmp_path, generate_text=words and (lambda _: words)), NotifyRequestFrame(event, "")
+    )
     (line,) = logged(tmp_path)
     assert line["reason"] == f"root completion{reason}"
     assert (line["composition_outcome"], line.get("composition_error")) == (outcome, error)
@@ -303,7 +305,7 @@ def test_log_when_a_completion_is_sent_then_its_composition_is_told(
 def test_log_when_a_goal_is_active_then_silent_without_an_id(tmp_path: Path) -> None:
     sent: list[PushNotification] = []
     event = STOP._replace(goal_active=True, completion_id="")
-    assert delivery.deliver_event(channel(tmp_path, send=sent.append), NotifyFrame(event, ""))
+    assert delivery.push_and_log_event(channel(tmp_path, send=sent.append), NotifyRequestFrame(event, ""))
     (line,) = logged(tmp_path)
     assert "goal active" in line["reason"]
     assert "completion_id" not in line
@@ -314,11 +316,13 @@ def test_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_with
     goal = {"type": "attachment", "attachment": {"type": "goal_status", "sentinel": True}}
     (tmp_path / "transcript").write_text(json.dumps(goal) + "\n{")
     said = {"hook_event_name": "Stop", "session_id": "s", "completion_id": "stale", "last_assistant_message": "x"}
-    payload = hook.parse_payload(json.dumps({**said, "transcript_path": str(tmp_path / "transcript")}).encode())
+    payload = hook.parse_notify_hook_payload(
+        json.dumps({**said, "transcript_path": str(tmp_path / "transcript")}).encode()
+    )
     sent: list[PushNotification] = []
-    assert delivery.deliver_event(
+    assert delivery.push_and_log_event(
         channel(tmp_path, send=sent.append),
-        NotifyFrame(hook.build_event_from_hook_payload(get_current_comm_home(), payload), ""),
+        NotifyRequestFrame(hook.build_event_from_hook_payload(get_current_comm_home(), payload), ""),
     )
     (line,) = logged(tmp_path)
     assert (line["outcome"], line["reason"]) == ("silent", "goal active: deferring to built-in /goal")
@@ -328,15 +332,15 @@ def test_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_with
 
 def test_dry_run_when_the_frame_or_the_process_says_so_then_one_line_and_no_push(tmp_path: Path) -> None:
     for changed, frame in (
-        ({"send": None}, NotifyFrame(PI_TURN, "earth:3")),
-        ({}, NotifyFrame(PI_TURN, "earth:3", True)),
+        ({"send": None}, NotifyRequestFrame(PI_TURN, "earth:3")),
+        ({}, NotifyRequestFrame(PI_TURN, "earth:3", True)),
     ):
         sent: list[PushNotification] = []
         said: list[str] = []
         over = channel(
             tmp_path, **{"send": sent.append, "say": said.append, "generate_text": lambda _: 1 / 0, **changed}
         )
-        assert delivery.deliver_event(over, frame)
+        assert delivery.push_and_log_event(over, frame)
         assert said == ["DRY RUN: [done] project · earth:3 — assistant\n"]
         assert not sent
     assert logged(tmp_path)[1]["composition_error"] == "dry run"
@@ -345,7 +349,9 @@ def test_dry_run_when_the_frame_or_the_process_says_so_then_one_line_and_no_push
 def test_log_when_it_cannot_be_written_then_one_line_of_narration_and_the_push_goes(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     warned: list[str] = []
-    assert delivery.deliver_event(channel(tmp_path / "file" / "base", warn=warned.append), NotifyFrame(PI_TURN, ""))
+    assert delivery.push_and_log_event(
+        channel(tmp_path / "file" / "base", warn=warned.append), NotifyRequestFrame(PI_TURN, "")
+    )
     assert warned == ["steward: decision log append failed"]
 
 

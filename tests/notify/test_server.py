@@ -16,11 +16,11 @@ import pytest
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import client, server as servers, socket_lines as frames
-from sot_tui.notify.decision_log import SendResult
-from sot_tui.notify.delivery import DeliveryContext
+from sot_tui.notify.decision_log import PushSendResult
+from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.push_wording import GeneratedPushText
-from sot_tui.notify.server import CannotListen, NotifyServer
-from sot_tui.notify.socket_lines import NotifyFrame
+from sot_tui.notify.server import NotifyServer, NotifySocketOpenError
+from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
 from tests.notify.running import say
 from tests.seams import JumpingClock
@@ -50,7 +50,7 @@ class Daemon:
         self.while_sending: Callable[[], object] = bool
         self.base = folder / "base"
         self.server = NotifyServer(
-            DeliveryContext(
+            PushDeliveryContext(
                 self.home, str(self.base), "earth", self.send, self.logged.append, self.logged.append, words
             ),
             self.logged.append,
@@ -64,10 +64,10 @@ class Daemon:
     def serve(self) -> None:
         self.fault = self.server.serve(self.listening.listener)
 
-    def send(self, notice: PushNotification) -> SendResult:
+    def send(self, notice: PushNotification) -> PushSendResult:
         self.while_sending()
         self.sent.append(notice)
-        return SendResult(self.delivers)
+        return PushSendResult(self.delivers)
 
     def end(self) -> None:
         self.server.stop()
@@ -118,14 +118,14 @@ def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: D
     while daemon.server._compute_poll_timeout_ms(None) is not None:  # what was served last ends in another thread
         assert time.monotonic() < end
         time.sleep(0.01)
-    turns, turn = 0, daemon.server._poll_once
+    turns, turn = 0, daemon.server._poll_sockets_and_ack_requests
 
     def counted(end: float | None = None) -> set[int]:
         nonlocal turns
         turns += 1
         return turn(end)
 
-    daemon.server._poll_once = counted  # type: ignore[method-assign]
+    daemon.server._poll_sockets_and_ack_requests = counted  # type: ignore[method-assign]
     assert daemon.answer(b"\n") == REJECTED  # this one wakes it once, for itself and for its end
     assert turns <= 4
 
@@ -153,16 +153,16 @@ def test_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(ro
         folder.chmod(0o777)
     else:
         folder.symlink_to(room / "home")
-    with pytest.raises(CannotListen):
+    with pytest.raises(NotifySocketOpenError):
         servers.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
     assert os.listdir(folder) == []
 
 
 def test_d6_listen_when_a_daemon_runs_then_refused_and_its_socket_stays(daemon: Daemon) -> None:
-    with pytest.raises(CannotListen, match="another notifyd is running"):
+    with pytest.raises(NotifySocketOpenError, match="another notifyd is running"):
         servers.open_notify_socket(get_current_comm_home(), {}, daemon.path)
     os.unlink(f"{daemon.path}.lock")
-    with pytest.raises(CannotListen, match="another notifyd listens there"):
+    with pytest.raises(NotifySocketOpenError, match="another notifyd listens there"):
         servers.open_notify_socket(get_current_comm_home(), {}, daemon.path)
     assert daemon.tell(IDLE) == ACCEPTED
 
@@ -195,7 +195,7 @@ def test_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead:
 
     home = CommHome(get_current_comm_home().path, clock=Later())
     logged: list[str] = []
-    served = NotifyServer(DeliveryContext(home, str(room / "base"), "", None, print, print), logged.append)
+    served = NotifyServer(PushDeliveryContext(home, str(room / "base"), "", None, print, print), logged.append)
     listening = servers.open_notify_socket(get_current_comm_home(), {}, f"{room}/run/steward/notifyd.sock")
     with socket.socket(socket.AF_UNIX) as peer:
         peer.settimeout(DEADLINE_SECS)
@@ -239,7 +239,7 @@ def test_serve_when_no_more_can_be_accepted_then_it_says_why() -> None:
     listener, other = socket.socketpair()  # takes no connections
     with listener, other:
         other.close()
-        served = NotifyServer(DeliveryContext(get_current_comm_home(), "/nowhere", "", None, print, print), print)
+        served = NotifyServer(PushDeliveryContext(get_current_comm_home(), "/nowhere", "", None, print, print), print)
         assert served.serve(listener).startswith("accept failed: ")
         served.stop()
         assert listener.fileno() >= 0  # whoever opened it closes it, once
@@ -442,7 +442,9 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
 def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, reply: bytes) -> None:
     """NAK-08: the client must deliver the event itself unless it hears `accepted` or `duplicate`."""
     with answering(room, reply) as path:
-        assert client.submit_to_notify_daemon(NotifyFrame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS)
+        assert client.submit_to_notify_daemon(
+            NotifyRequestFrame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS
+        )
 
 
 @pytest.mark.parametrize(
@@ -451,7 +453,7 @@ def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, r
 def test_hand_over_when_anything_else_comes_then_not_taken(room: Path, reply: bytes | None) -> None:
     """NAK-08, NAK-09: an invalid answer or a dropped connection leaves delivery to the client."""
     with answering(room, reply) as path:
-        assert not client.submit_to_notify_daemon(NotifyFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
+        assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
 
 
 def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: Path) -> None:
@@ -460,7 +462,7 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: 
     with answering(room, None) as path:
         end = clock.monotonic() + 0.02
         assert not client.submit_to_notify_daemon(
-            NotifyFrame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end
+            NotifyRequestFrame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end
         )
         assert clock.monotonic() < end + DEADLINE_SECS / 2
     assert client.BUDGET_SECS == 0.25
@@ -469,8 +471,10 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: 
 def test_hand_over_when_there_is_no_socket_or_no_event_then_not_taken(room: Path, daemon: Daemon) -> None:
     """NFA-02: with no daemon to reach, the hook sends the push itself, once."""
     clock = SystemClock()
-    assert not client.submit_to_notify_daemon(NotifyFrame(PI_TURN, ""), f"{room}/absent", clock)
-    assert not client.submit_to_notify_daemon(NotifyFrame(PI_TURN, ""), "/" + "x" * 300, clock)
-    assert not client.submit_to_notify_daemon(NotifyFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
+    assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), f"{room}/absent", clock)
+    assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), "/" + "x" * 300, clock)
+    assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
     assert not daemon.logged
-    assert client.submit_to_notify_daemon(NotifyFrame(PI_TURN, "earth:3"), daemon.path, clock, budget=DEADLINE_SECS)
+    assert client.submit_to_notify_daemon(
+        NotifyRequestFrame(PI_TURN, "earth:3"), daemon.path, clock, budget=DEADLINE_SECS
+    )

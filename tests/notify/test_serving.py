@@ -15,11 +15,11 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import running_senders, settings
-from sot_tui.notify.running_senders import SenderProcess, TopicComparison
+from sot_tui.notify.running_senders import PushSenderProcess, PushTopicMatch
 from sot_tui.notify.settings import PushTarget
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
-from sot_tui.setup.checks.notifier_checks import SenderWithDifferentSettings
+from sot_tui.setup.checks.notifier_checks import NotifierWithDifferentSettings
 from tests.notify.running import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
 from tests.screens.real import put
@@ -38,7 +38,7 @@ def url(topic: Ntfy, name: str = SECRET) -> str:
     return f"{topic.url}/{name}"
 
 
-def all_here(**more: str) -> tuple[SenderProcess, ...]:
+def all_here(**more: str) -> tuple[PushSenderProcess, ...]:
     return running_senders.list_running_push_senders(get_current_comm_home(), {**os.environ, **more})
 
 
@@ -113,14 +113,14 @@ def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path
     environ = {**os.environ, "STEWARD_NTFY_URL_FILE": str(secret)}
     home = put(comm_home)
     assert running_senders.resolve_engine_push_topic(home, environ, "daemon") is None
-    assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [TopicComparison.NOWHERE]
+    assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [PushTopicMatch.NOWHERE]
     secret.write_text(url(topic))
     assert running_senders.resolve_engine_push_topic(home, environ, "daemon") == PushTarget(url(topic), "")
     (record,) = Path(os.environ["XDG_STATE_HOME"]).rglob("notifier.json")
     written = record.stat().st_ino
     assert running_senders.resolve_engine_push_topic(home, environ, "daemon") == PushTarget(url(topic), "")
     assert record.stat().st_ino == written  # it is asked for again and again, and says the same
-    assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [TopicComparison.AS_HERE]
+    assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [PushTopicMatch.AS_HERE]
 
 
 def test_daemon_when_it_reads_other_settings_then_which_is_said(comm_home: Path) -> None:
@@ -169,7 +169,7 @@ def test_record_when_it_is_none_or_of_one_that_is_gone_then_it_says_nothing(said
     assert all_here() == ()
 
 
-ENGINE = SenderWithDifferentSettings(7, "daemon", managed=False, sends=True, same=False, settings="")
+ENGINE = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, same=False, settings="")
 
 
 @pytest.mark.parametrize(
@@ -185,7 +185,7 @@ ENGINE = SenderWithDifferentSettings(7, "daemon", managed=False, sends=True, sam
     ],
 )
 def test_pushes_when_one_is_unlike_this_environment_then_this_step(
-    found: SenderWithDifferentSettings, level: FindingLevel, step: str
+    found: NotifierWithDifferentSettings, level: FindingLevel, step: str
 ) -> None:
     (*_, last) = notifier_checks.assess_notifications(SOMEBODY._replace(mismatched=(found,)))
     assert (last.level, last.step) == (level, step)

@@ -23,7 +23,7 @@ from sot_tui.notify import (
     socket_lines as frames,
 )
 from sot_tui.notify.decision_log import DecisionLogEntry
-from sot_tui.notify.decision_outcome import LoggedDecision, PushOutcome
+from sot_tui.notify.decision_outcome import LoggedPushDecision, PushOutcome
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
 from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics
@@ -157,7 +157,7 @@ def hooked(payload: dict[str, str], *words: str, **more: str) -> None:
     )
 
 
-def decisions() -> list[LoggedDecision]:
+def decisions() -> list[LoggedPushDecision]:
     lines = Path(base(), decision_log.FILE_NAME).read_bytes().splitlines()
     return [one for line in lines if (one := decision_outcome.parse_push_decision(line))]
 
@@ -186,7 +186,9 @@ def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: Ntfy) -> 
     """NFR-06: a request may omit `dry_run` and nothing else."""
     daemon = Notifyd(topic.url)
     try:
-        assert daemon.answer(frames.encode_request_frame(frames.NotifyFrame(PI_TURN, "", dry_run=True))) == ACCEPTED
+        assert (
+            daemon.answer(frames.encode_request_frame(frames.NotifyRequestFrame(PI_TURN, "", dry_run=True))) == ACCEPTED
+        )
     finally:
         daemon.end()
     assert [one.outcome for one in decisions()] == [PushOutcome.REHEARSED]
@@ -233,7 +235,7 @@ def test_pushes_when_they_stand_so_then_this(
 def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
     """The engine's own events are no frames, so a frame cannot be one of them."""
     own_event = engine_pushes.make_placeholder_event_for_log(engine_pushes.MAIL, "k")
-    with pytest.raises(frames.InvalidFrame):
+    with pytest.raises(frames.InvalidNotifyRequest):
         frames.decode_request_frame(line(fields(own_event)))
 
 

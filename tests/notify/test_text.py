@@ -28,7 +28,7 @@ def test_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
     user: str, assistant: str, kept: tuple[int, int]
 ) -> None:
     """NFR-17: each text is guaranteed 4096 bytes and may use whatever the other leaves."""
-    got = text.trim_texts_to_byte_limit(user, assistant)
+    got = text.trim_user_and_assistant_text_to_fit(user, assistant)
     assert (text.utf8_size(got[0]), text.utf8_size(got[1])) == kept
     assert user.endswith(got[0])
     assert assistant.endswith(got[1])
@@ -37,7 +37,7 @@ def test_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
 @given(st.text(), st.text(), st.integers(0, 40))
 def test_shared_and_tail_when_any_text_then_characters_stay_whole(user: str, assistant: str, limit: int) -> None:
     """NFR-17: long text is cut from the front, between characters."""
-    kept = text.trim_texts_to_byte_limit(user * 200, assistant * 300)
+    kept = text.trim_user_and_assistant_text_to_fit(user * 200, assistant * 300)
     assert text.utf8_size(kept[0]) + text.utf8_size(kept[1]) <= 8192
     assert text.utf8_size(text.keep_last_utf8_bytes(user, limit)) <= limit
     assert user.endswith(text.keep_last_utf8_bytes(user, limit))
@@ -83,8 +83,8 @@ def test_d2_plain_when_the_only_closers_follow_a_blank_then_it_ends(said: str, s
 
 @pytest.mark.parametrize(("said", "shown"), [("**# Title**", "Title"), ("1.\nfoo", "foo"), ("`- x`", "x")])
 def test_d3_message_when_markup_shows_after_other_markup_then_it_goes_too(said: str, shown: str) -> None:
-    assert text.normalize_input_message(said) == shown
-    assert text.is_normalized_input_message(shown)
+    assert text.normalize_input_request_text(said) == shown
+    assert text.is_normalized_input_request_text(shown)
 
 
 MARKED = st.text(st.sampled_from('ab*_~`#>[](){}!-+1. \n\t\x07\x85…é😀"/\\'), max_size=400)
@@ -93,9 +93,9 @@ MARKED = st.text(st.sampled_from('ab*_~`#>[](){}!-+1. \n\t\x07\x85…é😀"/\\'
 @given(st.one_of(MARKED, st.text(max_size=400)))
 def test_message_when_any_text_then_it_is_its_own_message_within_its_limit(said: str) -> None:
     """NFR-18: the message of an input event is stripped of markup and limited to 160 bytes."""
-    got = text.normalize_input_message(said)
-    assert text.normalize_input_message(got) == got
-    assert text.is_normalized_input_message(got)
+    got = text.normalize_input_request_text(said)
+    assert text.normalize_input_request_text(got) == got
+    assert text.is_normalized_input_request_text(got)
     assert text.utf8_size(got) <= 160
     assert not text.has_control_chars(got)
     assert text.strip_markdown(text.strip_markdown(said)) == text.strip_markdown(said)

@@ -17,7 +17,7 @@ import pytest
 from sot_tui.base.clock import SystemClock
 from sot_tui.notify import sender as senders
 from sot_tui.notify.decide import PushNotification
-from sot_tui.notify.sender import PushSender, SendResult
+from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
 from tests.notify.test_quiet import until
 from tests.seams import JumpingClock
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 NOTICE = PushNotification("project · earth:3", "body", "done")
 GOOD = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
-DELIVERED = SendResult(delivered=True, status=200)
+DELIVERED = PushSendResult(delivered=True, status=200)
 RESET = struct.pack("ii", 1, 0)
 """A socket that lingers for no time: its close is a reset."""
 
@@ -116,7 +116,7 @@ TRANSPORT_FAULTS = (
 )
 
 
-def send(server: Server) -> tuple[SendResult, list[float]]:
+def send(server: Server) -> tuple[PushSendResult, list[float]]:
     """Send one push, and return what came of it and for how long it was waited in between."""
     clock = JumpingClock()
     return PushSender(PushTarget(server.url, ""), "", clock).send(NOTICE), clock.slept
@@ -136,7 +136,7 @@ def test_send_when_the_transport_fails_again_then_no_third_attempt(
     fault: Callable[[Server, socket.socket], None],
 ) -> None:
     with playing(fault, fault) as server:  # a third connection would be refused, or hang
-        assert send(server) == (SendResult(delivered=False), [1.0])
+        assert send(server) == (PushSendResult(delivered=False), [1.0])
 
 
 @pytest.mark.parametrize("code", [301, 302, 303, 307, 308])
@@ -147,7 +147,7 @@ def test_send_when_the_server_redirects_then_refused_and_the_token_goes_to_no_on
 
     with playing(redirects) as server:
         sent = PushSender(PushTarget(server.url, "SECRET"), "", JumpingClock()).send(NOTICE)
-        assert sent == SendResult(delivered=False, status=code)
+        assert sent == PushSendResult(delivered=False, status=code)
         assert len(server.requests) == 1
     assert not topic.got
 
@@ -190,7 +190,7 @@ def test_send_when_the_patience_asked_for_is_none_then_the_next_push_waits_the_s
     with playing(refuses, takes) as server:
         clock = JumpingClock()
         sends = PushSender(PushTarget(server.url, ""), "", clock)
-        assert sends.send(NOTICE) == SendResult(delivered=False, status=429)
+        assert sends.send(NOTICE) == PushSendResult(delivered=False, status=429)
         assert sends.send(NOTICE) == DELIVERED
         assert clock.slept == [5.0]
 
@@ -200,7 +200,7 @@ def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_t
     topic.script, topic.headers = [429, 200, 200], {"Retry-After": "5"}
     clock = JumpingClock()
     sends = PushSender(PushTarget(topic.url, ""), "", clock)
-    assert sends.send(NOTICE._replace(body="refused")) == SendResult(delivered=False, status=429)
+    assert sends.send(NOTICE._replace(body="refused")) == PushSendResult(delivered=False, status=429)
     assert sends.send(NOTICE._replace(body="held")) == DELIVERED
     assert sends.send(NOTICE._replace(body="after")) == DELIVERED
     assert topic.bodies == ["refused", "held", "after"]
@@ -216,7 +216,7 @@ def test_send_when_held_for_most_of_its_time_then_what_is_left_bounds_its_attemp
     topic.go.clear()
     clock = SystemClock()
     began = time.monotonic()
-    assert PushSender(PushTarget(topic.url, ""), "", clock).send(NOTICE) == SendResult(delivered=False)
+    assert PushSender(PushTarget(topic.url, ""), "", clock).send(NOTICE) == PushSendResult(delivered=False)
     assert time.monotonic() - began < senders.ATTEMPT_SECS
     until(lambda: topic.got, "the request")
     assert len(topic.got) == 1

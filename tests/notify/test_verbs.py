@@ -150,12 +150,12 @@ def test_notify_when_it_tells_of_a_permission_then_the_session_s_facts_stay_as_t
 ) -> None:
     """WRK-11: Claude Code's dialogs are detected on screen, so a notification changes no work state."""
     home = put(room / "comm", anna={"state": "working", "floor": True, "summary": "at it"})
-    before = home.disk.read_up_to(home.registry_path, 1 << 20)
+    before = home.disk.read_with_size_limit(home.registry_path, 1 << 20)
     asks = {**STOP, "hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "Allow it?"}
     more = {"SOT_COMM_HOME": home.path, "SOT_COMM_HANDLE": "anna"}
     assert notify("--harness", "claude-code", said=asks, url=topic.url, **more) == (0, "", "")
     assert topic.bodies == ["Allow it?"]
-    assert home.disk.read_up_to(home.registry_path, 1 << 20) == before
+    assert home.disk.read_with_size_limit(home.registry_path, 1 << 20) == before
 
 
 def test_notify_when_the_payload_is_an_argument_then_it_says_so_and_ends_well() -> None:

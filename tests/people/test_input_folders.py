@@ -23,4 +23,4 @@ def test_completion_when_a_folder_has_thousands_of_names_then_none_is_left_out(t
     monkeypatch.setattr(new_row, "LIST_SECS", 3600)
     for number in range(5010):
         (tmp_path / f"p{number}").symlink_to(".")
-    assert len(list(new_row._matching_subfolders(str(tmp_path), "P"))) == 5010
+    assert len(list(new_row._list_subfolders_with_prefix(str(tmp_path), "P"))) == 5010

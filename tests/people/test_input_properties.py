@@ -32,12 +32,12 @@ def test_words_when_after_two_dashes_or_within_text_then_none_is_changed(words):
 
 @drawn(st.text(ODD.replace("$", "").replace("~", "")), st.lists(st.text(ODD)), few=60, many=5000)
 def test_command_when_it_has_nothing_to_expand_then_it_splits_as_shlex_does(text, words):
-    assert user_input.split_command(shlex.join(words), {"a": "no"}) == words
+    assert user_input.split_shell_command(shlex.join(words), {"a": "no"}) == words
     expected = found = None
     with suppress(ValueError):
         expected = shlex.split(text)
     with suppress(ValueError):
-        found = user_input.split_command(text, {})
+        found = user_input.split_shell_command(text, {})
     assert found == expected
 
 
@@ -48,7 +48,7 @@ def test_folder_when_plain_quoted_or_escaped_then_it_is_found(middle):
         Path(home, name).mkdir()
         escaped = "".join(f"\\{char}" for char in name)
         for text in (name, f"~/{name}", f"$HOME/{escaped}", shlex.quote(f"{home}/{name}") + " "):
-            assert user_input.parse_path(text, {"HOME": home}, home) == f"{home}/{name}"
+            assert user_input.resolve_typed_path(text, {"HOME": home}, home) == f"{home}/{name}"
 
 
 @drawn(st.text("aü项😀\r\n"), few=30, many=3000)

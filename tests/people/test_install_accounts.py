@@ -162,7 +162,7 @@ def test_account_when_it_installs_works_upgrades_and_removes_then_nothing_is_lef
     assert len(anna.run("cat Orchard/started").split()) == 1
 
     anna.run(f"set -e\nsot-tui despawn @Orchard-own\n{undo}{remove}")
-    until(lambda: not anna.pids(), lambda: [processes.read_cmdline(pid) for pid in anna.pids()])
+    until(lambda: not anna.pids(), lambda: [processes.read_arguments_or_process_name(pid) for pid in anna.pids()])
     anna.run(delete, check=False)
     not_ours = r"\./(Orchard|Desk|Downloads|\.cache|\.local/(state/pipx|pipx/logs))/"
     installers = r"\./\.local/(bin|lib|pipx|share/pipx|share/uv)/(?!.*sot(d|.tui))"

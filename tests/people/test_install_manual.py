@@ -77,7 +77,7 @@ def test_fish_when_asked_to_complete_then_it_offers_the_same(tmp_path):
 def test_options_when_a_help_text_shows_them_then_they_are_completed():
     for verb in cli.VERBS:
         text = import_module(cli.subcommand_module_name(verb)).USAGE
-        assert usage.load_help(verb) == text
+        assert usage.load_subcommand_help(verb) == text
         own = re.sub(r" -- --\S+", "", text)  # what follows -- is the agent's
         shown = " ".join(re.findall(rf"(?m)^  (?:sot-tui {verb} |(?=--))(\S+(?: \S+)*)", own))
         assert set(re.findall(r"--[a-z-]+", shown)) <= set(completion.list_completions("sot-tui", [verb], "-")), verb
@@ -112,4 +112,4 @@ def test_man_page_when_formatted_then_it_has_every_help_text_and_no_warning():
     ran = subprocess.run(command, input=man.render_man_page(), capture_output=True, encoding="utf-8", check=True)
     assert ran.stderr == ""
     page = "".join(ran.stdout.split())
-    assert [verb for verb in cli.VERBS if "".join(usage.load_help(verb).split()) not in page] == []
+    assert [verb for verb in cli.VERBS if "".join(usage.load_subcommand_help(verb).split()) not in page] == []

@@ -81,9 +81,9 @@ def test_commands_when_pip_put_them_outside_the_path_then_they_are_found(install
     monkeypatch.setattr(sys, "base_prefix", sys.prefix)
     monkeypatch.setitem(sysconfig.get_config_vars(), "userbase", str(own.parents[1]))
     monkeypatch.setenv("PATH", "/nowhere")
-    assert services.find_daemon_command() == f"{own.parent}/sotd"
+    assert services.find_sotd_executable() == f"{own.parent}/sotd"
     assert launch.make_engine_paths("", "", "").program == str(own.parent)
-    assert program.use_full_path_if_not_on_path("sotd run", os.environ) == f"{own.parent}/sotd run"
+    assert program.qualify_program_path_in_command("sotd run", os.environ) == f"{own.parent}/sotd run"
     assert program.build_add_to_path_command(os.environ).startswith("export ")
 
 

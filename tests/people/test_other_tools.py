@@ -55,7 +55,9 @@ def test_worktree_verbs_when_git_is_old_or_the_clone_is_bare_then_they_work(comm
 @given(st.lists(st.text('a /\nä"', max_size=8).map("/{}".format), max_size=3))
 def test_worktree_list_when_old_git_prints_any_paths_then_they_are_read_back(paths):
     listing = "".join(f"worktree {path}\nHEAD {'0' * 40}\ndetached\n\n" for path in paths).encode()
-    assert [tree.path for tree in worktrees.parse_worktree_list(worktrees.to_nul_separated(listing))] == paths
+    assert [
+        tree.path for tree in worktrees.parse_worktree_list(worktrees.convert_worktree_list_to_nul_format(listing))
+    ] == paths
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash", "zsh", "fish", "tcsh"])

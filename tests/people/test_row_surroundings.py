@@ -30,8 +30,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import client, socket_client
 
 async def main():
-    engine = await socket_client.connect(get_current_comm_home(), os.environ, sys.argv[1], asyncio.to_thread)
-    for command in (client.EndRow(sys.argv[2], remove=False), client.ResumeRow(sys.argv[2])):
+    engine = await socket_client.connect_to_engine(get_current_comm_home(), os.environ, sys.argv[1], asyncio.to_thread)
+    for command in (client.StopAgentTerminal(sys.argv[2], remove=False), client.ResumeRow(sys.argv[2])):
         assert (await engine.run_command(command)).good
     await engine.close()
 
@@ -82,11 +82,17 @@ def test_row_when_a_verb_then_a_dashboard_starts_it_then_it_has_their_environmen
 async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_folder_are_kept(supervised, tmp_path):
     (tmp_path / "api").mkdir()
     async with supervised(environ={"LOGIN": "first"}) as rows:
-        assert (await rows.create(NewTerminalSpec("a", str(tmp_path), folder="/usr"))).code == "no_such_path"
-        row = await rows.create(NewTerminalSpec("a", str(tmp_path), command=("cat",), folder=f"{tmp_path}/api"))
+        assert (await rows.create_terminal(NewTerminalSpec("a", str(tmp_path), folder="/usr"))).code == "no_such_path"
+        row = await rows.create_terminal(
+            NewTerminalSpec("a", str(tmp_path), command=("cat",), folder=f"{tmp_path}/api")
+        )
     async with supervised(environ={"LOGIN": "second"}, crash_pauses=(0.0,)) as rows:
         os.kill(agent()[0], signal.SIGKILL)
-        await until(lambda: rows.find(row.id).run != row.run and rows.find(row.id).phase is TerminalPhase.READY)
+        await until(
+            lambda: (
+                rows.find_terminal(row.id).run != row.run and rows.find_terminal(row.id).phase is TerminalPhase.READY
+            )
+        )
         _, environ, cwd = agent()
         assert (environ["LOGIN"], cwd) == ("first", f"{tmp_path}/api")
 
@@ -109,7 +115,7 @@ def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes
     file.write_text(f"printf 'Welcome=you'\n{line}\n")
     own = {name: os.environ[name] for name in ("HOME", "XDG_CONFIG_HOME")}
     own |= {"SHELL": shutil.which(shell) or pytest.skip(f"no {shell}"), "PATH": "/unit:/usr/bin", "INVOCATION_ID": "1"}
-    found = environment_origin.resolve_environment(get_current_comm_home(), own, 0)
+    found = environment_origin.resolve_agent_environment(get_current_comm_home(), own, 0)
     assert (found["KEY"], found.get("Welcome")) == ("a b", None)
     assert "/unit" in found["PATH"].split(":")
 
@@ -118,14 +124,16 @@ def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes
 def test_environment_when_the_login_shell_is_broken_then_the_daemons_own(tmp_path, monkeypatch, does):
     monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", 0.05)
     own = {"HOME": str(tmp_path), "SHELL": program(tmp_path / "shell", does), "INVOCATION_ID": "1"}
-    assert environment_origin.resolve_environment(get_current_comm_home(), own, 0) == own
+    assert environment_origin.resolve_agent_environment(get_current_comm_home(), own, 0) == own
 
 
 def test_environment_when_tmux_has_outlived_the_login_then_the_newest_ssh_agent(tmp_path, monkeypatch):
     monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", DEADLINE_S)
     program(tmp_path / "tmux", f"echo SSH_AUTH_SOCK={tmp_path}")
     own = {"PATH": str(tmp_path), "TMUX": "x", "SSH_AUTH_SOCK": f"{tmp_path}/gone"}
-    assert environment_origin.resolve_environment(get_current_comm_home(), own, 0)["SSH_AUTH_SOCK"] == str(tmp_path)
+    assert environment_origin.resolve_agent_environment(get_current_comm_home(), own, 0)["SSH_AUTH_SOCK"] == str(
+        tmp_path
+    )
 
 
 def test_environment_when_an_agent_in_a_row_asks_then_not_its_account_or_what_it_sets_for_tools():
@@ -133,7 +141,7 @@ def test_environment_when_an_agent_in_a_row_asks_then_not_its_account_or_what_it
     row = own | {"SOT_WORKSPACE_ID": "ws-a-1", "CLAUDE_CONFIG_DIR": "/work-account", "KEY": "1"}
     words = ["/bin/sh", "-c", "CLAUDECODE=1 GIT_EDITOR=true /bin/sh -c 'echo $$; read x'; :"]
     with subprocess.Popen(words, env=row, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
-        assert environment_origin.resolve_environment(
+        assert environment_origin.resolve_agent_environment(
             get_current_comm_home(), own, int(parent.stdout.readline())
         ) == own | {"KEY": "1"}
 
@@ -165,7 +173,7 @@ async def test_row_when_systemd_runs_then_a_scope_is_asked_for_by_pid_and_a_refu
     (Path(os.environ["XDG_RUNTIME_DIR"]) / "bus").touch()
     program(tmp_path / "busctl", f'echo "$@" >>{tmp_path}/calls; exit 1')
     async with supervised(environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as rows:
-        row = await rows.create(NewTerminalSpec("a", str(tmp_path), command=("cat",)))
+        row = await rows.create_terminal(NewTerminalSpec("a", str(tmp_path), command=("cat",)))
         pid = agent()[0]
     new, old = (tmp_path / "calls").read_text().splitlines()
     assert f"sot-row-{row.id}-{pid}.scope fail 3 PIDs au 1 {pid} " in new

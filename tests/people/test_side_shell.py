@@ -2,7 +2,7 @@
 
 import asyncio
 
-from sot_tui.engine.client import CreateRow, EndRow, OpenShell, ResumeRow
+from sot_tui.engine.client import CreateRow, OpenShell, ResumeRow, StopAgentTerminal
 from tests.rows.supervised import supervised, until
 from tests.rows.test_row_commands import SHELL, ended_rows, engine_on, project, started
 
@@ -10,7 +10,7 @@ __all__ = ["ended_rows", "supervised"]
 
 
 async def size(engine, row):
-    await until(lambda: engine.rows.capsule_client(row))
+    await until(lambda: engine.rows.get_capsule_client(row))
     screen = (await engine.rows.read_screen(row)).screen
     return screen.columns, screen.lines
 
@@ -28,12 +28,12 @@ async def test_shell_when_beside_a_row_then_there_is_one_without_a_handle_until_
         )
         await until((folder / "said").exists)
         assert (folder / "said").read_text().endswith("sot-tui worktree-new NAME\n1\n")
-        assert (await engine.rows.declare_handle(shell.row, "x")).code == "bad_handle"
+        assert (await engine.rows.assign_mail_address(shell.row, "x")).code == "bad_handle"
     async with engine_on(comm_home) as engine:
-        await until(lambda: engine.rows.has_started and shell.row in engine.fleet.rows)
+        await until(lambda: engine.rows.has_finished_startup_checks and shell.row in engine.fleet.rows)
         assert (engine.fleet.rows[shell.row].beside, engine.fleet.rows[shell.row].handle) == (row, "")
         assert (await engine.run_command(OpenShell(shell.row))).row == shell.row
-        assert (await engine.run_command(EndRow(row, remove=True))).good
+        assert (await engine.run_command(StopAgentTerminal(row, remove=True))).good
         await until(lambda: not engine.fleet.rows)
         assert not (await engine.run_command(OpenShell(row))).good
 
@@ -48,6 +48,6 @@ async def test_shell_when_in_a_plain_folder_then_that_stays_free_and_exit_remove
         assert [await size(engine, one) for one in (shell, row)] == [(120, 40), (1000, 9)]
         await engine.rows.type_input(shell, b"exit 3\n", enter=False)
         await until(lambda: list(engine.fleet.rows) == [row])
-        await engine.run_command(EndRow(row, remove=False))
+        await engine.run_command(StopAgentTerminal(row, remove=False))
         await engine.run_command(ResumeRow(row, (60, 15)))
         assert await size(engine, row) == (60, 15)

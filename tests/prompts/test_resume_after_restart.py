@@ -10,7 +10,7 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.routes import UnavailableRoute
 from sot_tui.engine.prompts.worker import PromptQueueWorker
-from sot_tui.fleet.queue_file import StoredPrompt, StoredQueue
+from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.values import Agent, Fleet, State
 
 FAILED = Agent("api", state=State.ERROR, status_at="2026-01-01T00:00:00Z")
@@ -30,7 +30,7 @@ class Route:
 
 class ResumedQueue:
     def __init__(self):
-        self.queues = {"key": StoredQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
+        self.queues = {"key": StoredPromptQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
         core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=Fleet(), apply_event=lambda _: None)
         self.worker = PromptQueueWorker(core, self, self, "key", lambda: None)
 

@@ -13,28 +13,28 @@ from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
-from sot_tui.base.git.status import ChangedFile, ChangeTotals, GitStatus, PredictedConflict
+from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas, json_values
-from sot_tui.fleet.merges import MergeProgress, MergeState
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.values import (
     Agent,
+    AgentStateWhenSnoozed,
     EngineRole,
     Fleet,
-    LockCleared,
-    LockPhase,
-    LockState,
-    Mail,
+    InboxSummary,
     MailCountStatus,
+    MailNoticeFailure,
+    PendingAgentRequest,
     PromptQueue,
     QueuedPrompt,
+    RegistryLockPhase,
+    RegistryLockRemoval,
+    RegistryLockState,
+    RegistryReadResult,
     RegistryReadStatus,
-    RegistryState,
-    Request,
     RowSnapshot,
     ServiceFailure,
-    Snooze,
     State,
-    WakeFailure,
 )
 from sot_tui.github.values import PullRequest, PullRequestStatus
 from tests.properties.examples import drawn
@@ -58,9 +58,9 @@ AGENT = st.builds(
     state=st.none() | st.sampled_from(State),
     done=st.booleans(),
 )
-REQUEST = st.builds(Request, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))
-MAIL = st.builds(Mail, st.sampled_from(MailCountStatus), COUNT, TEXT, TEXT, COUNT, questions=st.tuples(REQUEST))
-ASIDE = st.builds(Snooze, TEXT, TEXT, COUNT, TEXT)
+REQUEST = st.builds(PendingAgentRequest, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))
+MAIL = st.builds(InboxSummary, st.sampled_from(MailCountStatus), COUNT, TEXT, TEXT, COUNT, questions=st.tuples(REQUEST))
+ASIDE = st.builds(AgentStateWhenSnoozed, TEXT, TEXT, COUNT, TEXT)
 REPORT = st.builds(
     StatusReport, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(BackgroundTask, TEXT, TEXT, TEXT, NUMBER))
 )
@@ -92,15 +92,27 @@ GIT = st.builds(
     NUMBER,
     TEXT,
     ahead=st.none() | COUNT,
-    totals=st.none() | st.builds(ChangeTotals, COUNT),
+    totals=st.none() | st.builds(ChangedFileAndLineCounts, COUNT),
     largest_files=st.tuples(st.builds(ChangedFile, TEXT, TEXT)),
     conflicts=st.tuples(st.builds(PredictedConflict, TEXT, st.booleans(), st.tuples(TEXT), COUNT)),
 )
-UNWOKEN = st.builds(WakeFailure, TEXT, NUMBER)
+UNWOKEN = st.builds(MailNoticeFailure, TEXT, NUMBER)
 LOCK = st.builds(
-    LockState, st.sampled_from(LockPhase), TEXT, TEXT, NUMBER, st.booleans(), TEXT, TEXT, COUNT, NUMBER, NUMBER
+    RegistryLockState,
+    st.sampled_from(RegistryLockPhase),
+    TEXT,
+    TEXT,
+    NUMBER,
+    st.booleans(),
+    TEXT,
+    TEXT,
+    COUNT,
+    NUMBER,
+    NUMBER,
 )
-REGISTRY = st.builds(RegistryState, st.sampled_from(RegistryReadStatus), st.none() | NUMBER, st.booleans(), TEXT, JSON)
+REGISTRY = st.builds(
+    RegistryReadResult, st.sampled_from(RegistryReadStatus), st.none() | NUMBER, st.booleans(), TEXT, JSON
+)
 
 
 def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
@@ -134,10 +146,10 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     pull_requests=mapping(st.builds(PullRequestStatus, st.none() | st.builds(PullRequest, COUNT, TEXT), TEXT, NUMBER)),
     away=st.booleans(),
     merges=mapping(
-        st.builds(MergeProgress, TEXT, TEXT, TEXT, TEXT, TEXT, state=st.sampled_from(MergeState), since=NUMBER)
+        st.builds(MergeQueueEntry, TEXT, TEXT, TEXT, TEXT, TEXT, state=st.sampled_from(MergeState), since=NUMBER)
     ),
     queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
-    lock_cleared=st.none() | st.builds(LockCleared, TEXT, TEXT, NUMBER),
+    lock_cleared=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
 )
 FLEET = st.lists(st.sampled_from(sorted(FIELDS)), max_size=10).flatmap(
     lambda names: st.builds(Fleet, **{name: FIELDS[name] for name in ("agents", *names)})
@@ -146,7 +158,7 @@ FLEET = st.lists(st.sampled_from(sorted(FIELDS)), max_size=10).flatmap(
 
 
 def crossed(was: Fleet, newer: Fleet) -> Fleet:
-    return fleet_deltas.apply_delta(was, json.loads(json.dumps(fleet_deltas.compute_delta(was, newer))))
+    return fleet_deltas.apply_fleet_delta(was, json.loads(json.dumps(fleet_deltas.compute_fleet_delta(was, newer))))
 
 
 def orders(fleet: Fleet) -> list[list[str]]:
@@ -165,15 +177,15 @@ def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fl
     then = crossed(whole, second)
     assert then == second
     assert orders(then) == orders(second)
-    assert fleet_deltas.compute_delta(then, second) == {}
+    assert fleet_deltas.compute_fleet_delta(then, second) == {}
     assert json_values.decode_value(Fleet, json.loads(json.dumps(json_values.encode_value(first)))) == first
 
 
 @drawn(FLEET, FLEET, few=10, many=300)
 def test_fleet_when_it_crosses_field_by_field_then_is_the_very_same(first: Fleet, second: Fleet) -> None:
     first = first._replace(agents=MappingProxyType({**{key: Agent(key) for key in second.agents}, **first.agents}))
-    delta = json.loads(json.dumps(fleet_deltas.compute_delta(first, second, by_field=True)))
-    then = fleet_deltas.apply_delta(first, delta)
+    delta = json.loads(json.dumps(fleet_deltas.compute_fleet_delta(first, second, by_field=True)))
+    then = fleet_deltas.apply_fleet_delta(first, delta)
     assert (then, orders(then)) == (second, orders(second))
     assert "put" not in delta.get("agents", {})
 
@@ -183,7 +195,7 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
     agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
     was = fleet._replace(agents=MappingProxyType(agents))
     newer = was._replace(agents=MappingProxyType(agents | {"one": Agent("one", summary="b")}))
-    said = fleet_deltas.compute_delta(was, newer)
+    said = fleet_deltas.compute_fleet_delta(was, newer)
     assert list(said) == ["agents"]
     assert list(said["agents"]) == ["put"]
     assert list(said["agents"]["put"]) == ["one"]
@@ -211,7 +223,7 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
 )
 def test_changes_when_one_is_not_understood_then_all_are_refused(said: object) -> None:
     with pytest.raises(json_values.JsonDecodingError):
-        fleet_deltas.apply_delta(Fleet(), said)
+        fleet_deltas.apply_fleet_delta(Fleet(), said)
 
 
 def test_tuple_when_it_has_other_parts_than_its_type_then_refused() -> None:

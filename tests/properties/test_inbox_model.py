@@ -181,7 +181,7 @@ class InboxMachine(RuleBasedStateMachine):
 
     @invariant()
     def a_peek_marks_what_was_read(self) -> None:
-        found = inbox_pages.peek_inbox(self.home, "a", 3)
+        found = inbox_pages.read_inbox_page_without_marking_read(self.home, "a", 3)
         assert isinstance(found, inbox_pages.InboxPage)
         assert [line.line + b"\n" for line in found.lines] == self.kept[-3:]
         assert [line.read for line in found.lines] == [line.number <= self.shown_up_to for line in found.lines]

@@ -7,42 +7,46 @@ from typing import TYPE_CHECKING
 from hypothesis import given, strategies as st
 
 from sot_tui.wire import links
-from sot_tui.wire.links import DeliveredOverLink, LinkRefusal, LinkStatus, LinkTimeout
+from sot_tui.wire.links import LinkDeliveryRefused, LinkDeliveryTimedOut, LinkStatus, MessageDeliveredOverLink
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
 HOSTS = st.sampled_from(["lab", "desk", "wing"])
 REFUSALS = st.builds(
-    LinkRefusal, st.sampled_from(["not_here", "file_failed", "no_live_session", ""]), st.text(min_size=1, max_size=20)
+    LinkDeliveryRefused,
+    st.sampled_from(["not_here", "file_failed", "no_live_session", ""]),
+    st.text(min_size=1, max_size=20),
 )
-ANSWERS = st.lists(st.one_of(st.builds(DeliveredOverLink), REFUSALS, st.builds(LinkTimeout, HOSTS)), max_size=8)
+ANSWERS = st.lists(
+    st.one_of(st.builds(MessageDeliveredOverLink), REFUSALS, st.builds(LinkDeliveryTimedOut, HOSTS)), max_size=8
+)
 MISSING = st.lists(HOSTS, unique=True, max_size=3)
 
 
 @given(ANSWERS, MISSING)
 def test_combined_when_any_answers_come_then_the_contract_s_order_decides(
-    answers: Sequence[DeliveredOverLink | LinkRefusal | LinkTimeout], missing: list[str]
+    answers: Sequence[MessageDeliveredOverLink | LinkDeliveryRefused | LinkDeliveryTimedOut], missing: list[str]
 ) -> None:
     """RT2-03: an `ok` beats a real refusal, which beats a timeout, which beats `not_here`.
 
     Among equals the earliest wins. If nobody knows the handle, the refusal lists any missing links.
     """
     said = links.combine_link_responses("h", answers, 3.0, missing)
-    refusals = [one for one in answers if isinstance(one, LinkRefusal) and one.code != "not_here"]
-    silent = [one.host for one in answers if isinstance(one, LinkTimeout)]
-    if any(isinstance(one, DeliveredOverLink) for one in answers):
-        expected: DeliveredOverLink | LinkRefusal = DeliveredOverLink()
+    refusals = [one for one in answers if isinstance(one, LinkDeliveryRefused) and one.code != "not_here"]
+    silent = [one.host for one in answers if isinstance(one, LinkDeliveryTimedOut)]
+    if any(isinstance(one, MessageDeliveredOverLink) for one in answers):
+        expected: MessageDeliveredOverLink | LinkDeliveryRefused = MessageDeliveredOverLink()
     elif refusals:
         expected = refusals[0]
     elif silent:
         words = f"the daemon on {silent[0]} did not answer within 3s; @h may still be filed"
-        expected = LinkRefusal("file_failed", words)
+        expected = LinkDeliveryRefused("file_failed", words)
     elif missing:
         words = f"no linked box knows that handle: h; not linked: {', '.join(missing)}"
-        expected = LinkRefusal("not_here", words)
+        expected = LinkDeliveryRefused("not_here", words)
     else:
-        expected = LinkRefusal("not_here", "no box knows that handle: h")
+        expected = LinkDeliveryRefused("not_here", "no box knows that handle: h")
     assert said == expected
     assert isinstance(said, type(expected))
 
@@ -59,8 +63,8 @@ def test_read_when_any_answer_comes_then_only_a_plain_ok_is_one(payload: object)
     """Never filed without a box's own ok: whatever stands beside an error, it is a refusal."""
     said = links.parse_link_response(payload)
     is_ok = isinstance(payload, dict) and payload.get("ok") is True and payload.get("error") is None
-    assert isinstance(said, DeliveredOverLink) == is_ok
-    if isinstance(said, LinkRefusal):
+    assert isinstance(said, MessageDeliveredOverLink) == is_ok
+    if isinstance(said, LinkDeliveryRefused):
         assert isinstance(payload, dict)
         assert payload["error"] is not None
         assert said.sentence

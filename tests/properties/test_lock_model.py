@@ -201,7 +201,7 @@ class Fleet(RuleBasedStateMachine):
 
     def a_late_release_lands(self) -> None:
         """The removal that a dead holder still had under way is made, before the settle is over."""
-        if self.holder() in {taker.record.lock_file_line for taker in self.takers if not taker.alive}:
+        if self.holder() in {taker.record.serialized_lock_file_line for taker in self.takers if not taker.alive}:
             os.unlink(self.lock)
 
     def something(self) -> None:
@@ -345,7 +345,9 @@ class Fleet(RuleBasedStateMachine):
         inside = [taker for taker in self.takers if taker.held and taker.alive]
         assert len(inside) <= 1, "two holders"
         if inside:
-            assert self.holder() == inside[0].record.lock_file_line, "somebody removed the lock of a living holder"
+            assert self.holder() == inside[0].record.serialized_lock_file_line, (
+                "somebody removed the lock of a living holder"
+            )
 
     def everybody_gone_then_a_newcomer_gets_through(self) -> None:
         """When all have died, the next process on the holder's machine clears it, or reports the case of RSD-03."""
@@ -359,7 +361,7 @@ class Fleet(RuleBasedStateMachine):
             assert self.some_marker_closes_a_circle(), outcome.message
         else:
             assert isinstance(outcome, HeldRegistryLock)
-            assert self.holder() == newcomer.record.lock_file_line
+            assert self.holder() == newcomer.record.serialized_lock_file_line
 
     def some_marker_closes_a_circle(self) -> bool:
         """Tell whether the markers from the lock on lead back to a record on the way (RCL-08)."""
@@ -367,7 +369,7 @@ class Fleet(RuleBasedStateMachine):
         while record is not None and record not in passed:
             passed.append(record)
             marker = b""
-            with suppress(FileNotFoundError), open(f"{self.lock}.reclaim.{record.id}", "rb") as file:
+            with suppress(FileNotFoundError), open(f"{self.lock}.reclaim.{record.file_name_id}", "rb") as file:
                 marker = file.read()
             record = parse_process_record(marker)
         return record is not None

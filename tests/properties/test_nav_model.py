@@ -30,10 +30,10 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list import agent_list
-from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.messages import message_list
 from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.show import SafeText
+from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines
 from sot_tui.screens.widgets.lines import LineList
 from tests.properties import nav_model as model
@@ -141,9 +141,9 @@ class Play:
     proves: bool
 
     @property
-    def nav(self) -> NavScreen:
+    def nav(self) -> AgentListScreen:
         screen = self.app.screen_stack[0]
-        assert isinstance(screen, NavScreen)
+        assert isinstance(screen, AgentListScreen)
         return screen
 
     @property
@@ -152,7 +152,7 @@ class Play:
 
     def says(self, piece: str) -> str:
         """Return what a piece of the nav says; empty when it is not displayed."""
-        words = self.nav.query_one(piece, SafeText)
+        words = self.nav.query_one(piece, SanitizedTextWidget)
         return str(words.content) if words.display else ""
 
     # -- what happens in the comm home -------------------------------------------------------------------------------
@@ -459,7 +459,7 @@ class Play:
         handle = self.random.choice(finished if finished and self.random.random() < 0.7 else seen)
         self.world.selected = handle
         self.view(handle)
-        await self.pilot.click(self.lines, offset=(6, self.lines.visible_row_for_key(handle)))
+        await self.pilot.click(self.lines, offset=(6, self.lines.get_visible_row_of_line_key(handle)))
         return f"a click on {handle}"
 
     async def clears(self) -> str:
@@ -503,7 +503,7 @@ class Play:
         await self.pilot.press("enter")
         await self.until(lambda: isinstance(self.app.screen, InboxScreen), "the mail is open")
         index = self.app.screen.query_one("#index", LineList)
-        await self.until(lambda: index.keys or not box.lines or shut, "it is listed")
+        await self.until(lambda: index.line_keys or not box.lines or shut, "it is listed")
         await self.pilot.pause()
         await self.pilot.press("escape")
         await self.until(lambda: self.app.screen is self.nav, "the nav is back")
@@ -593,8 +593,8 @@ class Play:
         self.world.now, self.world.mono = self.clock.at, self.clock.mono
         self.world.count()
         if self.world.selected not in self.world.entries:
-            await self.until(lambda: self.lines.selected in self.world.entries, "another one is selected")
-            self.world.selected = self.lines.selected
+            await self.until(lambda: self.lines.selected_key in self.world.entries, "another one is selected")
+            self.world.selected = self.lines.selected_key
         self.world.take_places()
         await self.until(lambda: not self.wrong(), "the nav says it")
         if self.random.random() < 0.2:
@@ -635,10 +635,10 @@ class Play:
         world = self.world
         order = world.order()
         wrong = [] if self.app.screen is self.nav else [f"{self.app.screen} is open"]
-        if list(self.lines.keys) != order:
-            wrong.append(f"order {self.lines.keys}\n   want {order}")
-        if self.lines.selected != world.selected:
-            wrong.append(f"selected {self.lines.selected}, want {world.selected}")
+        if list(self.lines.line_keys) != order:
+            wrong.append(f"order {self.lines.line_keys}\n   want {order}")
+        if self.lines.selected_key != world.selected:
+            wrong.append(f"selected {self.lines.selected_key}, want {world.selected}")
         if not wrong:
             wrong += self.wrong_lines(order)
         wrong += self.wrong_header()
@@ -734,7 +734,7 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
             async with play.app.run_test(size=play.size) as pilot:
                 play.pilot = pilot
                 await play.until(lambda: play.world.operator in engine.fleet.agents, "the person has joined")
-                play.proves = sys.platform == "linux" and mounts.comm_home_guarantees_fresh_reads(play.home)
+                play.proves = sys.platform == "linux" and mounts.is_message_folder_never_read_stale(play.home)
                 play.world.entries = json.loads((folder / "registry.json").read_bytes())["agents"]
                 play.nav.select(play.world.operator)
                 play.world.selected = play.world.operator

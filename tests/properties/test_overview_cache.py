@@ -9,11 +9,21 @@ from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.git.status import ChangeTotals, GitStatus
+from sot_tui.base.git.status import ChangedFileAndLineCounts, GitStatus
 from sot_tui.fleet import overview, state as rules
-from sot_tui.fleet.status.attention import make_snooze
+from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks
-from sot_tui.fleet.values import MAIL, Agent, Fleet, Mail, PromptQueue, QueuedPrompt, Request, RowSnapshot, State
+from sot_tui.fleet.values import (
+    MAIL,
+    Agent,
+    Fleet,
+    InboxSummary,
+    PendingAgentRequest,
+    PromptQueue,
+    QueuedPrompt,
+    RowSnapshot,
+    State,
+)
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
 from sot_tui.screens.opener import ScreenOpener
 from sot_tui.screens.window_state import WindowState
@@ -27,7 +37,7 @@ HANDLES = ("shop-box", "shop-term-box", "api-box", "me-box")
 TERMINALS = ("ws-1", "ws-2", "ws-3")
 CONVERSATIONS = ("session:claude:a", "session:claude:b")
 ROOTS = ("/src/shop", "/old/shop", "/src/api")
-LIST_KEYS = (*HANDLES, *map(rules.terminal_list_key, TERMINALS), *CONVERSATIONS)
+LIST_KEYS = (*HANDLES, *map(rules.make_agent_key_for_terminal, TERMINALS), *CONVERSATIONS)
 REPORTS = (
     StatusReport(),
     *(StatusReport(state, "text", "report", NOW - 5) for state in ("working", "idle", "done", "blocked")),
@@ -53,10 +63,10 @@ def make_value(random, field, key):
     if field == "sessions":
         conversation = key[-1] if key in CONVERSATIONS else one_of("a", "b")
         return Session("claude", conversation, one_of(*ROOTS), report=one_of(*REPORTS), title=one_of("", "Title"))
-    request = Request("1", one_of("a", *HANDLES), MAIL, NOW, "question", "Which?", (), ())
+    request = PendingAgentRequest("1", one_of("a", *HANDLES), MAIL, NOW, "question", "Which?", (), ())
     return {
-        "mail": Mail(unread=one_of(0, 1), questions=one_of((), (), (request,))),
-        "git": GitStatus(NOW, key, totals=ChangeTotals(1, one_of(1, 2), 0)),
+        "mail": InboxSummary(unread=one_of(0, 1), questions=one_of((), (), (request,))),
+        "git": GitStatus(NOW, key, totals=ChangedFileAndLineCounts(1, one_of(1, 2), 0)),
         "links": HandleSessionLink(gone=one_of(True, False)),
         "requests": request._replace(door="hook"),
         "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_line=one_of("", *LIST_KEYS)),
@@ -93,15 +103,15 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
             marks = marks.with_preferences(prefix + random.choice(LIST_KEYS), random.choice([mark, {"unseen": True}]))
         elif action < 0.78 and (agents := rules.list_agents(fleet)):
             agent = random.choice(agents)
-            fleet = fleet._replace(aside={agent.handle: make_snooze(fleet, agent)})
+            fleet = fleet._replace(aside={agent.handle: capture_state_for_snooze(fleet, agent)})
         else:
             now = max(NOW, now + random.choice([1, 1, 1, 1, 2, 7, 25, -40]))
         client.fleet, client.moment, state.marks = fleet, now, marks
-        cached, rebuilt = state.overview, overview.build_overview(fleet, marks, now, machine)
+        cached, rebuilt = state.agents_on_this_machine, overview.build_agent_list_snapshot(fleet, marks, now, machine)
         assert (list(cached.entries.items()), cached.needs) == (list(rebuilt.entries.items()), rebuilt.needs)
         for entry in cached.entries.values():
             if random.random() < 0.02:
-                state.record_answer(entry.key)
+                state.record_user_answered_agent(entry.key_with_machine_prefix)
             width = 50 if random.random() < 0.02 else 120
             assert texts.get(state, entry, width) == collect_entry_text(state, entry, width)
 
@@ -111,6 +121,6 @@ def test_pin_when_the_conversation_that_had_it_closes_then_the_next_one_at_that_
     agents = {"web": Agent("web", "box")}
     client = FakeClient(Fleet(host="box", agents=agents, sessions={"web": later, CONVERSATIONS[0]: earlier}))
     window = WindowState(client, marks=UserMarks({"web": {"pinned": True, CONVERSATION: CONVERSATIONS[0]}}))
-    assert not window.overview.entries["web"].mark.pinned
+    assert not window.agents_on_this_machine.entries["web"].mark.pinned
     client.fleet = client.fleet._replace(sessions={"web": later})
-    assert window.overview.entries["web"].mark.pinned
+    assert window.agents_on_this_machine.entries["web"].mark.pinned

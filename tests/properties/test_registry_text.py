@@ -43,10 +43,10 @@ def test_registry_when_changed_again_and_again_then_equals_a_plain_dict(
         assert registry is not None
         for key, value in changes:
             if value is ...:
-                registry.agents.pop(key, None)
+                registry.entries_by_handle.pop(key, None)
                 plain["agents"].pop(key, None)
             else:
-                registry.agents[key] = value
+                registry.entries_by_handle[key] = value
                 plain["agents"][key] = value
         data = serialize_registry(registry)
         assert json.loads(data) == json.loads(json.dumps(plain))

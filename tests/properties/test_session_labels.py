@@ -9,7 +9,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.comm.home import CommHome
 from sot_tui.notify import labels
-from sot_tui.notify.labels import LabelUpdatePlan, SessionLabelStore
+from sot_tui.notify.labels import SessionLabelStore, SessionLabelUpdatePlan
 from tests.notify.pieces import PI_TURN
 
 NAMES = ("Fix the parser", "Write the docs", "Trace a leak now")
@@ -51,21 +51,21 @@ def test_labels_when_turns_come_and_end_in_any_order_then_they_stand_as_the_mode
     with tempfile.TemporaryDirectory() as folder:
         base = str(Path(folder) / "base")
         home, model, number = CommHome("/nowhere"), Model(), 0
-        waiting: list[tuple[LabelUpdatePlan, str, int]] = []
+        waiting: list[tuple[SessionLabelUpdatePlan, str, int]] = []
         for kind, what, which in steps:
             store = SessionLabelStore(home, base)  # a daemon that begins anew knows no less
             if kind == "turn":
                 assert isinstance(what, int)
                 number += which != 2
                 event = PI_TURN._replace(completion_id=f"c{number}", user=f"words {what}")
-                plan = store.count_turn_and_plan_update(event)
+                plan = store.count_turn_and_plan_label_update(event)
                 assert plan[:2] == model.turn(event.completion_id, what)
                 if plan.refresh:
                     waiting.append((plan, event.completion_id, model.count))
             elif waiting:
                 plan, completion, at = waiting.pop(which % len(waiting))
                 label = str(what) or plan.label or NAMES[0]
-                assert store.finish_update(plan, label) == label
+                assert store.save_generated_label(plan, label) == label
                 model.end(completion, at, label)
             assert store.get_label(PI_TURN) == model.label
             record = labels.read_label_record(home, base, "pi", "session-1")

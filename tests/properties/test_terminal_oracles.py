@@ -181,7 +181,7 @@ def _joined(program: bytes) -> list[str]:
     terminal.feed(AFRESH + program, now=0.0)
     screen, kept = terminal.snapshot(now=9.0), terminal.history_length
     rows = [*([] if screen.alternate else terminal.get_history_rows(0, kept)), *screen.rows]
-    wrapped = [*([] if screen.alternate else terminal.count_wrapped_cells_per_history_row(0, kept)), *screen.wrapped]
+    wrapped = [*([] if screen.alternate else terminal.list_history_row_wrap_widths(0, kept)), *screen.wrapped]
     lines = [""]
     for row, goes_on in zip(rows, wrapped, strict=True):
         lines[-1] += "".join(cell.data for cell in row[: goes_on or None])

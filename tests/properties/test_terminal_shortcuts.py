@@ -34,7 +34,7 @@ def seen(terminal, now):
     history = (
         terminal.total_rows_scrolled_off,
         terminal.get_history_rows(0, 99),
-        terminal.count_wrapped_cells_per_history_row(0, 99),
+        terminal.list_history_row_wrap_widths(0, 99),
     )
     return (
         terminal.snapshot(now)._replace(revision=0),
@@ -79,8 +79,11 @@ def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_
                 continue
             short.enqueue_output(data)
             short.feed_deferred_output()
-            assert (short.feed(now), short.take_title_and_status_reports(), short.lag) == (*said, 0), seed
-            assert short.screen(now)[:-1] == long.snapshot(now)[:-1], seed
+            assert (short.process_queued_output_batch(now), short.take_title_and_status_reports(), short.lag) == (
+                *said,
+                0,
+            ), seed
+            assert short.get_screen_snapshot(now)[:-1] == long.snapshot(now)[:-1], seed
 
 
 def test_drawing_when_a_turns_worth_or_a_resize_waits_then_it_is_not_put_off():

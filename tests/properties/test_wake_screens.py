@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given, strategies as st
 
 from sot_tui.wake import choices, dialog, policy, prompt
-from sot_tui.wake.policy import TerminalObservation, TerminalWakeContext, WakeAction
-from sot_tui.wake.prompt import InputBoxVerdict
+from sot_tui.wake.policy import AgentStateForWakeDecision, TerminalObservation, WakeAction
+from sot_tui.wake.prompt import InputBoxAvailability
 from sot_tui.wake.terminal import TerminalEmulator
 
 COLUMNS, LINES = 40, 8
@@ -58,7 +58,7 @@ def test_screen_when_anything_is_drawn_then_it_is_read_without_a_fault(text: str
     prompt.read_codex_input_box_state(screen)
     dialog.detect_dialog(screen)
     choices.parse_dialog(screen)
-    policy.extract_region_that_must_be_still(screen)
+    policy.get_screen_region_watched_for_changes(screen)
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join))
@@ -69,7 +69,7 @@ def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(
     terminal.feed(f"{text}\x1b[0m\x1b[6;1H{RULE}\r\n❯\u00a0\r\n{RULE}\x1b[7;3H{text[-1:]}".encode(), 0.0)
     screen = terminal.snapshot(0.0)
     seen = prompt.read_claude_input_box_state(screen)
-    if seen.verdict is InputBoxVerdict.FREE:
+    if seen.verdict is InputBoxAvailability.FREE:
         rows = prompt.read_screen_lines(screen)
         row = screen.rows[screen.cursor_y]
         assert all(prompt.is_horizontal_rule(rows[at], COLUMNS) for at in (screen.cursor_y - 1, screen.cursor_y + 1))
@@ -78,5 +78,5 @@ def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(
         undimmed = [cell for cell in row[start + 2 :] if not cell.dim and cell.data != " "]
         assert all(cell.reverse for cell in undimmed)
         assert dialog.detect_dialog(screen) is None
-    judged = policy.decide_wake(TerminalObservation(screen), TerminalWakeContext(), 2.0)
-    assert judged.action is WakeAction.NO or seen.verdict is not InputBoxVerdict.REFUSED
+    judged = policy.decide_wake(TerminalObservation(screen), AgentStateForWakeDecision(), 2.0)
+    assert judged.action is WakeAction.NO or seen.verdict is not InputBoxAvailability.REFUSED

@@ -24,6 +24,6 @@ def test_title_when_the_conversation_has_only_a_prompt_then_a_commit_is_preferre
         {"type": "assistant", "uuid": "2", "parentUuid": "1", "message": {"content": [{"type": "text", "text": "Ok"}]}},
     ]
     (log := tmp_path / "log.jsonl").write_text("".join(json.dumps(record) + "\n" for record in records))
-    summary = description.summarize_conversation(Session("claude", "id", transcript=str(log), title=title))
+    summary = description.read_session_title_and_last_answer(Session("claude", "id", transcript=str(log), title=title))
     text = description.suggest_title_and_body(str(tmp_path), "wt/a", [CommitSummary("abc", subject)], summary, "")
     assert text == (expected, "Ok")

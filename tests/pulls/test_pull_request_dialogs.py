@@ -93,7 +93,7 @@ async def test_dialog_when_the_check_is_cancelled_or_the_push_refused_then_nothi
         await screen.shows("main pid ")
         pid = int(screen.text().partition("main pid ")[2].split()[0])
         await screen.press("escape")
-        await opened.until(lambda: SystemProcessInfo().start_time(pid) is None)
+        await opened.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
         await screen.shows("Cancelled")
 
         shop.git("config", "--unset", "sot-tui.check")

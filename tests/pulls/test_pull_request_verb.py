@@ -158,6 +158,6 @@ def test_log_excerpt_when_the_step_is_long_then_it_has_the_command_the_first_err
 
 
 def test_quoting_when_text_has_escapes_or_invisible_characters_then_every_line_is_marked_and_visible():
-    quoted = feedback.quote_lines(["a\x1b[2J\rb\nc", "d\u2028e\U000e0041\u200b"])
+    quoted = feedback.format_as_block_quote(["a\x1b[2J\rb\nc", "d\u2028e\U000e0041\u200b"])
     assert [line[:2] for line in quoted.splitlines()] == ["> ", "> "]
     assert all(line.isprintable() for line in quoted.splitlines())

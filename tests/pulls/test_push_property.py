@@ -118,14 +118,14 @@ def test_push_when_any_history_then_the_remote_gets_exactly_the_listed_commits(e
         for event in events:
             history.apply(event)
         plan = plan_pull_request(context.home, str(history.tree), [])
-        shown = wording.describe_plan(plan)
+        shown = wording.list_pull_request_plan_details(plan)
         published = "".join(f"{label}|{text}\n" for label, text in shown).partition("Publishes|")[2]
         listed = re.findall(r"\|(\w{10}) ", re.split(r"\n(?=\w)", published)[0])
         copied = sum(int(text.split()[0]) for label, text in shown if label == "Copies")
         if after_planning:
             history.apply(after_planning)
         before, public, refs = history.commits_on(history.owner), history.commits_on(PROJECT), history.other_refs()
-        result = steps.execute_plan(context, plan, steps.PullRequestOptions("Title", allow_force=True))
+        result = steps.execute_pull_request_plan(context, plan, steps.PullRequestOptions("Title", allow_force=True))
         after = history.commits_on(history.owner)
         assert history.other_refs() == refs
         if not result.ok:

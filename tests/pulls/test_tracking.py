@@ -29,7 +29,7 @@ def tracker_at(seconds):
 def describe(tree, after=0, timeout=100):
     """Return what `sot-tui changes` says about a worktree's pull request, some seconds into the test."""
     status = tracker_at(after).refresh_if_due(str(tree), checkout.find_checkout(str(tree)), timeout)
-    return status_text.describe_status(status, BEGAN + after, detailed=True)
+    return status_text.describe_pull_request_status(status, BEGAN + after, detailed=True)
 
 
 def push(project, name):
@@ -181,7 +181,7 @@ def test_gh_when_it_is_missing_then_nothing_is_said_or_written(shop, monkeypatch
 @pytest.mark.usefixtures("github")
 def test_remotes_when_there_are_several_then_the_project_and_the_fork_are_told_apart(project):
     def choose():
-        layout = remotes.read_remote_layout(str(project.work))
+        layout = remotes.read_repository_remotes(str(project.work))
         return layout.project.full_name, layout.choose_push_remote("work", "ann").pushes_to.full_name
 
     project.git("remote", "add", "deploy", "https://other.localhost/acme/site.git")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.process_proof import SystemProcessInfo, current_process_record
+from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm import registry_lock
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
@@ -175,7 +175,7 @@ def test_left_lock_when_a_thread_of_a_process_forgot_it_then_only_that_process_c
 def look_id(home: CommHome) -> str:
     record = inspect_lock(home).record
     assert record is not None
-    return record.id
+    return record.file_name_id
 
 
 def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_can_clear_it(home: CommHome) -> None:
@@ -189,7 +189,7 @@ def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_c
         assert (
             "which its reclaim chain already holds, so no reclaim can pass it. If its holder is dead, remove" in refused
         )
-        assert other.asks(do="clear")["cleared"] == "LockNotCleared"
+        assert other.asks(do="clear")["cleared"] == "RegistryLockNotCleared"
         os.unlink(home.lock_path)
         assert other.asks(do="take", wait="HEARTBEAT")["taken"]
 
@@ -199,5 +199,5 @@ def test_look_when_this_very_process_is_asked_then_its_record_is_the_actors_mach
         assert one.asks(do="take", wait="HEARTBEAT")["taken"]
         record = inspect_lock(home).record
         assert record is not None
-        mine = current_process_record(SystemProcessInfo(), fresh_reads=True)
+        mine = build_record_for_this_process(SystemProcessInfo(), fresh_reads=True)
         assert record._replace(pid=mine.pid, start=mine.start) == mine

@@ -31,7 +31,7 @@ async def test_row_when_its_container_clears_the_conversation_then_it_stays_one_
     home = CommHome(str(comm_home))
     async with Engine(home, os.environ) as engine:
         await until(lambda: engine.rows is not None)
-        row = await engine.rows.create(NewTerminalSpec("api", str(project), agent="claude"))
+        row = await engine.rows.create_terminal(NewTerminalSpec("api", str(project), agent="claude"))
         await until(lambda: engine.fleet.rows[row.id].report.state)
 
         def recorded():
@@ -42,7 +42,7 @@ async def test_row_when_its_container_clears_the_conversation_then_it_stays_one_
             status = {"status": "idle", "statusUpdatedAt": time.time() * 1000}
             (sessions / "2.json").write_text(json.dumps(fields | status))
             await until(lambda: [session.id for session in engine.fleet.sessions.values()] == [conversation])
-            assert list(engine.fleet.sessions) == [rules.terminal_list_key(row.id)]
+            assert list(engine.fleet.sessions) == [rules.make_agent_key_for_terminal(row.id)]
 
         await write_session(recorded())
         await write_session("cleared")

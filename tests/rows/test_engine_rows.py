@@ -41,7 +41,9 @@ async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outl
     async with Engine(home, os.environ) as engine:
         await until(lambda: engine.rows is not None)
         assert engine.rows is not None
-        row = await engine.rows.create(NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL))
+        row = await engine.rows.create_terminal(
+            NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL)
+        )
         assert isinstance(row, Row)
         await until(lambda: engine.fleet.rows[row.id].phase == "ready")
         seen = engine.fleet.rows[row.id]
@@ -72,7 +74,9 @@ async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
         await engine.run_command(PauseRegistryWrites(rest=True))
         agents = {"api-box": {"host": "box", "last_seen": "2020-01-01T00:00:00Z"}}
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
-        row = await engine.rows.create(NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL))
+        row = await engine.rows.create_terminal(
+            NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL)
+        )
         assert isinstance(row, Row)
         await until(lambda: engine.fleet.rows[row.id].phase == "ready")
         await asyncio.sleep(0.5)
@@ -94,7 +98,9 @@ async def test_engine_when_a_stamp_fails_then_the_log_says_so_with_the_handles(
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         await until(lambda: engine.rows is not None)
         assert engine.rows is not None
-        row = await engine.rows.create(NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL))
+        row = await engine.rows.create_terminal(
+            NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL)
+        )
         assert isinstance(row, Row)
         log = Path(os.environ["XDG_STATE_HOME"]) / "sot/tui/events.log"
         await until(lambda: log.exists() and "row liveness stamp failed" in log.read_text())

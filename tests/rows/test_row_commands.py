@@ -16,14 +16,14 @@ from sot_tui.engine.client import (
     AnswerDialog,
     CommandOutcome,
     CreateRow,
-    EndRow,
     EventTopic,
     GetResumeCommand,
     ListFolders,
-    ReadDialog,
-    ReadEvents,
+    ReadEventLog,
+    ReadTerminalDialog,
     ResumeRow,
     StartRowResult,
+    StopAgentTerminal,
     TerminalDialogContent,
 )
 from sot_tui.engine.service import Engine
@@ -80,7 +80,7 @@ async def asked(engine: Engine, row: str) -> TerminalDialogContent:
     """Return the dialog of a row, once it is drawn."""
     found = TerminalDialogContent()
     for _ in range(100):
-        found = await engine.run_command(ReadDialog(row))
+        found = await engine.run_command(ReadTerminalDialog(row))
         if found.lines:
             break
     assert found.lines, found
@@ -101,7 +101,7 @@ async def test_create_when_asked_below_a_projects_top_then_the_row_is_the_projec
         assert done == StartRowResult(good=True, sentence=f"started agent 'api' in {folder}/src", row=done.row)
         assert engine.fleet.rows[done.row].label == "api"
         assert engine.fleet.rows[done.row].handle == ""
-        (line,) = [one for one in (await engine.run_command(ReadEvents())).lines if one.text == done.sentence]
+        (line,) = [one for one in (await engine.run_command(ReadEventLog())).lines if one.text == done.sentence]
         assert line.what is EventTopic.ROW
 
 
@@ -146,7 +146,7 @@ async def test_create_when_refused_then_the_daemon_says_why_and_nothing_is_made(
         assert (done.good, done.code, done.row) == (False, code, "")
         assert words in done.sentence
         assert not engine.fleet.rows
-        last = (await engine.run_command(ReadEvents())).lines[-1]
+        last = (await engine.run_command(ReadEventLog())).lines[-1]
         assert (last.what, last.text, last.good) == (EventTopic.ROW, done.sentence, False)
 
 
@@ -175,7 +175,7 @@ async def test_create_when_an_agent_is_asked_for_then_its_derived_handle_is_anno
         entry = json.loads((comm_home / "registry.json").read_text())["agents"]["api-box"]
         assert (entry["status"], entry["workspace_id"], entry["root"]) == ("spawning", done.row, str(folder))
         assert engine.rows is not None
-        made = engine.rows.find(done.row)
+        made = engine.rows.find_terminal(done.row)
         assert made is not None
         assert made.task == "look at the login"
         again = await engine.run_command(CreateRow("", str(project(comm_home, "other")), agent_name="api-box"))
@@ -186,7 +186,7 @@ async def test_end_when_the_row_is_kept_then_it_stays_with_its_end_and_runs_agai
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
-        ended = await engine.run_command(EndRow(row, remove=False))
+        ended = await engine.run_command(StopAgentTerminal(row, remove=False))
         assert ended == CommandOutcome(good=True, sentence="agent 'api' has ended; it stays in the list")
         assert engine.fleet.rows[row].phase == "ended_no_respawn"
         line = await engine.run_command(GetResumeCommand(row))
@@ -196,10 +196,10 @@ async def test_end_when_the_row_is_kept_then_it_stays_with_its_end_and_runs_agai
         await until(lambda: engine.fleet.rows[row].phase == "ready")
         twice = await engine.run_command(ResumeRow(row))
         assert twice == CommandOutcome(good=False, sentence="agent 'api' has not ended (phase: ready)")
-        gone = await engine.run_command(EndRow(row, remove=True))
+        gone = await engine.run_command(StopAgentTerminal(row, remove=True))
         assert gone == CommandOutcome(good=True, sentence="agent 'api' is removed")
         assert not engine.fleet.rows
-        said = [one.text for one in (await engine.run_command(ReadEvents())).lines if one.what is EventTopic.ROW]
+        said = [one.text for one in (await engine.run_command(ReadEventLog())).lines if one.what is EventTopic.ROW]
         assert [ended.sentence, again.sentence, twice.sentence, gone.sentence] == [
             text for text in said if text in {ended.sentence, again.sentence, twice.sentence, gone.sentence}
         ]
@@ -229,7 +229,9 @@ async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_
         assert not late.good
         assert "nothing was typed" in late.sentence
         lines = [
-            (one.text, one.good) for one in (await engine.run_command(ReadEvents())).lines if one.what is EventTopic.ROW
+            (one.text, one.good)
+            for one in (await engine.run_command(ReadEventLog())).lines
+            if one.what is EventTopic.ROW
         ]
         assert (f"in the first dashboard: {done.sentence}", True) in lines
         assert (f"in the first dashboard: {other.sentence}", False) in lines
@@ -252,10 +254,10 @@ async def test_row_commands_when_nothing_is_hosted_here_then_they_say_why(comm_h
     project(comm_home)
     async with Engine(CommHome(str(comm_home)), os.environ, read_only_reason="it only looks") as engine:
         assert (await engine.run_command(CreateRow("", "/"))).sentence == "it only looks; nothing was started"
-        for command in (EndRow("a", remove=True), ResumeRow("a"), AnswerDialog("a", "1", ())):
+        for command in (StopAgentTerminal("a", remove=True), ResumeRow("a"), AnswerDialog("a", "1", ())):
             assert (await engine.run_command(command)).sentence == "it only looks; nothing was changed"
         assert (await engine.run_command(GetResumeCommand("a"))).fault == "it only looks"
-        assert (await engine.run_command(ReadDialog("a"))).fault == "it only looks"
+        assert (await engine.run_command(ReadTerminalDialog("a"))).fault == "it only looks"
 
 
 async def test_folders_when_a_path_is_begun_then_those_that_fit_are_brought(comm_home: Path) -> None:

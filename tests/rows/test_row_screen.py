@@ -13,7 +13,7 @@ from textual import events
 
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
-from sot_tui.fleet.state import terminal_list_key
+from sot_tui.fleet.state import make_agent_key_for_terminal
 from tests.screens.real import Opened, joined, put
 
 if TYPE_CHECKING:
@@ -69,16 +69,16 @@ class Rowed(NamedTuple):
 
     def shows(self, words: str) -> bool:
         """Tell whether the terminal shows some words."""
-        return words in self.view.text
+        return words in self.view.visible_text
 
     async def until_shown(self, words: str) -> None:
         await self.opened.until(lambda: self.shows(words), words)
 
     async def until_line(self, key: str) -> None:
-        await self.opened.until(lambda: self.opened.lines.selected == key, f"its line is {key}")
+        await self.opened.until(lambda: self.opened.lines.selected_key == key, f"its line is {key}")
 
     async def until_listed(self, key: str) -> None:
-        await self.opened.until(lambda: key in self.opened.lines.keys, f"{key} has a line")
+        await self.opened.until(lambda: key in self.opened.lines.line_keys, f"{key} has a line")
 
     async def type(self, *keys: str) -> None:
         await self.opened.pilot.press(*keys)
@@ -102,10 +102,10 @@ async def rowed(
     async with joined(comm_home, size) as opened:
         await opened.until(lambda: opened.engine.rows is not None, "the rows")
         assert opened.engine.rows is not None
-        row = await opened.engine.rows.create(NewTerminalSpec("api", str(project), command=command))
+        row = await opened.engine.rows.create_terminal(NewTerminalSpec("api", str(project), command=command))
         assert isinstance(row, Row), row
-        await opened.until(lambda: terminal_list_key(row.id) in opened.lines.keys, "its line")
-        opened.nav.go_to(terminal_list_key(row.id))
+        await opened.until(lambda: make_agent_key_for_terminal(row.id) in opened.lines.line_keys, "its line")
+        opened.nav.go_to(make_agent_key_for_terminal(row.id))
         await opened.pilot.pause()
         if key:
             await opened.pilot.press(key)
@@ -147,7 +147,7 @@ async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that
 async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH) as one:
         await one.until_shown("$")
-        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, terminal_list_key(one.row.id))):
+        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_agent_key_for_terminal(one.row.id))):
             put(comm_home, api_box=said)
             await one.until_line(key)
             await one.type(*"echo ", *key[:3], "minus", "x", "enter")
@@ -159,10 +159,10 @@ async def test_selection_when_a_session_joins_in_its_row_or_leaves_then_it_goes_
     put(comm_home, anna={}, zoe={})
     async with rowed(comm_home, *BASH, key="") as one:
         lines = one.opened.lines
-        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, terminal_list_key(one.row.id))):
+        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_agent_key_for_terminal(one.row.id))):
             put(comm_home, api_box=said)
             await one.until_listed(key)
-            assert lines.selected == key
+            assert lines.selected_key == key
 
 
 async def test_keys_when_typed_then_each_reaches_the_agent_but_the_one_that_leaves(comm_home: Path) -> None:
@@ -241,7 +241,7 @@ async def test_search_when_the_one_before_was_cancelled_as_it_scrolled_then_the_
             await asyncio.sleep(0)
         searching.cancel()
         await one.view.search("line 123")
-        assert "line 123" in one.view.text
+        assert "line 123" in one.view.visible_text
 
 
 async def test_mark_when_dragged_then_it_is_copied_without_the_blanks_behind_it(comm_home: Path) -> None:
@@ -267,7 +267,7 @@ async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_
         await one.type("f12", "a")  # the leave key ends the pause in which typing goes nowhere
         await one.opened.until(lambda: "read x; exit 3" in one.opened.screen_text(), "the command")
         await one.type("escape")
-        assert isinstance(await one.opened.engine.rows.resume(one.row.id), Row)
+        assert isinstance(await one.opened.engine.rows.restart_agent(one.row.id), Row)
         await one.opened.until(lambda: one.view.snapshot is not None, "it lives again")
         await one.type("enter")
         await one.opened.until(lambda: one.opened.nav.is_typing_into_agent_terminal, "it takes the keys")
@@ -282,7 +282,7 @@ async def test_size_when_two_look_then_it_is_that_of_who_types(comm_home: Path) 
         await one.opened.until(lambda: one.agent_size == (60, 10), "the size of the other")
         await one.type("x")
         await one.opened.until(lambda: one.agent_size[0] == one.view.size.width, "its own size again")
-        assert (await other.status()).sized_by.endswith(f"(window {os.getpid()})")
+        assert (await other.fetch_terminal_status()).sized_by.endswith(f"(window {os.getpid()})")
         await other.close()
 
 
@@ -339,7 +339,7 @@ async def test_program_when_it_is_a_textual_one_then_its_buttons_are_clicked_and
         await one.opened.until(lambda: one.agent_size == (view.size.width, view.size.height), "its size")
         await one.type(*"abc")
         await one.until_shown("abc")
-        line = next(at for at, text in enumerate(view.text.split("\n")) if "press me" in text)
-        column = view.text.split("\n")[line].index("press me")
+        line = next(at for at, text in enumerate(view.visible_text.split("\n")) if "press me" in text)
+        column = view.visible_text.split("\n")[line].index("press me")
         await one.opened.pilot.click(view, offset=(column + 2, line))
         await one.until_shown("pressed abc")

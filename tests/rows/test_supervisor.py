@@ -43,7 +43,7 @@ async def made(
     name: str = "",
     task: str = "",
 ) -> Row:
-    row = await rows.create(NewTerminalSpec(label, str(project), command=command, agent_name=name, task=task))
+    row = await rows.create_terminal(NewTerminalSpec(label, str(project), command=command, agent_name=name, task=task))
     assert isinstance(row, Row), row
     await until(lambda: now(rows, label).phase is TerminalPhase.READY)
     return now(rows, label)
@@ -70,7 +70,7 @@ async def shows(rows: RowManager, row: Row, words: str) -> None:
 
 
 def now(rows: RowManager, key: str = "api") -> Row:
-    row = rows.find(key)
+    row = rows.find_terminal(key)
     assert row is not None
     return row
 
@@ -92,7 +92,7 @@ async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires
         row = await made(rows, project, name="api-box", task="say hi")
         assert row.phase is TerminalPhase.READY
         assert row.id.startswith("ws-api-")
-        assert rows.find("api") == row == rows.find(row.id)
+        assert rows.find_terminal("api") == row == rows.find_terminal(row.id)
         await shows(rows, row, "up")
         (capsule,) = capsules(row)
         words = Path(f"/proc/{capsule}/cmdline").read_bytes().split(b"\0")
@@ -174,7 +174,7 @@ async def test_create_when_something_speaks_against_it_then_nothing_changes(
         }
         files = sorted(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*"))
         for wanted, refusal in cases.items():
-            said = await rows.create(wanted)
+            said = await rows.create_terminal(wanted)
             assert isinstance(said, TerminalRequestRefused), wanted
             assert said.code == refusal.code
             if refusal.sentence:
@@ -190,7 +190,7 @@ async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(supervi
     broken.write_text("#!/no/such/interpreter\n")
     broken.chmod(0o755)
     async with supervised() as rows:
-        said = await rows.create(NewTerminalSpec("api", str(project), command=(str(broken),)))
+        said = await rows.create_terminal(NewTerminalSpec("api", str(project), command=(str(broken),)))
         assert isinstance(said, TerminalRequestRefused)
         assert said.code == "capsule_spawn_failed"
         assert said.sentence.startswith("capsule workspace could not be started: ")
@@ -213,7 +213,7 @@ async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_g
             "far": {"host": "mac", "workspace_id": row.id},
         }
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
-        gone = await rows.destroy("api")
+        gone = await rows.stop_and_remove_terminal("api")
         assert isinstance(gone, TerminalRemoved)
         assert gone.row.id == row.id
         left = json.loads((comm_home / "registry.json").read_text())["agents"]
@@ -221,7 +221,9 @@ async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_g
         assert capsules(row) == []
         assert rows.list_rows() == ()
         assert list(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*.toml")) == []
-        assert await rows.destroy("api") == TerminalRequestRefused("unknown_workspace", "unknown workspace: api")
+        assert await rows.stop_and_remove_terminal("api") == TerminalRequestRefused(
+            "unknown_workspace", "unknown workspace: api"
+        )
 
 
 async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_why(
@@ -233,14 +235,14 @@ async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_w
         row = await made(rows, project)
         (draft,) = (f"{path}/run.json.draft" for path in Path(folder_of(row), "voyages").iterdir())
         os.mkdir(draft)
-        refused = await rows.destroy("api")
+        refused = await rows.stop_and_remove_terminal("api")
         assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
         assert refused.sentence.endswith("does not end: its end is not on disk yet: Is a directory")
         assert now(rows).phase is TerminalPhase.ENDING
         os.rmdir(draft)
         await until(lambda: capsules(row) == [])
-        assert isinstance(await rows.destroy("api"), TerminalRemoved)
+        assert isinstance(await rows.stop_and_remove_terminal("api"), TerminalRemoved)
 
 
 async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(supervised: Supervised, project: Path) -> None:
@@ -250,11 +252,11 @@ async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(supervi
         lock = Path(folder_of(row), "supervisor.lock")
         lock.unlink()
         lock.mkdir()
-        refused = await rows.destroy("api")
+        refused = await rows.stop_and_remove_terminal("api")
         assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
         assert refused.sentence.endswith("whether its terminal process runs is not known: Is a directory")
-        assert rows.find("api") is not None
+        assert rows.find_terminal("api") is not None
 
 
 async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Supervised, project: Path) -> None:
@@ -262,7 +264,7 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Su
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"), name="api-box")
         await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
-        ended = rows.find("api")
+        ended = rows.find_terminal("api")
         assert ended is not None
         assert ended.ended == "it exited with 3"
         assert rows.find_row_id_by_handle("api-box") == ""
@@ -272,7 +274,7 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Su
         assert refused == TerminalRequestRefused(
             "capsule_not_ready", "capsule row not ready (phase: ended_no_respawn)", (("phase", "ended_no_respawn"),)
         )
-        again = await rows.resume("api")
+        again = await rows.restart_agent("api")
         assert isinstance(again, Row)
         assert again.ended == ""
         await runs_anew(rows, row.run)
@@ -292,7 +294,7 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(supervised:
             assert not [words for words in rows.said if "has ended" in words]  # type: ignore[attr-defined]  # as above
     async with supervised() as rows:
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
-        assert isinstance(await rows.resume("api"), Row)
+        assert isinstance(await rows.restart_agent("api"), Row)
         await runs_anew(rows, row.run)
         await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
@@ -332,7 +334,7 @@ async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was
         await shows(rows, row, "got before")
         (capsule,) = capsules(row)
     async with supervised() as rows:
-        again = rows.find("api")
+        again = rows.find_terminal("api")
         assert again is not None
         assert (again.phase, again.run, capsules(row)) == (TerminalPhase.READY, row.run, [capsule])
         assert "got before" in await text(rows, again)
@@ -377,7 +379,7 @@ async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_
     for capsule in capsules(row):
         os.kill(capsule, signal.SIGKILL)
     async with supervised() as rows:
-        again = rows.find("api")
+        again = rows.find_terminal("api")
         assert again is not None
         assert again.phase is TerminalPhase.READY
         assert again.run != row.run
@@ -391,7 +393,7 @@ async def test_run_when_it_ended_while_no_daemon_ran_then_is_not_started_again(
     os.kill(agent_of(capsules(row)[0]), signal.SIGTERM)
     await until(lambda: capsules(row) == [])
     async with supervised() as rows:
-        again = rows.find("api")
+        again = rows.find_terminal("api")
         assert again is not None
         assert (again.phase, again.ended, again.run) == (TerminalPhase.ENDED, "it was ended by signal 15", row.run)
 
@@ -442,7 +444,7 @@ async def test_end_when_the_agent_has_outlived_its_capsule_then_it_is_over_once_
         await shows(rows, row, "up")
         agent = await orphaned(rows, row)
         assert lives(agent)
-        said = await (rows.stop_agent("api", "for the test") if how == "end" else rows.destroy("api"))
+        said = await (rows.stop_agent("api", "for the test") if how == "end" else rows.stop_and_remove_terminal("api"))
         assert not lives(agent)
         assert not isinstance(said, TerminalRequestRefused), said
     async with supervised() as rows:
@@ -454,7 +456,7 @@ async def test_end_when_the_agent_has_outlived_its_capsule_then_it_is_over_once_
 def outlived_by(row: Row, pid: int) -> str:
     """Make a process the agent of a row's run, kill the capsule, and return what is said of a process that stays."""
     path = Path(folder_of(row), "voyages", row.run, "run.json")
-    said = {"agent": pid, "agent_start": SystemProcessInfo().start_time(pid)}
+    said = {"agent": pid, "agent_start": SystemProcessInfo().read_process_start_time(pid)}
     path.write_text(json.dumps(json.loads(path.read_text()) | said))
     os.kill(capsules(row)[0], signal.SIGKILL)
     return f"the agent of its last run (pid {pid}) does not end"
@@ -476,7 +478,7 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
         why = outlived_by(row, other.pid)
         for asked, words in (
             (rows.stop_agent("api", "for the test"), f"agent 'api' has not ended: {why}"),
-            (rows.destroy("api"), f"capsule workspace could not be safely deleted: {why}"),
+            (rows.stop_and_remove_terminal("api"), f"capsule workspace could not be safely deleted: {why}"),
         ):
             assert await asked == TerminalRequestRefused("capsule_end_not_reached", words)
             assert now(rows).phase not in FINAL_PHASES, "its handle is free, and its agent lives"
@@ -521,9 +523,9 @@ async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_
         row = await made(rows, project)
     assert capsules(row)
     async with supervised(begins=False) as rows:
-        await rows.load()
+        await rows.load_saved_terminals()
         assert (now(rows).phase, now(rows).run) == (TerminalPhase.STOPPED, "")
-        said = await (rows.stop_agent("api", "for the test") if how == "end" else rows.destroy("api"))
+        said = await (rows.stop_agent("api", "for the test") if how == "end" else rows.stop_and_remove_terminal("api"))
         assert not isinstance(said, TerminalRequestRefused), said
         assert capsules(row) == []
         await rows.start_monitoring()
@@ -551,14 +553,14 @@ async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(supervised
     pointer = Path(folder_of(row)) / "drawer.voyage"
     pointer.write_text("01890a5d-ac96-774b-bcce-b302099a8057\n")
     async with supervised() as rows:
-        again = rows.find("api")
+        again = rows.find_terminal("api")
         assert again is not None
         assert again.phase is TerminalPhase.FOREIGN
         assert capsules(row) == []
-        refused = await rows.destroy("api")
+        refused = await rows.stop_and_remove_terminal("api")
         assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
-        assert rows.find("api") is not None
+        assert rows.find_terminal("api") is not None
 
 
 async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(supervised: Supervised, project: Path) -> None:
@@ -568,7 +570,7 @@ async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(supervised
     pointer = Path(folder_of(row)) / "drawer.voyage"
     pointer.write_bytes(b"\xff\xff")
     async with supervised() as rows:
-        again = rows.find("api")
+        again = rows.find_terminal("api")
         assert again is not None
         assert again.phase is TerminalPhase.UNREACHABLE
         assert capsules(row) == []
@@ -599,17 +601,17 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
     two.mkdir()
     async with supervised() as rows:
         first, second = await made(rows, project, name="h"), await made(rows, two, label="two")
-        assert await rows.declare_handle(first.id, "h") is None
+        assert await rows.assign_mail_address(first.id, "h") is None
         assert rows.find_row_id_by_handle("h") == first.id
-        assert await rows.declare_handle(second.id, "h") is None
+        assert await rows.assign_mail_address(second.id, "h") is None
         assert rows.find_row_id_by_handle("h") == second.id
-        lost = rows.find(first.id)
+        lost = rows.find_terminal(first.id)
         assert lost is not None
-        assert rows.row_handle(lost) == ""
-        assert await rows.declare_handle("ws-no", "h") == TerminalRequestRefused(
+        assert rows.get_mail_address(lost) == ""
+        assert await rows.assign_mail_address("ws-no", "h") == TerminalRequestRefused(
             "unknown_workspace", 'unknown workspace: "ws-no"'
         )
-        assert await rows.declare_handle(first.id, "a/b") == TerminalRequestRefused(
+        assert await rows.assign_mail_address(first.id, "a/b") == TerminalRequestRefused(
             "bad_handle", 'invalid handle: "a/b"'
         )
     async with supervised() as rows:

@@ -60,8 +60,8 @@ async def live() -> CapsuleClient:
 async def test_viewer_when_the_row_runs_then_it_is_its_capsules_own_terminal(row: CapsuleRow) -> None:
     row.up("sh", "-c", "echo up; exec cat").shows("up")
     lane = await live()
-    assert (await lane.status()).row == str(row.folder)
-    assert "".join(cell.data for cell in (await lane.snapshot()).screen.rows[0]).startswith("up")
+    assert (await lane.fetch_terminal_status()).row == str(row.folder)
+    assert "".join(cell.data for cell in (await lane.fetch_screen_snapshot()).screen.rows[0]).startswith("up")
     await lane.close()
 
 

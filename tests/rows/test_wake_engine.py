@@ -52,7 +52,9 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         assert engine.rows is not None
-        row = await engine.rows.create(NewTerminalSpec("api", str(project), agent="claude", agent_name="api-box"))
+        row = await engine.rows.create_terminal(
+            NewTerminalSpec("api", str(project), agent="claude", agent_name="api-box")
+        )
         assert isinstance(row, Row), row
         path = comm_home / "registry.json"
         book = json.loads(path.read_text())
@@ -66,7 +68,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
         page = await engine.run_command(ReadInbox("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES]
 
-        lane = engine.rows.capsule_client(row.id)
+        lane = engine.rows.get_capsule_client(row.id)
         assert lane is not None
         await until(lambda: engine.fleet.get_mail("api-box").unread == 0)
         assert not await lane.send_keys([KeyPress("x")])

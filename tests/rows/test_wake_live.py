@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.registry_json import Registry
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.fleet.values import WakeFailure
+    from sot_tui.fleet.values import MailNoticeFailure
     from tests.rows.supervised import Supervised
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
@@ -55,7 +55,7 @@ class Awake:
     def __init__(self, home: CommHome, rows: RowManager, base: Path) -> None:
         self.home, self.rows, self.base = home, rows, base
         self.hint = asyncio.Event()
-        self.why: Mapping[str, WakeFailure] = {}
+        self.why: Mapping[str, MailNoticeFailure] = {}
         self.told: list[str] = []
         self.pool = GrowingThreadPool("wake", 4)
         self.filed: dict[str, int] = {}
@@ -65,7 +65,7 @@ class Awake:
     def daemon(self) -> WakeService:
         """Return the wake of a daemon that has just begun."""
 
-        def seen(why: Mapping[str, WakeFailure]) -> None:
+        def seen(why: Mapping[str, MailNoticeFailure]) -> None:
             self.why = why
 
         return WakeService(
@@ -96,12 +96,12 @@ class Awake:
         folder = self.base / name
         folder.mkdir()
         os.mkfifo(folder / "orders")
-        made = await self.rows.create(NewTerminalSpec(name, str(folder), agent=agent, agent_name=name))
+        made = await self.rows.create_terminal(NewTerminalSpec(name, str(folder), agent=agent, agent_name=name))
         assert isinstance(made, Row), made
         self.edit(name, host="box", workspace_id=made.id, last_seen=format_timestamp(time.time()), status="idle")
-        await until(lambda: (now := self.rows.find(name)) is not None and now.phase is TerminalPhase.READY)
+        await until(lambda: (now := self.rows.find_terminal(name)) is not None and now.phase is TerminalPhase.READY)
         await self.draws(made)
-        found = self.rows.find(name)
+        found = self.rows.find_terminal(name)
         assert found is not None
         return found
 
@@ -118,7 +118,7 @@ class Awake:
     def edit(self, handle: str, **entry: object) -> None:
         def change(book: Registry) -> bool:
             kept = {**(book.entry(handle) or {}), **entry}
-            book.agents[handle] = {name: value for name, value in kept.items() if value is not None}
+            book.entries_by_handle[handle] = {name: value for name, value in kept.items() if value is not None}
             return True
 
         assert not isinstance(
@@ -154,7 +154,7 @@ class Awake:
         (Path(row.root) / "orders").write_text(words + "\n")
 
     async def press(self, row: Row, text: str) -> None:
-        lane = self.rows.capsule_client(row.id)
+        lane = self.rows.get_capsule_client(row.id)
         assert lane is not None
         for char in text:
             assert not await lane.send_keys([KeyPress("u", ctrl=True) if char == "\x15" else KeyPress(char)])
@@ -174,7 +174,7 @@ async def _awake(supervised: Supervised, comm_home: Path, tmp_path: Path) -> Asy
     base.mkdir()
     async with supervised(environ={"PATH": f"{programs}:{os.environ['PATH']}"}) as rows:
         home = CommHome(str(comm_home))
-        mounts.record_lock_manager(home, named_hub=False)
+        mounts.write_lock_manager_file_if_hub(home, named_hub=False)
         made = Awake(home, rows, base)
         try:
             yield made
@@ -299,7 +299,7 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
     slot = Path(awake.home.path) / "self" / f"box__{second.id}.txt"
     slot.write_text("alpha\n")
     await awake.rows.read_running_agent_handles()
-    assert awake.rows.row_handle(second) == "alpha"
+    assert awake.rows.get_mail_address(second) == "alpha"
     awake.begin()
     awake.mail("alpha")
     await until(lambda: awake.why.get("alpha"))
@@ -363,7 +363,7 @@ async def test_daemon_when_it_restarts_then_read_mail_wakes_nobody_and_new_mail_
 
 
 async def _disturb(awake: Awake, row: Row, what: str) -> None:
-    lane = awake.rows.capsule_client(row.id)
+    lane = awake.rows.get_capsule_client(row.id)
     assert lane is not None
     match what:
         case "draft":

@@ -12,12 +12,12 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import ProcessRecord
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.lock_files import LockFileState
-from sot_tui.comm.lock_inspection import ReclaimMarker, ReclaimMarkers
+from sot_tui.comm.lock_inspection import ReclaimMarker, RegistryLockReclaimMarkers
 from sot_tui.engine.client import (
     IN_PROCESS,
-    AllLockStates,
     BranchSuggestions,
     BroadcastResult,
+    ClearStaleRegistryLock,
     Command,
     CommandOutcome,
     CreateRow,
@@ -38,11 +38,11 @@ from sot_tui.engine.client import (
     MailSearchResult,
     MessageKind,
     MessagePage,
-    ReadDialog,
-    ReadEvents,
+    ReadDialogInEnlargedTerminal,
+    ReadEventLog,
     ReadInbox,
-    ReadWholeDialog,
-    RecoverLock,
+    ReadTerminalDialog,
+    RegistryAndInboxLockStates,
     ResumeCommandLine,
     SavedDraft,
     SavedDraftList,
@@ -58,19 +58,19 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import HANDLERS
 from sot_tui.engine.history import commands as history_commands
 from sot_tui.engine.history.service import HistoryService
-from sot_tui.engine.machines.caller_environments import CallerEnvironments
+from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.maintenance import machine_setup
-from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLocks, LockProcess
+from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.values import (
     Agent,
     Fleet,
-    LockPhase,
-    LockState,
-    Mail,
+    InboxSummary,
     MailCountStatus,
+    RegistryLockPhase,
+    RegistryLockState,
+    RegistryReadResult,
     RegistryReadStatus,
-    RegistryState,
     RowSnapshot,
     State,
 )
@@ -81,9 +81,9 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 NOW = 1_780_000_000.0
 """The moment of every picture."""
-FREE = LockState(LockPhase.FREE)
-DEAD = LockState(
-    LockPhase.HELD,
+FREE = RegistryLockState(RegistryLockPhase.FREE)
+DEAD = RegistryLockState(
+    RegistryLockPhase.HELD,
     record="box:2f1c9d0e4b7a4c0f:5b1c7a52-9a51-4d0e-8a43-7d5a7c7f0a11:4026531836:4121:88231",
     holder="box pid 4121 start 88231",
     age_s=12.0,
@@ -117,9 +117,9 @@ def agents(entries: dict[str, dict[str, object]]) -> MappingProxyType[str, Agent
     return MappingProxyType({handle: parse_agent(handle, said) for handle, said in sorted(entries.items())})
 
 
-def counted(unread: int, oldest: float = 300) -> Mail:
+def counted(unread: int, oldest: float = 300) -> InboxSummary:
     """Return a count of unread mail."""
-    return Mail(MailCountStatus.COUNTED, unread, format_timestamp(NOW - oldest) if unread else "")
+    return InboxSummary(MailCountStatus.COUNTED, unread, format_timestamp(NOW - oldest) if unread else "")
 
 
 ENTRIES: dict[str, dict[str, object]] = {
@@ -170,7 +170,7 @@ def fleet(**changes: object) -> Fleet:
                 "operator-box": counted(2, 240),
             }
         ),
-        registry=RegistryState(RegistryReadStatus.PRESENT, NOW, version=1),
+        registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=1),
         lock=FREE,
     )
     return plain._replace(**changes)  # type: ignore[arg-type]  # a test names fields
@@ -241,7 +241,7 @@ def letter(
     return InboxMessage(line, kind, sender, to, repo, text, at, read, inbox, mark, len(text), opened)
 
 
-MARKERS = ReclaimMarkers(
+MARKERS = RegistryLockReclaimMarkers(
     (
         ReclaimMarker(
             "/home/me/.sot-comm/.registry.lock.reclaim.box.2f1c.5b1c.4026531836.4121.88231",
@@ -254,13 +254,15 @@ MARKERS = ReclaimMarkers(
     3,
 )
 """The reclaim of a dead holder's lock, which died too."""
-INBOXES = InboxLocks(
+INBOXES = InboxLockScan(
     (
-        InboxLockHolders("Backend-box", (LockProcess(812, writes=True, start="5512", name="python3"),), (), 97.0),
+        InboxLockHolders(
+            "Backend-box", (ProcessUsingInboxLock(812, writes=True, start="5512", name="python3"),), (), 97.0
+        ),
         InboxLockHolders(
             "Docs-box",
-            (LockProcess(4402, writes=False, start="90411", name="sot-tui"),),
-            (LockProcess(4410, writes=True, start="90500", name="sot-tui"),),
+            (ProcessUsingInboxLock(4402, writes=False, start="90411", name="sot-tui"),),
+            (ProcessUsingInboxLock(4410, writes=True, start="90500", name="sot-tui"),),
             99.6,
         ),
     ),
@@ -311,13 +313,15 @@ class FakeClient:
         self.answers: dict[type, object] = {
             ReadInbox: MessagePage("operator-box", letters(), 4),
             SendMessage: CommandOutcome(good=True, sentence="filed -> @Docs-box"),
-            RecoverLock: LockRecoveryResult(LockRecoveryStatus.CLEARED, "cleared registry lock, held by box pid 4121"),
+            ClearStaleRegistryLock: LockRecoveryResult(
+                LockRecoveryStatus.CLEARED, "cleared registry lock, held by box pid 4121"
+            ),
             LoadDrafts: SavedDraftList(),
             SearchMail: MailSearchResult(tuple(reversed(letters()))),
             ListBranches: BranchSuggestions("main", ("v2", "main", "origin/main", "origin/v2")),
             ListFolders: FolderSuggestions(RECENT, RECENT, ("default", "work")),
-            ReadDialog: DIALOG,
-            ReadWholeDialog: DIALOG,
+            ReadTerminalDialog: DIALOG,
+            ReadDialogInEnlargedTerminal: DIALOG,
             GetResumeCommand: ResumeCommandLine(
                 "/home/me/.local/bin/claude --model opus --permission-mode plan --resume 1a2b3c4d"
             ),
@@ -327,7 +331,7 @@ class FakeClient:
         self._history: HistoryService | None = None
         self.kept: dict[str, SavedDraft] = {}
         self.viewers: dict[str, TerminalViewer | TerminalUnavailable] = {}
-        self.locks = AllLockStates(shown.lock, MARKERS, INBOXES)
+        self.locks = RegistryAndInboxLockStates(shown.lock, MARKERS, INBOXES)
         self._listeners: list[Callable[[], None]] = []
 
     def now(self) -> float:
@@ -343,7 +347,7 @@ class FakeClient:
             return cast("T", self.fleet.lock)
         if isinstance(command, InspectAllLocks):
             return cast("T", replace(self.locks, registry=self.fleet.lock))
-        if isinstance(command, ReadEvents):
+        if isinstance(command, ReadEventLog):
             return cast(
                 "T", EventLogPage(tuple(line for line in HAPPENINGS if line.number > command.after), EVENTS_FILE)
             )
@@ -374,7 +378,7 @@ class FakeClient:
             core=self,
             origin=IN_PROCESS,
             history=self._history,
-            callers=CallerEnvironments(home, os.environ, threads),
+            callers=CallerEnvironmentResolver(home, os.environ, threads),
         )
         return await HANDLERS[type(command)].run(cast("Any", context), command)
 

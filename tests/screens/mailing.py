@@ -64,12 +64,12 @@ def index(opened: Opened) -> LineList:
 def listed(opened: Opened) -> list[str]:
     """Return the lines of the index that are in sight, as they are painted."""
     lines = index(opened)
-    count = min(len(lines.keys), lines.size.height)
+    count = min(len(lines.line_keys), lines.size.height)
     return [lines.render_line(y).text.rstrip() for y in range(count)]
 
 
 def body(opened: Opened) -> str:
-    return opened.app.screen.query_one("#letter-text", TextViewer).wrapped_text
+    return opened.app.screen.query_one("#letter-text", TextViewer).text_wrapped_so_far
 
 
 def writing(opened: Opened) -> TextArea:

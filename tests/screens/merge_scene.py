@@ -3,17 +3,17 @@
 from itertools import product
 
 from sot_tui.engine.client import (
-    ConfirmedMergeDetails,
-    MergeDescription,
-    MergeOutput,
+    MergeOutputTail,
     MergePreview,
     MergePreviews,
     MergeUndoPreview,
-    PlanMerges,
+    MergeVariantPreview,
     PlanMergeUndo,
+    PreviewMerges,
     ReadMergeOutput,
+    UserConfirmedMergePlan,
 )
-from sot_tui.fleet.merges import MergeProgress, MergeState
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from tests.screens.list.scenes import Scene
 
 WORK = {
@@ -45,7 +45,7 @@ def describe(name, method, clean, commits):
         ("Ends", f"shop/{name}" * removes),
         ("Removes" if removes else "Keeps", f"Branch wt/{name} and /src/shop-wt-{name}"),
     ]
-    return MergeDescription(
+    return MergeVariantPreview(
         method, clean, commits, f"{method.capitalize()} wt/{name} into main", tuple(fact for fact in facts if fact[1]),
         removes_worktree=removes, blocker=f"wt/{name} conflicts with main" * conflicts, has_conflicts=conflicts,
     )  # fmt: skip
@@ -57,7 +57,7 @@ def preview(key):
     choices = product(("merge", "squash", "rebase"), (True, False), {False, bool(leftovers)})
     return MergePreview(
         key, f"shop/{name}", folder,
-        ConfirmedMergeDetails(key, name, folder, "/src/shop", f"wt/{name}", "1" * 40, "main", uncommitted=leftovers),
+        UserConfirmedMergePlan(key, name, folder, "/src/shop", f"wt/{name}", "1" * 40, "main", uncommitted=leftovers),
         descriptions=tuple(describe(name, *choice) for choice in choices), default_method="merge",
         commit_message="Update notes.md", branches=("main", "release/2.4", "wt/tax"), can_open_pull_request=True,
     )  # fmt: skip
@@ -69,10 +69,10 @@ class MergeScene(Scene):
             return MergePreviews(tuple(map(preview, command.agents)))
 
         async def read_output(command):
-            return MergeOutput(FAILING, PROMPT) if command.id == "ledger" else MergeOutput(PASSING)
+            return MergeOutputTail(FAILING, PROMPT) if command.id == "ledger" else MergeOutputTail(PASSING)
 
         super().__init__({f"shop-wt-{name}": f"+ {text}" for name, text in WORK.items()})
-        self.answers |= {PlanMerges: plan, ReadMergeOutput: read_output}
+        self.answers |= {PreviewMerges: plan, ReadMergeOutput: read_output}
         self.answers[PlanMergeUndo] = MergeUndoPreview(fault="There is no merge to undo")
 
     def show_running_queue(self, now):
@@ -84,7 +84,7 @@ class MergeScene(Scene):
             "tax": (MergeState.WAITING, "", 190),
         }
         merges = {
-            name: MergeProgress(
+            name: MergeQueueEntry(
                 name, f"row:shop-wt-{name}", f"shop/{name}", f"wt/{name}", "main", "/src/shop", "batch", state, text,
                 now - age, has_fix_prompt=state is MergeState.FAILED,
             )

@@ -21,8 +21,8 @@ from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import LAST_SEEN_SECS, TICK_SECS, Engine
 from sot_tui.screens.actions import format_key
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.show import SafeText
+from sot_tui.screens.list.nav import AgentListScreen
+from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.pilot import render_screen_lines
@@ -70,9 +70,9 @@ class Opened(NamedTuple):
         return self.engine.fleet
 
     @property
-    def nav(self) -> NavScreen:
+    def nav(self) -> AgentListScreen:
         screen = self.app.screen_stack[0]
-        assert isinstance(screen, NavScreen)
+        assert isinstance(screen, AgentListScreen)
         return screen
 
     @property
@@ -81,7 +81,7 @@ class Opened(NamedTuple):
 
     def says(self, selector: str) -> str:
         """Return what a piece of the screen says; empty when it is not displayed."""
-        words = self.app.screen.query_one(selector, SafeText)
+        words = self.app.screen.query_one(selector, SanitizedTextWidget)
         return str(words.content) if words.display else ""
 
     def screen_text(self) -> str:
@@ -90,7 +90,7 @@ class Opened(NamedTuple):
 
     def line_of(self, handle: str) -> str:
         """Return the line of a handle as it is painted."""
-        y = self.lines.visible_row_for_key(handle)
+        y = self.lines.get_visible_row_of_line_key(handle)
         return self.lines.render_line(y).text
 
     async def until(self, fact: Callable[[], object], what: str = "") -> None:
@@ -110,11 +110,11 @@ class Opened(NamedTuple):
     async def click_in(self, lines: LineList, key: str, x: int = 10, times: int = 1) -> None:
         """Click a line, once it has stood where it stands for as long as a hand needs."""
         await self.until(lambda: is_still(lines), "the lines rest")
-        await self.pilot.click(lines, offset=(x, lines.visible_row_for_key(key)), times=times)
+        await self.pilot.click(lines, offset=(x, lines.get_visible_row_of_line_key(key)), times=times)
 
     async def click_key(self, label: str) -> None:
         """Click a key of the key line, by its label."""
-        line = self.app.screen.query_one("#keys", SafeText)
+        line = self.app.screen.query_one("#keys", SanitizedTextWidget)
         at = f"{line.content}  ".index(f" {label}  ")
         await self.pilot.click(line, offset=(at + 2, 0))
 
@@ -191,10 +191,10 @@ def put(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
         for name, said in entries.items():
             handle = name.replace("_", "-")
             if said is None:
-                book.agents.pop(handle, None)
+                book.entries_by_handle.pop(handle, None)
             else:
                 plain: dict[str, object] = {"host": HOST, "workspace_id": "", "last_seen": now, "status_at": now}
-                book.agents[handle] = plain | dict(said)
+                book.entries_by_handle[handle] = plain | dict(said)
         return True
 
     written = registry.update_registry(home, change, RegistryLockTimeout.RULED)

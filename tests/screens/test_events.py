@@ -19,12 +19,12 @@ async def open_events(opened: Opened) -> LineList:
     await opened.pilot.press("e")
     await opened.until(lambda: isinstance(opened.app.screen, EventsScreen), "the events")
     lines = opened.app.screen.query_one("#events", LineList)
-    await opened.until(lambda: lines.keys, "its lines")
+    await opened.until(lambda: lines.line_keys, "its lines")
     return lines
 
 
 def painted(lines: LineList) -> list[str]:
-    return [lines.render_line(y).text.rstrip() for y in range(len(lines.keys))]
+    return [lines.render_line(y).text.rstrip() for y in range(len(lines.line_keys))]
 
 
 async def test_events_when_opened_then_tell_what_was_done_and_where_it_is_kept(comm_home: Path) -> None:
@@ -54,14 +54,14 @@ async def test_events_when_something_happens_then_it_appears_and_who_reads_highe
     async with joined(comm_home) as opened:
         lines = await open_events(opened)
         await opened.engine.run_command(SendMessage("nobody", "x"))
-        await opened.until(lambda: len(lines.keys) == 3, "it came by itself")
+        await opened.until(lambda: len(lines.line_keys) == 3, "it came by itself")
         assert "! " in painted(lines)[2]
         assert "FAILED -> @nobody" in painted(lines)[2]
-        assert lines.selected == "3", "the newest line is followed"
+        assert lines.selected_key == "3", "the newest line is followed"
         await opened.pilot.press("k")
         await opened.engine.run_command(SendMessage("nobody", "x"))
-        await opened.until(lambda: len(lines.keys) == 4)
-        assert lines.selected == "2"
+        await opened.until(lambda: len(lines.line_keys) == 4)
+        assert lines.selected_key == "2"
 
 
 async def test_duty_when_it_fails_then_each_try_and_the_mending_stand_in_the_events(comm_home: Path) -> None:
@@ -85,13 +85,13 @@ async def test_events_when_filtered_then_show_what_fits_and_esc_steps_back_one_a
         await opened.engine.run_command(SendMessage("nobody", "x"))
         lines = await open_events(opened)
         await opened.pilot.press("slash", *"kind:mail")
-        await opened.until(lambda: list(lines.keys) == ["3"])
+        await opened.until(lambda: list(lines.line_keys) == ["3"])
         assert "1 of 3 · esc shows all" in opened.screen_text()
         await opened.pilot.press("enter", "y")
         assert opened.app.clipboard.startswith("FAILED -> @nobody")
         await opened.pilot.press("escape")
-        await opened.until(lambda: len(lines.keys) == 3, "every line again")
+        await opened.until(lambda: len(lines.line_keys) == 3, "every line again")
         await opened.pilot.press("slash", *"!joined", "space", *"!kind:mail", "enter")
-        await opened.until(lambda: list(lines.keys) == ["1"])
+        await opened.until(lambda: list(lines.line_keys) == ["1"])
         await opened.pilot.press("escape", "escape")
         await opened.until(lambda: opened.app.screen is opened.nav)

@@ -9,14 +9,14 @@ import threading
 import pytest
 from textual.drivers._writer_thread import MAX_QUEUED_WRITES, WriterThread
 
-from sot_tui.screens.terminal_driver import TerminalOutput
+from sot_tui.screens.terminal_driver import UnbufferedTerminalWriter
 
 
 @pytest.mark.parametrize("lines", [1, 3 * MAX_QUEUED_WRITES])
 def test_write_when_the_terminal_is_gone_then_goes_on(lines: int) -> None:
     """A dashboard whose window was closed once waited for ever, with the engine in it, and no signal ended it."""
     ours, theirs = pty.openpty()
-    thread = WriterThread(TerminalOutput(theirs, "utf-8", lambda: None))
+    thread = WriterThread(UnbufferedTerminalWriter(theirs, "utf-8", lambda: None))
     thread.start()
     os.close(ours)
 

@@ -30,17 +30,17 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.values import (
     Fleet,
-    LockCleared,
-    LockPhase,
-    LockState,
-    Mail,
+    InboxSummary,
     MailCountStatus,
+    RegistryLockPhase,
+    RegistryLockRemoval,
+    RegistryLockState,
+    RegistryReadResult,
     RegistryReadStatus,
-    RegistryState,
     ServiceFailure,
 )
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.messages.mail_search import MailSearchScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import NOW, FakeClient, agents, entry, fleet
@@ -73,7 +73,7 @@ def hostile_fleet() -> Fleet:
         )
         entries[f"{at:02d}-plain"] = entry(at=8, state="working", summary=text, floor=text)
     entries["operator-box"] = entry(at=None)
-    mail = {handle: Mail(MailCountStatus.FAULT, words=HOSTILE[3]) for handle in entries}
+    mail = {handle: InboxSummary(MailCountStatus.FAULT, words=HOSTILE[3]) for handle in entries}
     return fleet(agents=agents(entries), mail=MappingProxyType(mail))
 
 
@@ -93,7 +93,7 @@ async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: i
     app = SotApp(client)
     async with app.run_test(size=(width, 90 if width == 80 else 50)) as pilot:
         await pilot.pause()
-        assert isinstance(app.screen, NavScreen)
+        assert isinstance(app.screen, AgentListScreen)
         for _ in HOSTILE:
             await pilot.press("j")
             painted(pilot)
@@ -151,7 +151,7 @@ async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_a
         await pilot.pause()
         painted(pilot)
         assert isinstance(app.screen, MailSearchScreen)
-        assert app.screen.query_one("#index", LineList).keys
+        assert app.screen.query_one("#index", LineList).line_keys
 
 
 @TEXTS
@@ -167,7 +167,7 @@ async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) ->
         await pilot.press("u")
         await pilot.pause()
         painted(pilot)
-        assert len(app.screen.query_one("#index", LineList).keys) == 2
+        assert len(app.screen.query_one("#index", LineList).line_keys) == 2
         for key in ("j", "delete"):
             await pilot.press(key)
             await pilot.pause()
@@ -184,8 +184,8 @@ async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) ->
 @TEXTS
 async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
     """Banners, dialog and message line quote records, paths and faults."""
-    lock = LockState(
-        LockPhase.HELD,
+    lock = RegistryLockState(
+        RegistryLockPhase.HELD,
         record=text,
         holder=text,
         age_s=9,
@@ -200,7 +200,7 @@ async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str)
             lock=lock,
             home=text,
             host=text,
-            registry=RegistryState(RegistryReadStatus.UNREADABLE, NOW - 9, why=text, version=text),
+            registry=RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW - 9, why=text, version=text),
             faults=(ServiceFailure(text, text, NOW),),
         )
     )
@@ -218,7 +218,7 @@ async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str)
         client.show(client.fleet._replace(lock=lock._replace(dead=False)))
         await pilot.pause()
         painted(pilot)
-        client.show(fleet(lock_cleared=LockCleared(text, text, NOW)))
+        client.show(fleet(lock_cleared=RegistryLockRemoval(text, text, NOW)))
         await pilot.press("escape", "escape")
         painted(pilot)
         await pilot.press("question_mark")

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.comm.lock_inspection import ReclaimMarkers
-from sot_tui.engine.client import AllLockStates
-from sot_tui.fleet.proc_locks import InboxLocks
-from sot_tui.fleet.values import EngineRole, LockCleared
+from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
+from sot_tui.engine.client import RegistryAndInboxLockStates
+from sot_tui.fleet.proc_locks import InboxLockScan
+from sot_tui.fleet.values import EngineRole, RegistryLockRemoval
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen
@@ -41,7 +41,7 @@ async def open_locks(opened: Opened) -> LineList:
     await opened.pilot.press("l")
     await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "the locks")
     lines = opened.app.screen.query_one("#locks", LineList)
-    await opened.until(lambda: lines.keys, "the first look")
+    await opened.until(lambda: lines.line_keys, "the first look")
     return lines
 
 
@@ -54,7 +54,7 @@ async def test_locks_when_nothing_is_held_then_says_so(comm_home: Path) -> None:
     async with joined(comm_home) as opened:
         lines = await open_locks(opened)
         await opened.until(lambda: "● address book nobody" in flat(opened))
-        assert list(lines.keys) == ["registry"]
+        assert list(lines.line_keys) == ["registry"]
         assert "No inbox is locked" in flat(opened)
         await opened.pilot.press("enter")
         await opened.until(lambda: "The address book is not locked" in flat(opened))
@@ -73,12 +73,12 @@ async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_i
         assert holder.says() == "held"
         lockers.append(waiter := await asyncio.to_thread(Locker, path, _READER))
         lines = await open_locks(opened)
-        await opened.until(lambda: "inbox anna" in lines.keys, "the next look finds it")
+        await opened.until(lambda: "inbox anna" in lines.line_keys, "the next look finds it")
         assert f"inbox of anna pid {holder.pid} python" in flat(opened)
         await opened.until(lambda: f"pid {waiter.pid}" in flat(opened), "the waiter")
         await opened.pilot.press("j")
-        assert lines.selected == "inbox anna"
-        start = opened.home.procs.start_time(holder.pid)
+        assert lines.selected_key == "inbox anna"
+        start = opened.home.procs.read_process_start_time(holder.pid)
         for words in (
             f"start {start}, as a writer",
             "at least",
@@ -90,8 +90,8 @@ async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_i
         await opened.until(lambda: "An inbox lock needs no clearing" in flat(opened), "nothing here clears it")
         holder.close()
         waiter.close()
-        await opened.until(lambda: list(lines.keys) == ["registry"], "it is free, and says so without a key")
-        assert lines.selected == "registry"
+        await opened.until(lambda: list(lines.line_keys) == ["registry"], "it is free, and says so without a key")
+        assert lines.selected_key == "registry"
 
 
 async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_from_here(comm_home: Path) -> None:
@@ -122,7 +122,7 @@ async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(co
         marker = comm_home / f".registry.lock.reclaim.{record.replace(':', '.')}"
         marker.write_text("far:m2:b2:1:4242:77\n")
         lines = await open_locks(opened)
-        await opened.until(lambda: "marker 0" in lines.keys)
+        await opened.until(lambda: "marker 0" in lines.line_keys)
         assert "└ clearing marker" in flat(opened)
         assert "made by far pid 4242" in flat(opened)
         await opened.click_in(lines, "marker 0")
@@ -139,33 +139,35 @@ async def test_line_when_double_clicked_then_opens_the_dialog_of_the_registry_lo
         kill(await asyncio.to_thread(hold_lock, home))
         lines = await open_locks(opened)
         await opened.until(lambda: opened.fleet.lock.dead)
-        await opened.click_in(lines, lines.keys[0], times=2)
+        await opened.click_in(lines, lines.line_keys[0], times=2)
         await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog))
 
 
 NOT_KNOWN = [
     pytest.param(
-        InboxLocks(unknown="this system does not tell who holds a file lock"),
+        InboxLockScan(unknown="this system does not tell who holds a file lock"),
         0,
         "Cannot tell who holds inbox locks: this system does not tell who holds a file lock",
         id="another-system",
     ),
     pytest.param(
-        InboxLocks(unseen="this folder is on nfs4: a lock that another machine holds is not shown"),
+        InboxLockScan(unseen="this folder is on nfs4: a lock that another machine holds is not shown"),
         0,
         "No inbox is locked, as far as this machine can see this folder is on nfs4: a lock that another machine",
         id="another-machine",
     ),
-    pytest.param(InboxLocks(), None, "Old clearing markers could not be counted", id="markers-that-cannot-be-listed"),
+    pytest.param(
+        InboxLockScan(), None, "Old clearing markers could not be counted", id="markers-that-cannot-be-listed"
+    ),
 ]
 
 
 @pytest.mark.parametrize(("inboxes", "others", "words"), NOT_KNOWN)
 async def test_locks_when_something_is_not_known_then_that_is_said(
-    inboxes: InboxLocks, others: int | None, words: str
+    inboxes: InboxLockScan, others: int | None, words: str
 ) -> None:
     client = FakeClient(fleet())
-    client.locks = AllLockStates(FREE, ReclaimMarkers((), others), inboxes)
+    client.locks = RegistryAndInboxLockStates(FREE, RegistryLockReclaimMarkers((), others), inboxes)
     app = SotApp(client)
     async with app.run_test(size=(140, 30)) as pilot:
         await pilot.press("l")
@@ -184,7 +186,7 @@ async def test_banner_when_a_lock_is_stuck_then_one_line_has_the_key_and_later_w
             ({"lock": DEAD, "stance": EngineRole.READ_ONLY}, "lost. ^r details"),
             ({"lock": ALIEN}, "on laptop. Nothing"),
             ({"lock": ALIEN._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
-            ({"lock_cleared": LockCleared("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
+            ({"lock_cleared": RegistryLockRemoval("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
         ):
             opened.engine.show(plain._replace(**changes))
             await opened.until(lambda words=words: words in opened.screen_text().split("\n")[1], words)

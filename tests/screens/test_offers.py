@@ -8,9 +8,9 @@ import pytest
 from textual.widgets import Input
 
 from sot_tui.engine.client import LoadDrafts, SavedDraft, SavedDraftList
-from sot_tui.fleet.values import EngineRole, LockState
+from sot_tui.fleet.values import EngineRole, RegistryLockState
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.show import SafeText
+from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import ALIEN, DEAD, FakeClient, fleet, with_rows
 
@@ -21,11 +21,11 @@ SIZE = (200, 40)
 
 
 def offered(pilot: Pilot[None]) -> str:
-    return str(pilot.app.screen.query_one("#keys", SafeText).content)
+    return str(pilot.app.screen.query_one("#keys", SanitizedTextWidget).content)
 
 
 def says(pilot: Pilot[None], selector: str) -> str:
-    return str(pilot.app.screen.query_one(selector, SafeText).content)
+    return str(pilot.app.screen.query_one(selector, SanitizedTextWidget).content)
 
 
 @pytest.mark.parametrize("stance", [EngineRole.READ_ONLY, EngineRole.VIEWER])
@@ -72,7 +72,7 @@ async def test_keys_when_the_window_is_small_then_those_of_the_selected_line_com
 
 
 @pytest.mark.parametrize(("lock", "can"), [(DEAD, True), (ALIEN, False)])
-async def test_locks_when_no_death_is_proved_then_recover_is_not_offered(lock: LockState, can: bool) -> None:
+async def test_locks_when_no_death_is_proved_then_recover_is_not_offered(lock: RegistryLockState, can: bool) -> None:
     app = SotApp(FakeClient(fleet(lock=lock)))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("l")
@@ -155,7 +155,7 @@ async def test_filter_when_it_fits_nobody_then_says_so_and_what_it_takes() -> No
         await pilot.pause()
         await pilot.press("slash", *"zzz")
         await pilot.pause()
-        empty = app.screen.query_one("#known", SafeText)
+        empty = app.screen.query_one("#known", SanitizedTextWidget)
         assert empty.display
         assert "Nothing matches" in str(empty.content)
         assert "state:idle" in str(empty.content)

@@ -6,11 +6,11 @@ import asyncio
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import CreateRow, EndRow
+from sot_tui.engine.client import CreateRow, StopAgentTerminal
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.status.attention import sorted_agent_keys
-from sot_tui.fleet.values import EngineRole, LockPhase
+from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.list import wording
@@ -41,7 +41,7 @@ async def other_window(path: Path) -> AsyncIterator[Opened]:
 async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_recovers(comm_home: Path) -> None:
     home = put(comm_home, asks=BLOCKED, ready=DONE)
     async with other_window(comm_home) as opened:
-        await opened.until(lambda: "ready" in opened.lines.keys, "the fleet")
+        await opened.until(lambda: "ready" in opened.lines.line_keys, "the fleet")
         assert not opened.says("#stance-banner")
         await opened.click_line("ready")
         await opened.until(lambda: "done" not in entry(home, "ready"), "a click clears a done")
@@ -71,7 +71,7 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = Opened(home, engine_at(home), app, pilot)
-                await opened.until(lambda: "ready" in opened.lines.keys, "the fleet")
+                await opened.until(lambda: "ready" in opened.lines.line_keys, "the fleet")
                 banners = []  # the first one stands for a moment only
                 second.subscribe_to_changes(
                     lambda: banners.append(wording.format_read_only_or_away_banner(second.fleet).plain)
@@ -98,8 +98,8 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = Opened(home, engine_at(home), app, pilot)
-                key = rules.terminal_list_key(done.row)
-                await opened.until(lambda: key in opened.lines.keys, "the row")
+                key = rules.make_agent_key_for_terminal(done.row)
+                await opened.until(lambda: key in opened.lines.line_keys, "the row")
                 opened.nav.go_to(key)
                 seen: list[tuple[bool, str]] = []
 
@@ -110,13 +110,15 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                 unheard = second.subscribe_to_changes(look)
                 await first.close()
                 await opened.until(lambda: getattr(second._transport, "rows", None), "it hosts")
-                await opened.until(lambda: second._transport.rows.has_started, "it has looked at its rows")
-                await opened.until(lambda: second.fleet.lock.phase is LockPhase.FREE, "it has looked")
+                await opened.until(
+                    lambda: second._transport.rows.has_finished_startup_checks, "it has looked at its rows"
+                )
+                await opened.until(lambda: second.fleet.lock.phase is RegistryLockPhase.FREE, "it has looked")
                 unheard()
-                assert (await second.run_command(EndRow(done.row, remove=False))).good
+                assert (await second.run_command(StopAgentTerminal(done.row, remove=False))).good
                 await opened.until(
                     lambda: rules.describe_how_program_ended(second.fleet.rows[done.row]), "the row's end"
                 )
                 assert set(seen) == {(True, "")}
-                assert opened.lines.selected == key
+                assert opened.lines.selected_key == key
                 assert app.window_state.last_outcome is None

@@ -2,11 +2,18 @@
 
 import pytest
 
-from sot_tui.comm.lock_inspection import ReclaimMarkers
-from sot_tui.engine.client import AllLockStates
-from sot_tui.fleet.proc_locks import InboxLocks
-from sot_tui.fleet.status.attention import make_snooze
-from sot_tui.fleet.values import EngineRole, Fleet, LockCleared, RegistryReadStatus, RegistryState, ServiceFailure
+from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
+from sot_tui.engine.client import RegistryAndInboxLockStates
+from sot_tui.fleet.proc_locks import InboxLockScan
+from sot_tui.fleet.status.attention import capture_state_for_snooze
+from sot_tui.fleet.values import (
+    EngineRole,
+    Fleet,
+    RegistryLockRemoval,
+    RegistryReadResult,
+    RegistryReadStatus,
+    ServiceFailure,
+)
 from tests.screens.fleets import ALIEN, DEAD, ENTRIES, FREE, NOW, agents, counted, fleet
 from tests.screens.pictures import check_when, opened, states
 from tests.screens.pilot import render_screen_lines
@@ -15,11 +22,11 @@ pytestmark = pytest.mark.usefixtures("one_time_zone")
 
 ME = "operator-box"
 PLAIN, LOCKED, FAR = fleet(), fleet(lock=DEAD), fleet(lock=ALIEN)
-CLEARED = fleet(lock_cleared=LockCleared(DEAD.record, "another process (box pid 4390)", NOW))
-BROKEN = RegistryState(
+CLEARED = fleet(lock_cleared=RegistryLockRemoval(DEAD.record, "another process (box pid 4390)", NOW))
+BROKEN = RegistryReadResult(
     RegistryReadStatus.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents"
 )
-GONE = RegistryState(
+GONE = RegistryReadResult(
     RegistryReadStatus.UNREADABLE, None, True, "there is no message folder at /home/me/.sot-comm", no_home=True
 )
 READ_ONLY = fleet(stance=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
@@ -30,9 +37,9 @@ STATES = {
     "loading": ("S", "", Fleet(home="/home/me/.sot-comm", host="box")),
     "empty": ("S", "", fleet(agents=agents({ME: ENTRIES[ME]}), mail={ME: counted(0)})),
     "filtered": ("M", "slash w o r k", PLAIN),
-    "snoozed": ("S", "", fleet(aside={"MyRepo-box": make_snooze(PLAIN, PLAIN.agents["MyRepo-box"])})),
+    "snoozed": ("S", "", fleet(aside={"MyRepo-box": capture_state_for_snooze(PLAIN, PLAIN.agents["MyRepo-box"])})),
     "unreadable": ("SM", "", fleet(registry=BROKEN)),
-    "other-version": ("S", "", fleet(registry=RegistryState(RegistryReadStatus.PRESENT, NOW, version=2))),
+    "other-version": ("S", "", fleet(registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=2))),
     "fault": ("S", "", fleet(faults=(ServiceFailure("watch", "No such file or directory; next try in 0.5 s", NOW),))),
     "read-only": ("S", "c", READ_ONLY),
     "no-home": ("M", "", READ_ONLY._replace(agents={}, mail={}, registry=GONE)),
@@ -61,7 +68,7 @@ STATES = {
 def held(client):
     if client.fleet.lock is FREE:
         unseen = "this folder is on nfs4: a lock that another machine holds is not shown"
-        client.locks = AllLockStates(FREE, ReclaimMarkers(), InboxLocks(unseen=unseen))
+        client.locks = RegistryAndInboxLockStates(FREE, RegistryLockReclaimMarkers(), InboxLockScan(unseen=unseen))
 
 
 @states(STATES)

@@ -29,7 +29,7 @@ def follow_settings(opened):
 async def save(opened, path, text):
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
-    await opened.app.settings.apply_changes()
+    await opened.app.settings.apply_changed_settings()
 
 
 async def test_key_when_rebound_then_the_new_one_acts_and_is_named_and_the_old_one_is_free(comm_home, path):

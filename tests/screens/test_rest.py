@@ -23,25 +23,25 @@ def worked_out(monkeypatch):
 def test_list_when_only_time_passes_then_it_is_true_each_second_and_seldom_worked_out(worked_out):
     client, built = FakeClient(fleet()), 0
     desk = WindowState(client)
-    first = desk.overview
+    first = desk.agents_on_this_machine
     for second in (*range(700), 3, 4, 5, 6, 9000):
         client.moment = NOW + second
         client.fleet = client.fleet._replace(registry=client.fleet.registry._replace(read_at=client.moment))
         worked_out.clear()
-        cached = desk.overview
+        cached = desk.agents_on_this_machine
         built += len(worked_out)
-        assert cached == overview.build_overview(client.fleet, desk.marks, client.moment), second
-    assert desk.overview != first
+        assert cached == overview.build_agent_list_snapshot(client.fleet, desk.marks, client.moment), second
+    assert desk.agents_on_this_machine != first
     assert built < 100 * len(first.entries)
 
 
 def test_list_when_one_agent_changes_then_only_its_entry_is_built_again(worked_out):
     desk = WindowState(FakeClient(fleet()))
-    assert len(desk.overview.entries) == len(worked_out) > 1
+    assert len(desk.agents_on_this_machine.entries) == len(worked_out) > 1
     worked_out.clear()
     changed = desk.fleet.agents["Notes-box"]._replace(summary="new")
     desk.client.fleet = desk.fleet._replace(agents={**desk.fleet.agents, "Notes-box": changed})
-    assert desk.overview.entries["Notes-box"].agent == changed
+    assert desk.agents_on_this_machine.entries["Notes-box"].agent == changed
     assert worked_out == ["Notes-box"]
 
 
@@ -50,21 +50,21 @@ UNUSED_FIELDS = {"registry", "lock", "git", "revision", "events"}
 
 def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
     desk = WindowState(FakeClient(fleet()))
-    before = desk.overview
+    before = desk.agents_on_this_machine
     desk.client.fleet = desk.fleet._replace(**{field: object() for field in UNUSED_FIELDS})
-    assert desk.overview is before
-    assert overview.build_overview(desk.fleet, desk.marks, desk.now()) == before
+    assert desk.agents_on_this_machine is before
+    assert overview.build_agent_list_snapshot(desk.fleet, desk.marks, desk.now()) == before
 
 
 def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(worked_out):
     per_agent = {"agents", "mail", "links", "rows", "sessions"}  # tests/properties/test_overview_cache.py has these
     for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS:
         desk = WindowState(FakeClient(fleet()))
-        count, value = len(desk.overview.entries), getattr(desk.fleet, field)
+        count, value = len(desk.agents_on_this_machine.entries), getattr(desk.fleet, field)
         worked_out.clear()
         changed = value + type(value)(1) if isinstance(value, str | float | int) else None if value else []
         desk.client.fleet = desk.fleet._replace(**{field: {"x": PromptQueue()} if field == "queues" else changed})
-        assert len(desk.overview.entries) == len(worked_out) == count, field
+        assert len(desk.agents_on_this_machine.entries) == len(worked_out) == count, field
 
 
 @pytest.mark.parametrize("ends_by", ["keys are done", "time is up"])
@@ -72,9 +72,9 @@ async def test_update_when_keys_come_first_then_requests_wait_and_run_once(monke
     now, keys, updates = [0.0], ["j"], asyncio.Queue()
     monkeypatch.setattr(key_queue, "monotonic", lambda: now[0])
     update = key_queue.PostponableUpdate(lambda: updates.put_nowait(1), lambda: bool(keys))
-    update.request()
+    update.schedule_update()
     now[0] += key_queue.MAX_POSTPONE_SECS / 2
-    update.request()
+    update.schedule_update()
     assert updates.empty()
     if ends_by == "keys are done":
         keys.clear()

@@ -8,9 +8,9 @@ import pytest
 from textual._styles_cache import StylesCache
 from textual.strip import Strip
 
-from sot_tui.fleet.values import RegistryReadStatus, RegistryState
+from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import ALIEN, DEAD, NOW, FakeClient, fleet, with_rows
@@ -21,14 +21,14 @@ from tests.screens.real import Opened
 @pytest.mark.parametrize("size", [(45, 16), (60, 16), (80, 16), (99, 20), (140, 16)])
 async def test_nav_when_the_window_is_low_then_its_list_and_its_keys_are_in_sight(size: tuple[int, int]) -> None:
     """A handle at least, and no scrollbar that takes from the columns, whatever banners there are."""
-    unread = RegistryState(
+    unread = RegistryReadResult(
         RegistryReadStatus.UNREADABLE, NOW - 40, why="it is not one JSON document with an object .agents"
     )
     app = SotApp(FakeClient(fleet(registry=unread, lock=ALIEN)))
     async with app.run_test(size=size) as pilot:
         await pilot.pause()
         nav = app.screen
-        assert isinstance(nav, NavScreen)
+        assert isinstance(nav, AgentListScreen)
         lines = nav.query_one("#fleet", LineList)
         assert nav.size.width == size[0]
         assert lines.size.height >= 1
@@ -52,7 +52,7 @@ async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -
             assert isinstance(app.screen, InboxScreen)
             await pilot.press("escape")
             await pilot.pause()
-            assert isinstance(app.screen, NavScreen)
+            assert isinstance(app.screen, AgentListScreen)
             found.append(painted())
         assert found[-1] < found[0] + 5, found
 

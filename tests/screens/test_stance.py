@@ -49,8 +49,8 @@ async def test_dashboard_when_read_only_then_says_so_and_shows_the_fleet_live(co
         assert "Read-only" in opened.says("#top")
         assert "1 needs you" in opened.says("#top")
         put(comm_home, ready=DONE)
-        await opened.until(lambda: "ready" in opened.lines.keys)
-        assert "operator-box" not in opened.lines.keys
+        await opened.until(lambda: "ready" in opened.lines.line_keys)
+        assert "operator-box" not in opened.lines.line_keys
 
 
 async def test_click_on_done_when_read_only_then_clears_nothing_and_says_why(comm_home: Path) -> None:
@@ -59,7 +59,7 @@ async def test_click_on_done_when_read_only_then_clears_nothing_and_says_why(com
         await opened.click_line("ready")
         await opened.until(lambda: opened.says("#message") == f"{WHY}; nothing was written")
         assert entry(home, "ready")["done"] is True
-        assert opened.lines.selected == "ready"
+        assert opened.lines.selected_key == "ready"
 
 
 async def test_looking_action_when_read_only_then_works(comm_home: Path) -> None:
@@ -98,7 +98,7 @@ async def test_comm_home_when_it_is_missing_and_nothing_may_be_made_then_is_said
         assert "Nobody needs you" not in opened.says("#top")
         assert not comm_home.exists()
         put(comm_home, asks=BLOCKED)
-        await opened.until(lambda: "asks" in opened.lines.keys, "it is there now")
+        await opened.until(lambda: "asks" in opened.lines.line_keys, "it is there now")
         assert not opened.says("#registry-banner")
 
 
@@ -112,7 +112,7 @@ async def test_second_dashboard_when_the_first_ends_then_takes_over_before_the_p
             pid = os.getpid()
             why = f"the dashboard of pid {pid} hosts; this one is read-only until it ends"
             assert opened.says("#stance-banner") == why
-            await opened.until(lambda: "operator-box" in opened.lines.keys, "what the first one writes is seen")
+            await opened.until(lambda: "operator-box" in opened.lines.line_keys, "what the first one writes is seen")
             opened.nav.select("ready")
             await opened.pilot.press("d")
             await opened.until(lambda: opened.says("#message") == why)
@@ -131,7 +131,7 @@ async def test_mail_of_the_person_when_another_dashboard_hosts_then_is_peeked_at
     """The operator's mail is polled by one dashboard only: by the other one no cursor moves."""
     home = put(comm_home, ready=DONE)
     async with engine(comm_home), looking(comm_home) as opened:
-        await opened.until(lambda: "operator-box" in opened.lines.keys)
+        await opened.until(lambda: "operator-box" in opened.lines.line_keys)
         line = frames.encode_frame("ready", "operator-box", "r", "hello there", format_timestamp(home.clock.now()))
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         await opened.until(lambda: opened.fleet.get_mail("operator-box").unread == 1)

@@ -29,7 +29,7 @@ async def open_events(opened: Opened) -> LineList:
     await opened.pilot.press("e")
     await until_on(opened, EventsScreen)
     lines = opened.app.screen.query_one("#events", LineList)
-    await opened.until(lambda: list(lines.keys) == ["1", "2", "3"])
+    await opened.until(lambda: list(lines.line_keys) == ["1", "2", "3"])
     return lines
 
 
@@ -41,7 +41,7 @@ async def test_line_when_selected_then_its_whole_text_is_below_and_can_be_copied
         for row, key, words in ((1, "k", "joined as @operator-box"), (0, "g", "started, watching"), (2, "G", FAILED)):
             await (opened.pilot.press(key) if way == "keys" else opened.click_in(lines, str(row + 1)))
             await opened.until(lambda words=words: words in opened.says("#events-detail"))  # type: ignore[misc]
-            assert lines.selected == str(row + 1)
+            assert lines.selected_key == str(row + 1)
         await opened.act(way, "y", "copy")
         await opened.until(lambda: opened.app.clipboard.startswith(FAILED))
         assert opened.says("#message") == "Copied the line (if your terminal allows it)"
@@ -57,24 +57,24 @@ async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_lea
         await opened.act(way, "slash", "filter")
         assert isinstance(opened.app.focused, Input)
         await opened.pilot.press(*"kind:mail")
-        await opened.until(lambda: list(lines.keys) == ["3"])
+        await opened.until(lambda: list(lines.line_keys) == ["3"])
         assert "1 of 3" in opened.says("#filter-count")
         if way == "keys":
             await opened.pilot.press("enter", "escape")
         else:
             await opened.click_in(lines, "3")
-            assert list(lines.keys) == ["3"], "a click on a line leaves the filter standing"
+            assert list(lines.line_keys) == ["3"], "a click on a line leaves the filter standing"
             await opened.pilot.click("#filter-count")
-        await opened.until(lambda: list(lines.keys) == ["1", "2", "3"])
+        await opened.until(lambda: list(lines.line_keys) == ["1", "2", "3"])
         await opened.act(way, "slash", "filter")
         await opened.pilot.press(*"nothing has this")
-        await opened.until(lambda: not lines.keys)
+        await opened.until(lambda: not lines.line_keys)
         await opened.pilot.press("enter")
         if way == "keys":  # the key line offers no copy where no line is
             await opened.pilot.press("y")
             await opened.until(lambda: opened.says("#message") == "No line is selected")
         await opened.act(way, "escape", "back")
-        await opened.until(lambda: len(lines.keys) == 3, "one step at a time")
+        await opened.until(lambda: len(lines.line_keys) == 3, "one step at a time")
         await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
@@ -87,9 +87,9 @@ async def test_wheel_when_turned_over_the_log_then_the_log_alone_scrolls(comm_ho
         await opened.pilot.press("e")
         await until_on(opened, EventsScreen)
         lines = opened.app.screen.query_one("#events", LineList)
-        await opened.until(lambda: len(lines.keys) == 22 and lines.scroll_offset.y > 0)
-        selected, at = lines.selected, lines.scroll_offset.y
+        await opened.until(lambda: len(lines.line_keys) == 22 and lines.scroll_offset.y > 0)
+        selected, at = lines.selected_key, lines.scroll_offset.y
         await opened.pilot._post_mouse_events([MouseScrollUp], "#events", offset=(5, 2))
         await opened.until(lambda: lines.scroll_offset.y < at)
-        assert lines.selected == selected
+        assert lines.selected_key == selected
         assert opened.app.screen.scroll_offset.y == 0

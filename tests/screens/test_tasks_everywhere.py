@@ -94,7 +94,7 @@ async def test_palette_when_a_handle_is_chosen_then_it_is_selected_in_the_nav(co
         await opened.act(way, "ctrl+p")
         await choose(opened, way, "@bb")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        await opened.until(lambda: opened.lines.selected == "bb")
+        await opened.until(lambda: opened.lines.selected_key == "bb")
         assert entry(home, "bb")["done"] is True, "to go there is no view"
 
 
@@ -131,7 +131,7 @@ async def looking(path: Path) -> AsyncIterator[Opened]:
         app = SotApp(engine)
         async with app.run_test(size=ROOMY) as pilot:
             opened = Opened(CommHome(str(path)), engine, app, pilot)
-            await opened.until(lambda: "ready" in opened.lines.keys, "a first look")
+            await opened.until(lambda: "ready" in opened.lines.line_keys, "a first look")
             yield opened
 
 
@@ -179,7 +179,7 @@ async def test_mail_when_only_looking_then_is_a_look_and_its_writing_keys_are_re
         else:
             await opened.click_line("ready", times=2)
         await until_on(opened, InboxScreen)
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         assert "they stay unread" in opened.says("#mail-title")
         for key, label in (("r", "reply"), ("c", "new message"), ("b", "to all"), ("o", "editor")):
             opened.app.window_state.last_outcome = None

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Button
 
-from sot_tui.engine.client import InspectAllLocks, ReadEvents
+from sot_tui.engine.client import InspectAllLocks, ReadEventLog
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen
@@ -75,7 +75,7 @@ async def test_lock_of_a_dead_holder_when_recovered_then_is_gone_and_the_next_wr
         assert re.match(rf"cleared registry lock {re.escape(home.lock_path)}, held by .*pid {pid}", said), said
         assert not (comm_home / ".registry.lock").exists()
         put(comm_home, bob=IDLE)
-        await opened.until(lambda: "bob" in opened.lines.keys)
+        await opened.until(lambda: "bob" in opened.lines.line_keys)
         await opened.until(lambda: "cleared by you" in opened.says("#lock-banner"))
 
 
@@ -87,7 +87,7 @@ async def test_lock_of_a_dead_holder_when_a_write_of_ours_clears_it_then_the_eve
         await opened.pilot.press("d")
         await opened.until(lambda: not (comm_home / ".registry.lock").exists(), "the write of the view clears it")
         await opened.until(lambda: "cleared by sot-tui" in opened.says("#lock-banner"))
-        events = await opened.engine.run_command(ReadEvents())
+        events = await opened.engine.run_command(ReadEventLog())
         told = [line.text for line in events.lines if "was cleared by" in line.text]
         assert len(told) == 1
         assert re.fullmatch(rf"the registry lock of \S+ pid {pid} was cleared by our own write \(clear done\)", told[0])
@@ -143,7 +143,7 @@ async def test_locks_when_the_dead_holders_is_chosen_then_recover_is_reached_and
         await until_on(opened, LockRecoveryDialog)
         await (opened.pilot.press("ctrl+r") if way == "keys" else opened.pilot.click("#recover-go"))
         await until_on(opened, LocksScreen)
-        await opened.until(lambda: "nobody" in opened.screen_text() and list(lines.keys) == ["registry"])
+        await opened.until(lambda: "nobody" in opened.screen_text() and list(lines.line_keys) == ["registry"])
         assert not (comm_home / ".registry.lock").exists()
         assert "clear lock" not in opened.says("#keys"), "what can do nothing is not offered"
         await opened.pilot.press("ctrl+r")

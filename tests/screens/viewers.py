@@ -34,11 +34,11 @@ class FakeViewer:
         self._changed: list[Callable[[], None]] = []
         self.copy: Callable[[str], None] = lambda _: None
 
-    async def status(self) -> CapsuleStatus:
+    async def fetch_terminal_status(self) -> CapsuleStatus:
         said: dict[str, object] = dict.fromkeys(CapsuleStatus.__slots__, "")
         return CapsuleStatus(**{**said, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other part is read
 
-    async def snapshot(self) -> TerminalSnapshot:
+    async def fetch_screen_snapshot(self) -> TerminalSnapshot:
         return TerminalSnapshot(self.terminal.snapshot(0.0), "ready", self.lag, False)
 
     async def read_scrollback(self, start: int, count: int) -> ScrollbackPage:
@@ -48,7 +48,7 @@ class FakeViewer:
         end = min(begin + count, self.terminal.history_length)
         rows, wrapped = (
             self.terminal.get_history_rows(begin, end),
-            self.terminal.count_wrapped_cells_per_history_row(begin, end),
+            self.terminal.list_history_row_wrap_widths(begin, end),
         )
         return ScrollbackPage(first, total, max(start, first), tuple(rows), tuple(wrapped))
 

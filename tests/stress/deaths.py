@@ -28,7 +28,7 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWritten, update_registry_while_locked
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry_while_locked
 from sot_tui.comm.registry_lock import LockNotAcquired, acquire_registry_lock, release_registry_lock
 from tests.faults.disks import Counting, Step
 
@@ -94,7 +94,7 @@ def write(path: str, name: str, wait: RegistryLockTimeout, disk: Disk, last: Cal
     home = CommHome(path, disk, JumpingWall())
 
     def adds(found: Registry) -> bool:
-        found.agents[name] = {}
+        found.entries_by_handle[name] = {}
         return True
 
     held = acquire_registry_lock(home, wait)
@@ -108,7 +108,7 @@ def write(path: str, name: str, wait: RegistryLockTimeout, disk: Disk, last: Cal
             last()
         stamp(path, "out", name)
     release_registry_lock(home, held)
-    return "" if isinstance(written, RegistryWritten) else written.message
+    return "" if isinstance(written, RegistryWriteSucceeded) else written.message
 
 
 def holds(path: str, name: str, step: int, *, since: str = "lock.recorded", frozen: bool = False) -> None:

@@ -92,7 +92,7 @@ if __name__ == "__main__":
     elif kind == "poller":
         poller(words[0], words[1], words[2], words[3:])
     elif kind == "record":
-        mounts.record_lock_manager(CommHome(words[0], procs=Machine()), named_hub=True)
+        mounts.write_lock_manager_file_if_hub(CommHome(words[0], procs=Machine()), named_hub=True)
     else:
         outcome = routes.send_message(CommHome(words[0], procs=Machine()), "w99", "stress", words[1], words[2])
         sys.stdout.write(f"{outcome.message}|{outcome.note}")

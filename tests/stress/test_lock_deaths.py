@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.base.process_proof import ProcessRecord, SystemProcessInfo, current_process_record
+from sot_tui.base.process_proof import ProcessRecord, SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
 from tests.actors import NAMESPACE, Actor, make_reclaimable_home
@@ -131,7 +131,7 @@ def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> N
             assert not answer["written"]
             assert f": {why}" in answer["said"]
         refused = writer.asks(do="clear")
-        assert refused["cleared"] == "LockNotCleared"
+        assert refused["cleared"] == "RegistryLockNotCleared"
         assert why in refused["said"]
     assert (file_version(home.lock_path), home.disk.read(home.lock_path)) == stood
     assert "x" not in json.loads(home.disk.read(home.registry_path))["agents"]
@@ -190,7 +190,7 @@ def test_holder_when_one_of_two_counts_from_another_boot_then_it_is_never_forced
         check_untouched(home, "it is running", of_writer)
 
 
-MINE = current_process_record(SystemProcessInfo(), fresh_reads=True)
+MINE = build_record_for_this_process(SystemProcessInfo(), fresh_reads=True)
 
 
 @pytest.mark.parametrize(
@@ -215,6 +215,6 @@ def test_holder_when_it_cannot_be_proved_dead_from_here_then_it_is_never_forced(
         record = record._replace(pid=str(os.getpid()))  # this process, wherever the test runs
     home = make_reclaimable_home(tmp_path)
     with open(home.lock_path, "w", encoding="ascii") as file:
-        file.write(record.lock_file_line)
+        file.write(record.serialized_lock_file_line)
     check_untouched(home, why)
     assert inspect_lock(home).state is LockFileState.HELD

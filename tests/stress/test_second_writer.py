@@ -23,7 +23,7 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import frames, inbox, mounts
-from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWritten, update_registry
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry
 from tests.actors import make_reclaimable_home
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class Our:
         self.home, self.others, self.logs = home, others, logs
         self.chance = random.Random(seed)
         self.written = self.filed = self.steps = self.cut = 0
-        manager = mounts.get_lock_manager_if_append_allowed(home, daemon=True)
+        manager = mounts.get_lock_manager_if_may_write_inbox(home, daemon=True)
         assert manager is not None
         self.manager = manager
 
@@ -77,11 +77,11 @@ class Our:
     def write(self) -> None:
         def change(found: Registry) -> bool:
             for key in (OURS, "all"):
-                found.agents.setdefault(key, {"n": 0})["n"] += 1
+                found.entries_by_handle.setdefault(key, {"n": 0})["n"] += 1
             return True
 
         outcome = update_registry(self.home, change, RegistryLockTimeout.RULED)
-        assert isinstance(outcome, RegistryWritten), outcome
+        assert isinstance(outcome, RegistryWriteSucceeded), outcome
         self.written += 1
 
     def file(self, to: str) -> None:
@@ -139,7 +139,7 @@ def _state(pid: int) -> str:
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[CommHome]:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "60")
     found = make_reclaimable_home(tmp_path)
-    assert mounts.record_lock_manager(found, named_hub=True).manager
+    assert mounts.write_lock_manager_file_if_hub(found, named_hub=True).manager
     yield found
     set_race_point_listener(None)
     if not found.path.startswith(str(tmp_path)):

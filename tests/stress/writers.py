@@ -15,7 +15,7 @@ from contextlib import suppress
 
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWritten, update_registry
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry
 
 
 def is_alive(pid: int) -> bool:
@@ -42,14 +42,14 @@ def main() -> None:
 
     def change(found: Registry) -> bool:
         for key in (name, "all"):
-            entry = found.agents.setdefault(key, {"n": 0})
+            entry = found.entries_by_handle.setdefault(key, {"n": 0})
             entry["n"] += 1
         return True
 
     set_race_point_listener(at)
     for number in range(1, writes + 1):
         written = update_registry(home, change, RegistryLockTimeout.RULED)
-        if not isinstance(written, RegistryWritten):
+        if not isinstance(written, RegistryWriteSucceeded):
             sys.exit(written.message)
         sys.stdout.write(f"{number}\n")
         sys.stdout.flush()

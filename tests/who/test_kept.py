@@ -18,7 +18,7 @@ from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet import snoozes, unopened_mail
-from sot_tui.fleet.values import Snooze
+from sot_tui.fleet.values import AgentStateWhenSnoozed
 from sot_tui.notify import settings
 from tests.capsule.process import CapsuleRow
 from tests.screens.real import put
@@ -75,7 +75,10 @@ async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(com
 @pytest.mark.parametrize("linked", [False, True])
 async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(comm_home: Path, linked: bool) -> None:
     old, new, state = put(comm_home.with_name("old one")), CommHome(str(comm_home)), paths.tui_state_folder(os.environ)
-    aside, waits = {"a": Snooze("done", "", 0, "")}, {"me": (unopened_mail.UnopenedMessage(2, "1-1", ""),)}
+    aside, waits = (
+        {"a": AgentStateWhenSnoozed("done", "", 0, "")},
+        {"me": (unopened_mail.UnopenedMessage(2, "1-1", ""),)},
+    )
     for home, text in ((old, "before"), (new, "since")):
         WindowStateStore(home, state).save_draft(SavedDraft("a", "a", text))
     Path(WindowStateStore(old, state).folder, "opened").write_text("me 1 1-1\n")

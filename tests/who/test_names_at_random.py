@@ -38,7 +38,7 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
             kept = store.TerminalRecordStore(home, environ, "box-a")  # only the files remember, as after a restart
             plan = new_row.plan_new_terminal(home, environ, asked)
             assert not isinstance(plan, TerminalRequestRefused)
-            place = launch.EnginePaths(host="box-a", home=home.path, socket="", program=top)
+            place = launch.EngineLocations(host="box-a", home=home.path, socket="", program=top)
             row = start_checks.validate_new_terminal(
                 home, environ, place, kept.load()[0], new_row.build_terminal_spec(plan, asked)
             )
@@ -63,7 +63,7 @@ def test_joins_when_each_leaves_mail_behind_then_no_other_root_gets_its_inbox(pa
                 inbox = Path(session.joined().inbox)
                 assert inbox.read_bytes() == (path.encode() if is_back else b"")
                 inbox.write_bytes(path.encode())
-                joining.leave(session.home, session.who_am_i())
+                joining.unregister_session(session.home, session.who_am_i())
 
 
 @pytest.mark.e2e

@@ -85,14 +85,14 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
         assert ancestry.explain_why_process_is_not_user(home, pid) == "it runs in a terminal that sot-tui started", way
         assert (
             ancestry.analyze_ancestry(ancestry.read_ancestors(home, pid), agent.row).verdict
-            is ancestry.CapsuleCheckResult.TOP
+            is ancestry.TerminalAncestryCheckResult.TOP
         )
         os.kill(pid, 9)
         until(lambda pid=pid: not os.path.exists(f"/proc/{pid}"))
         told.unlink()
     assert (
         ancestry.analyze_ancestry(ancestry.read_ancestors(home, agent.pid), agent.row).verdict
-        is ancestry.CapsuleCheckResult.OK
+        is ancestry.TerminalAncestryCheckResult.OK
     )
     assert (
         "read-only: it runs in a terminal that sot-tui started" in agent.start(sys.executable, "-c", STANCE).result()[1]

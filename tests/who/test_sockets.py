@@ -72,11 +72,11 @@ def test_hook_when_another_account_has_the_notifiers_socket_then_it_pushes_by_it
 @needs_root
 def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be_killed() -> None:
     home = get_current_comm_home()
-    held = daemon_lock.try_acquire(home, os.environ)
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     with listening(endpoints.local_socket_path(home, os.environ), NOBODY) as other:
         (said,) = findings("daemon")
-        daemon_lock.release(home, held)
+        daemon_lock.release_daemon_lock(home, held)
         assert heard(other) == b""
     assert "another OS account" in said["fact"]
     assert "kill" not in said["step"]

@@ -158,7 +158,7 @@ def test_host_when_in_the_background_then_it_works_leaves_the_shell_alone_and_re
         wakes(Session(windows))
         shell.press("echo $((6 * 7))nd", "Enter")
         shell.shows("42nd")
-        assert not processes.is_stopped(pid)
+        assert not processes.is_stopped_by_signal(pid)
         shell.press("fg", "Enter")
         shell.until_joined()
         shell.press("?")

@@ -12,7 +12,7 @@ import pexpect
 import pytest
 
 from sot_tui.agents import report
-from sot_tui.screens.terminal_tab import NO_STATUS, ProgramStatus, TabContent, TerminalTab
+from sot_tui.screens.terminal_tab import NO_STATUS, TabStatusReport, TabTitleAndStatus, TerminalTabUpdater
 from tests.e2e.terminal import Terminal
 from tests.machine import until
 from tests.screens.real import put
@@ -123,20 +123,20 @@ def test_tab_when_the_dashboard_is_in_tmux_then_the_status_reaches_the_outer_ter
 @pytest.mark.parametrize(("environ", "count"), [({"TMUX": "/tmp/tmux,1,0"}, 2), ({}, 1)])
 def test_status_when_the_pane_is_shown_again_then_it_is_repeated_only_in_tmux(environ, count):
     written = []
-    tab = TerminalTab(written.append, environ)
+    tab = TerminalTabUpdater(written.append, environ)
     tab.take_over_title_and_status()
-    tab.show(TabContent("sot", NO_STATUS))
+    tab.set_title_and_status(TabTitleAndStatus("sot", NO_STATUS))
     tab.resend_status_in_tmux()
-    tab.show(TabContent("sot", ProgramStatus("blocked")))
+    tab.set_title_and_status(TabTitleAndStatus("sot", TabStatusReport("blocked")))
     tab.resend_status_in_tmux()
     assert re.findall(r"7501;state=(\w+)", "".join(written)) == ["blocked"] * count
 
 
 def test_dashboard_when_it_runs_in_a_listed_terminal_then_its_report_is_no_need():
     written = []
-    tab = TerminalTab(written.append, {})
+    tab = TerminalTabUpdater(written.append, {})
     tab.take_over_title_and_status()
-    tab.show(TabContent("", ProgramStatus("blocked", "1 needs you")))
+    tab.set_title_and_status(TabTitleAndStatus("", TabStatusReport("blocked", "1 needs you")))
     payload = written[-1].removeprefix("\x1b]7501;").removesuffix("\x1b\\")
     assert report.apply_osc_status_report(report.NO_REPORT, payload, 1.0) == report.NO_REPORT
     assert report.apply_osc_status_report(report.NO_REPORT, payload.replace("sot-tui", "codex"), 1.0).is_blocked

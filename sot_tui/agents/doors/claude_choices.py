@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_effect_by_label
+from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_option_effect_by_label
 from sot_tui.agents.doors.request_form import NO, YES, list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -92,7 +92,7 @@ def _predict_dialog_options(event: Mapping[str, Any], dialog: PermissionDialogCo
         yeses = ("Yes, auto-accept edits", "Yes, manually approve edits")
         return (*yeses, NO) if has_plan else ("Yes, and switch to default", NO)
     is_predictable = (tool in _PREDICTABLE_TOOLS or tool.startswith("mcp__")) and event.get("permission_mode") != "auto"
-    if is_predictable and not dialog.rules_are_managed and _predict_lasting_permission_changes(event, dialog):
+    if is_predictable and not dialog.rules_are_managed and _predict_dont_ask_again_changes(event, dialog):
         return YES, "Yes, and don't ask again", NO
     return YES, NO
 
@@ -110,9 +110,9 @@ def _build_choice_from_label(
             return PermissionChoice(our_label, CHANGE_MODE, {**allow, "updatedPermissions": [change]})
     if is_plan:
         return None
-    if classify_effect_by_label(label) == ALLOW_ONCE:
+    if classify_option_effect_by_label(label) == ALLOW_ONCE:
         return PermissionChoice(YES, ALLOW_ONCE, allow)
-    changes = _extract_command_prefix_rule(label, event) or _predict_lasting_permission_changes(event, dialog)
+    changes = _parse_allowed_prefix_from_label(label, event) or _predict_dont_ask_again_changes(event, dialog)
     if not changes or not _LASTING_LABEL.match(label):
         return None
     effect = CHANGE_MODE if any(get_nested_value(change, "type") == "setMode" for change in changes) else ALLOW_LASTING
@@ -123,7 +123,7 @@ def _build_choice_from_label(
     )
 
 
-def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[Any]:
+def _parse_allowed_prefix_from_label(label: str, event: Mapping[str, Any]) -> list[Any]:
     """Return the rule that allows the command prefix (such as `python3 *`) named in a permission option's label.
 
     The result is a list of one rule, or [] if the label names no prefix of the requested command. The label is used
@@ -137,7 +137,7 @@ def _extract_command_prefix_rule(label: str, event: Mapping[str, Any]) -> list[A
     return [_build_allow_rule(string_or_empty(event.get("tool_name")), f"{match[1]} *", "localSettings")]
 
 
-def _predict_lasting_permission_changes(event: Mapping[str, Any], dialog: PermissionDialogContext) -> list[Any]:
+def _predict_dont_ask_again_changes(event: Mapping[str, Any], dialog: PermissionDialogContext) -> list[Any]:
     """Return the permission changes that Claude Code makes when the user picks "don't ask again".
 
     These are not always the changes that Claude Code suggests in the hook's input.

@@ -27,7 +27,7 @@ _ONCE = re.compile(
 """A plain Yes, perhaps followed by its shortcut or by a column with its description."""
 
 
-def classify_effect_by_label(label: str) -> str:
+def classify_option_effect_by_label(label: str) -> str:
     """Classify a dialog option by its label alone. A "Yes" with unrecognised wording counts as a lasting permission."""
     if _DENY.match(label):
         return DENY
@@ -45,7 +45,7 @@ def classify_dialog_option_effect(kind: str, label: str) -> str:
 
     In some dialogs even a plain Yes has a lasting effect.
     """
-    effect = classify_effect_by_label(label)
+    effect = classify_option_effect_by_label(label)
     if kind == "question" or (kind, label) == ("trust", "Review hooks"):  # Codex only opens its list of hooks
         return CHOICE
     if kind == "plan" and effect not in {DENY, CHOICE}:

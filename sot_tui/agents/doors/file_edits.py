@@ -10,7 +10,7 @@ from hashlib import sha256
 from sot_tui.agents.doors import diffs
 from sot_tui.agents.doors.request_form import list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base.disk import NotRegularFile
+from sot_tui.base.disk import NotRegularFileError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ def read_file_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
         return file._replace(problem="its path cannot be resolved")
     file = file._replace(real_path=os.path.realpath(full_path))
     try:
-        data = disk.read_up_to(full_path, MAX_BYTES)
+        data = disk.read_with_size_limit(full_path, MAX_BYTES)
     except FileNotFoundError:
         return file
     except OSError as error:
@@ -65,7 +65,7 @@ def read_file_snapshot(disk: Disk, path: str, folder: str) -> FileSnapshot:
 
 
 def _describe_read_error(error: OSError) -> str:
-    if isinstance(error, NotRegularFile | IsADirectoryError):
+    if isinstance(error, NotRegularFileError | IsADirectoryError):
         return "it exists, and is not a regular file"
     if error.errno == errno.EFBIG:
         return f"it exists, and is larger than {MAX_BYTES >> 20} MiB"
@@ -74,7 +74,7 @@ def _describe_read_error(error: OSError) -> str:
 
 def _read_file_fingerprint(disk: Disk, path: str) -> str:
     try:
-        status = disk.target_stat(path)
+        status = disk.stat_following_links(path)
     except OSError:
         return ""
     return f"{status.st_ino} {status.st_size} {status.st_mtime_ns}"

@@ -20,7 +20,7 @@ from sot_tui.agents.doors.request_form import (
     QUESTION,
     STOP,
     YES,
-    FormReply,
+    ReplyToAgentRequest,
     RequestForm,
     format_name_value_lines,
     list_or_empty,
@@ -80,7 +80,7 @@ def get_edited_file_path(agent: str, event: Mapping[str, Any]) -> str:
     )
 
 
-def reply_allows_tool(reply: FormReply) -> bool:
+def reply_allows_tool(reply: ReplyToAgentRequest) -> bool:
     """Return whether a hook reply allows the tool call."""
     return "allow" in (
         reply.data.get("behavior"),
@@ -114,11 +114,11 @@ def _build_permission_choices(
 def _build_permission_form(
     agent: str, event: Mapping[str, Any], subject: str, fields: Mapping[str, Any], dialog: PermissionDialogContext
 ) -> RequestForm:
-    def build_refusal_reply(reason: str) -> FormReply:
+    def build_refusal_reply(reason: str) -> ReplyToAgentRequest:
         if not reason and agent == claude.TABLE.key:
-            return FormReply(_format_hook_output(agent, claude_choices.build_deny_decision(event)))
+            return ReplyToAgentRequest(_format_hook_output(agent, claude_choices.build_deny_decision(event)))
         message = f"{REFUSED} They say: {reason}" if reason else REFUSED
-        return FormReply(_format_hook_output(agent, {"behavior": "deny", "message": message}))
+        return ReplyToAgentRequest(_format_hook_output(agent, {"behavior": "deny", "message": message}))
 
     choices = _build_permission_choices(agent, event, dialog)
     options = {choice.label: _format_hook_output(agent, choice.decision) for choice in choices}
@@ -172,16 +172,16 @@ def _build_plan_approval_form(
 def _build_question_form(agent: str, event: Mapping[str, Any], tool_input: Mapping[str, Any]) -> RequestForm | None:
     questions = list_or_empty(tool_input.get("questions"))
 
-    def build_reply_from_answers(answers: Sequence[list[str]]) -> FormReply:
+    def build_reply_from_answers(answers: Sequence[list[str]]) -> ReplyToAgentRequest:
         pairs = zip(questions, answers, strict=True)
         by_question = {
             string_or_empty(get_nested_value(question, "question")): ", ".join(labels) for question, labels in pairs
         }
-        return FormReply(
+        return ReplyToAgentRequest(
             _format_hook_output(agent, {"behavior": "allow", "updatedInput": {**tool_input, "answers": by_question}})
         )
 
-    refusal = FormReply(
+    refusal = ReplyToAgentRequest(
         _format_hook_output(agent, {**claude_choices.build_deny_decision(event), "message": request_form.DECLINED})
     )
     return request_form.build_question_form(questions, build_reply_from_answers, refusal=refusal) if questions else None
@@ -194,5 +194,10 @@ def _build_mcp_input_form(event: Mapping[str, Any]) -> RequestForm:
     fields["fields"] = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
     title = message or "an MCP server asks for input"
     return RequestForm(
-        QUESTION, title, (*title.split("\n"), *format_name_value_lines(fields)), (), "", lambda *_: FormReply({})
+        QUESTION,
+        title,
+        (*title.split("\n"), *format_name_value_lines(fields)),
+        (),
+        "",
+        lambda *_: ReplyToAgentRequest({}),
     )

@@ -28,7 +28,7 @@ def mail_signal_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/bells"
 
 
-class MailSignalFile(NamedTuple):
+class NewMailSignalFile(NamedTuple):
     """The file that is touched to notify one session of new mail. It may not exist yet."""
 
     home: CommHome
@@ -48,7 +48,7 @@ class MailSignalFile(NamedTuple):
         paths.make_folder(disk, directory)
         self._create_empty_file(self.path)
         with suppress(FileNotFoundError):
-            previous = disk.read_up_to(f"{directory}/.of-{agent_pid}", 1024)
+            previous = disk.read_with_size_limit(f"{directory}/.of-{agent_pid}", 1024)
         disk.replace(f"{directory}/.new-{self.home.procs.pid()}", f"{directory}/.of-{agent_pid}", session.encode())
         return previous.decode("ascii", "replace")
 
@@ -56,10 +56,10 @@ class MailSignalFile(NamedTuple):
         """Notify the session by updating the file's modification time. Raises OSError."""
         os.utime(self.path)
 
-    def has_flag(self, mark: str) -> bool:
+    def has_flag_file(self, mark: str) -> bool:
         return os.path.exists(f"{self.path}.{mark}")
 
-    def set_flag(self, mark: str) -> None:
+    def create_flag_file(self, mark: str) -> None:
         """Record a yes/no fact about the session as the empty file `<signal file>.<mark>`.
 
         Does nothing if the session's mail signal file does not exist.
@@ -68,7 +68,7 @@ class MailSignalFile(NamedTuple):
             with suppress(OSError):
                 self._create_empty_file(f"{self.path}.{mark}")
 
-    def clear_flag(self, mark: str) -> None:
+    def delete_flag_file(self, mark: str) -> None:
         if self.path:
             with suppress(OSError):
                 self.home.disk.unlink(f"{self.path}.{mark}")
@@ -77,9 +77,11 @@ class MailSignalFile(NamedTuple):
         self.home.disk.close(self.home.disk.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
 
 
-def get_mail_signal_file(home: CommHome, environ: Mapping[str, str], session: str) -> MailSignalFile:
+def get_mail_signal_file(home: CommHome, environ: Mapping[str, str], session: str) -> NewMailSignalFile:
     """Return the file that is touched to notify a session of mail. Its path is "" if the session id is invalid."""
-    return MailSignalFile(home, f"{mail_signal_folder(environ)}/{session}" if is_valid_conversation_id(session) else "")
+    return NewMailSignalFile(
+        home, f"{mail_signal_folder(environ)}/{session}" if is_valid_conversation_id(session) else ""
+    )
 
 
 def remove_ended_session_files(

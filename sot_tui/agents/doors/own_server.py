@@ -42,7 +42,7 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     while _is_socket_listening(path) and time.monotonic() < deadline:  # the server of the row's previous run
         time.sleep(0.05)
     read_end, write_end = os.pipe()
-    server = [program, *(arg.format(socket=path) for arg in table.server), *_extract_setting_overrides(arguments)]
+    server = [program, *(arg.format(socket=path) for arg in table.server), *_extract_codex_config_arguments(arguments)]
     argv = ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "sh", *server]
     watchdog = subprocess.Popen(
         argv, stdin=read_end, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
@@ -62,7 +62,7 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     os.execvp(program, [program, *client_args, *arguments])  # noqa: S606  (the row's own program)
 
 
-def _extract_setting_overrides(arguments: tuple[str, ...]) -> list[str]:
+def _extract_codex_config_arguments(arguments: tuple[str, ...]) -> list[str]:
     """Return the Codex command-line options that override settings, so that they can be passed to its server too.
 
     The server needs them because it is the process that loads hooks and model providers.

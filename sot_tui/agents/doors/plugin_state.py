@@ -27,7 +27,7 @@ def find_plugin_problems(home: CommHome, environ: Mapping[str, str]) -> list[str
     relays = (
         pid
         for pid in processes.list_all_pids() or ()
-        if sessions and processes.read_cmdline(pid)[-1:] == ["prompt-channel"]
+        if sessions and processes.read_arguments_or_process_name(pid)[-1:] == ["prompt-channel"]
     )
     connected = {next(processes.iter_ancestors(pid), 0) for pid in relays}
     return [

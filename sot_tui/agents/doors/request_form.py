@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 
-from sot_tui.agents.doors.effects import CHOICE, classify_effect_by_label
+from sot_tui.agents.doors.effects import CHOICE, classify_option_effect_by_label
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -26,7 +26,7 @@ MAX_CHARS = 100_000
 """A longer request is truncated and must be answered in its terminal, so nothing is approved unseen."""
 
 
-class FormReply(NamedTuple):
+class ReplyToAgentRequest(NamedTuple):
     """The response that is sent to an agent when the user answers its request."""
 
     data: Mapping[str, object]
@@ -43,11 +43,11 @@ class RequestForm(NamedTuple):
     options: tuple[str, ...]
     words: str
     """The label of the free-text answer."""
-    submit: Callable[[Sequence[int], str], RequestForm | FormReply]
+    submit: Callable[[Sequence[int], str], RequestForm | ReplyToAgentRequest]
     """Takes the chosen options (0-based) or free text, and returns the reply or the next question."""
     several: bool = False
     effects: tuple[str, ...] = ()
-    """This field and those below it are copied to `fleet.values.Request`, which describes them."""
+    """This field and those below it are copied to `fleet.values.PendingAgentRequest`, which describes them."""
     body_format: str = ""
     body_start: int = 0
     action: str = ""
@@ -55,7 +55,7 @@ class RequestForm(NamedTuple):
     paths: tuple[str, ...] = ()
     folder: str = ""
     escalates: bool = False
-    refusal: FormReply | None = None
+    refusal: ReplyToAgentRequest | None = None
     """The reply for answer 0. None only if the form cannot be answered from the dashboard."""
 
     @property
@@ -87,7 +87,7 @@ def build_permission_form(
     subject: str,
     fields: Mapping[str, Any],
     options: Mapping[str, Mapping[str, object]],
-    refusal: Callable[[str], FormReply],
+    refusal: Callable[[str], ReplyToAgentRequest],
 ) -> RequestForm:
     """Build the form that asks the user to allow or refuse an agent's action.
 
@@ -102,17 +102,17 @@ def build_permission_form(
         (f"Allow {subject}?", *format_name_value_lines(fields)),
         tuple(options),
         WHY_NOT,
-        lambda chosen, free_text: FormReply(replies[chosen[0]]) if chosen else refusal(free_text),
-        effects=tuple(map(classify_effect_by_label, options)),
+        lambda chosen, free_text: ReplyToAgentRequest(replies[chosen[0]]) if chosen else refusal(free_text),
+        effects=tuple(map(classify_option_effect_by_label, options)),
         refusal=refusal(""),
     )
 
 
 def build_question_form(
     all_questions: Sequence[Any],
-    finish: Callable[[Sequence[list[str]]], FormReply],
+    finish: Callable[[Sequence[list[str]]], ReplyToAgentRequest],
     answers: Sequence[list[str]] = (),
-    refusal: FormReply | None = None,
+    refusal: ReplyToAgentRequest | None = None,
 ) -> RequestForm:
     """Build the form for the next question in a series that an agent asked at once.
 
@@ -127,7 +127,7 @@ def build_question_form(
     labels = [string_or_empty(get_nested_value(option, "label")) for option in offered]
     position = f" ({len(answers) + 1} of {len(all_questions)})" if len(all_questions) > 1 else ""
 
-    def answer_current_question(chosen: Sequence[int], free_text: str) -> RequestForm | FormReply:
+    def answer_current_question(chosen: Sequence[int], free_text: str) -> RequestForm | ReplyToAgentRequest:
         so_far = [*answers, [labels[number] for number in chosen] or [free_text]]
         return (
             finish(so_far)

@@ -15,7 +15,7 @@ from sot_tui.agents.doors.request_form import (
     PERMISSION,
     STOP,
     YES,
-    FormReply,
+    ReplyToAgentRequest,
     RequestForm,
     list_or_empty,
     string_or_empty,
@@ -41,15 +41,15 @@ _ORDINARY_FIELDS = frozenset({"command", "cwd", "reason"})
 """Any other field of a command or an edit, known or not, counts as a request for further rights."""
 
 
-class _CodexOption(NamedTuple):
+class _CodexDialogOption(NamedTuple):
     label: str
     effect: str
     result: Mapping[str, object]
 
 
-_ACCEPT = _CodexOption(YES, ALLOW_ONCE, {"decision": "accept"})
-_DECLINE = _CodexOption(NO, DENY, {"decision": "decline"})
-_CANCEL = _CodexOption(STOP, DENY, {"decision": "cancel"})
+_ACCEPT = _CodexDialogOption(YES, ALLOW_ONCE, {"decision": "accept"})
+_DECLINE = _CodexDialogOption(NO, DENY, {"decision": "decline"})
+_CANCEL = _CodexDialogOption(STOP, DENY, {"decision": "cancel"})
 
 
 def form_from_codex_request(
@@ -77,17 +77,19 @@ def form_from_codex_request(
 
 
 def _build_permission_form(
-    subject: str, fields: Mapping[str, Any], options: Sequence[_CodexOption], refusal: _CodexOption
+    subject: str, fields: Mapping[str, Any], options: Sequence[_CodexDialogOption], refusal: _CodexDialogOption
 ) -> RequestForm:
     unique = {option.label: option for option in (*options, refusal)}
     results = {label: option.result for label, option in unique.items()}
     form = request_form.build_permission_form(
-        subject, fields, results, lambda reason: FormReply(refusal.result, reason)
+        subject, fields, results, lambda reason: ReplyToAgentRequest(refusal.result, reason)
     )
     return form._replace(effects=tuple(option.effect for option in unique.values()))
 
 
-def _build_refuse_only_form(kind: str, title: str, details: Sequence[str], refusal: FormReply) -> RequestForm:
+def _build_deny_only_request_form(
+    kind: str, title: str, details: Sequence[str], refusal: ReplyToAgentRequest
+) -> RequestForm:
     """Build a form that can only be refused from the dashboard. Any other answer must be given in the terminal."""
     return RequestForm(kind, title, (*title.split("\n"), *details), (), "", lambda *_: refusal, refusal=refusal)
 
@@ -98,14 +100,16 @@ def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[
         string_or_empty(fields.get("cwd")),
     )
     options = [
-        _build_option_from_decision(decision)
+        _codex_decision_to_dialog_option(decision)
         for decision in decisions or ["accept"]
-        if not _is_omitted_from_codex_dialog(decision)
+        if not _is_option_hidden_in_codex_dialog(decision)
     ]
     known = [option for option in options if option]
     if len(known) < len(options):  # Codex's dialog may or may not number a decision that we do not know
         details = request_form.format_name_value_lines(fields)
-        return _build_refuse_only_form(PERMISSION, f"approve: {command}", details, FormReply(_DECLINE.result))
+        return _build_deny_only_request_form(
+            PERMISSION, f"approve: {command}", details, ReplyToAgentRequest(_DECLINE.result)
+        )
     form = _build_permission_form("this command", {"command": None, **fields}, [*known, _CANCEL], _DECLINE)
     is_command = bool(command) and "kind" not in fields  # another kind is, for example, input for a running command
     return form._replace(
@@ -117,25 +121,25 @@ def _build_command_approval_form(fields: Mapping[str, Any], decisions: Sequence[
     )
 
 
-def _is_omitted_from_codex_dialog(decision: object) -> bool:
+def _is_option_hidden_in_codex_dialog(decision: object) -> bool:
     """Return whether Codex's own dialog hides this option. For a multi-line command it hides "don't ask again"."""
     argv = list_or_empty(get_nested_value(decision, "acceptWithExecpolicyAmendment", "execpolicy_amendment"))
     return any(char in string_or_empty(arg) for arg in argv for char in "\r\n")
 
 
-def _build_option_from_decision(decision: object) -> _CodexOption | None:
+def _codex_decision_to_dialog_option(decision: object) -> _CodexDialogOption | None:
     result = {"decision": decision}
     match decision:
         case "acceptForSession":
-            return _CodexOption("Yes, and don't ask again for the same in this session", ALLOW_LASTING, result)
+            return _CodexDialogOption("Yes, and don't ask again for the same in this session", ALLOW_LASTING, result)
         case {"acceptWithExecpolicyAmendment": {"execpolicy_amendment": list(argv)}}:
             start = shlex.join(map(string_or_empty, argv))
             label = f"Yes, and don't ask again, in any project, for commands that start with {start}"
-            return _CodexOption(label, ALLOW_LASTING, result)
+            return _CodexDialogOption(label, ALLOW_LASTING, result)
         case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": "allow", "host": str(host)}}}:
-            return _CodexOption(f"Yes, and always allow connections to {host}", ALLOW_LASTING, result)
+            return _CodexDialogOption(f"Yes, and always allow connections to {host}", ALLOW_LASTING, result)
         case {"applyNetworkPolicyAmendment": {"network_policy_amendment": {"action": "deny", "host": str(host)}}}:
-            return _CodexOption(f"No, and always block connections to {host}", DENY, result)
+            return _CodexDialogOption(f"No, and always block connections to {host}", DENY, result)
         case _:
             return next((option for option in (_ACCEPT, _DECLINE, _CANCEL) if option.result == result), None)
 
@@ -145,8 +149,8 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
         get_nested_value(change, "kind", "type") not in ("add", "delete", "update") for change in changes
     ):
         title = "approve edits that only its terminal shows"
-        return _build_refuse_only_form(
-            PERMISSION, title, request_form.format_name_value_lines(fields), FormReply(_DECLINE.result)
+        return _build_deny_only_request_form(
+            PERMISSION, title, request_form.format_name_value_lines(fields), ReplyToAgentRequest(_DECLINE.result)
         )
     names = (
         name
@@ -155,7 +159,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
     )
     paths = tuple(string_or_empty(name) for name in names if name)
     label = "Yes, and don't ask again for these files in this session"
-    options = [_ACCEPT, _CodexOption(label, ALLOW_LASTING, {"decision": "acceptForSession"}), _CANCEL]
+    options = [_ACCEPT, _CodexDialogOption(label, ALLOW_LASTING, {"decision": "acceptForSession"}), _CANCEL]
     form = _build_permission_form("these edits", {"files": ", ".join(paths), **fields}, options, _DECLINE)
     return form._replace(
         lines=(*form.lines, *(line for change in changes for line in _format_change_as_diff(change))),
@@ -202,17 +206,22 @@ def _format_change_as_diff(change: object) -> Iterator[str]:
 def _build_extra_permissions_form(fields: Mapping[str, Any]) -> RequestForm:
     turn = {"permissions": fields.get("permissions"), "scope": "turn"}
     options = [
-        _CodexOption("Yes, for this turn", ALLOW_LASTING, turn),
-        _CodexOption("Yes, for this turn, with strict auto review", ALLOW_LASTING, {**turn, "strictAutoReview": True}),
-        _CodexOption("Yes, for this session", ALLOW_LASTING, {**turn, "scope": "session"}),
+        _CodexDialogOption("Yes, for this turn", ALLOW_LASTING, turn),
+        _CodexDialogOption(
+            "Yes, for this turn, with strict auto review", ALLOW_LASTING, {**turn, "strictAutoReview": True}
+        ),
+        _CodexDialogOption("Yes, for this session", ALLOW_LASTING, {**turn, "scope": "session"}),
     ]
-    form = _build_permission_form("more rights", fields, options, _CodexOption(NO, DENY, {"permissions": {}}))
+    form = _build_permission_form("more rights", fields, options, _CodexDialogOption(NO, DENY, {"permissions": {}}))
     return form._replace(folder=string_or_empty(fields.get("cwd")), escalates=True)
 
 
 def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
     """Build the form for an MCP server's input request, or for approving one of its tools."""
-    decline, cancel = _CodexOption(NO, DENY, {"action": "decline"}), _CodexOption("Cancel", DENY, {"action": "cancel"})
+    decline, cancel = (
+        _CodexDialogOption(NO, DENY, {"action": "decline"}),
+        _CodexDialogOption("Cancel", DENY, {"action": "cancel"}),
+    )
     meta, shown = fields.get("_meta"), {"message": None, **fields, "requestedSchema": None}
     approval_kind, inputs = (
         get_nested_value(meta, "codex_approval_kind"),
@@ -222,17 +231,17 @@ def _build_mcp_input_form(fields: Mapping[str, Any]) -> RequestForm:
         title = string_or_empty(fields.get("message") or fields.get("title")) or "an MCP server asks for input"
         names = ", ".join(inputs) if isinstance(inputs, dict) and inputs else None
         details = request_form.format_name_value_lines({**shown, "message": None, "fields": names})
-        return _build_refuse_only_form(request_form.QUESTION, title, details, FormReply(decline.result))
+        return _build_deny_only_request_form(request_form.QUESTION, title, details, ReplyToAgentRequest(decline.result))
     accept = {"action": "accept", "content": {}}
     persist = get_nested_value(meta, "persist")
     lasting = [
-        _CodexOption(label, ALLOW_LASTING, {**accept, "_meta": {"persist": scope}})
+        _CodexDialogOption(label, ALLOW_LASTING, {**accept, "_meta": {"persist": scope}})
         for scope, label in (("session", "Yes, for this session"), ("always", "Yes, always"))
         if scope == persist or scope in list_or_empty(persist)
     ]
     refusals = [cancel] if approval_kind else [decline, cancel]
     return _build_permission_form(
-        "this tool", shown, [_CodexOption(YES, ALLOW_ONCE, accept), *lasting, *refusals], decline
+        "this tool", shown, [_CodexDialogOption(YES, ALLOW_ONCE, accept), *lasting, *refusals], decline
     )
 
 
@@ -241,13 +250,13 @@ def _build_question_form(questions: Sequence[Any]) -> RequestForm | None:
         return None
     if any(get_nested_value(question, "isSecret") for question in questions):
         title = "\n".join(string_or_empty(get_nested_value(question, "question")) for question in questions)
-        return _build_refuse_only_form(
-            request_form.QUESTION, title, ["The answer is a secret."], FormReply({"answers": {}})
+        return _build_deny_only_request_form(
+            request_form.QUESTION, title, ["The answer is a secret."], ReplyToAgentRequest({"answers": {}})
         )
 
-    def build_reply_from_answers(answers: Sequence[list[str]]) -> FormReply:
+    def build_reply_from_answers(answers: Sequence[list[str]]) -> ReplyToAgentRequest:
         pairs = zip(questions, answers, strict=True)
-        return FormReply(
+        return ReplyToAgentRequest(
             {
                 "answers": {
                     string_or_empty(get_nested_value(question, "id")): {"answers": labels} for question, labels in pairs

@@ -28,11 +28,11 @@ class BackgroundCommandFinder:
         self._current: dict[int, tuple[float, float, tuple[BackgroundTask, ...]]] = {}
         """By pid: when the turn ended, when the next inspection is due, and the commands found."""
 
-    def forget_other_sessions(self, pids: set[int]) -> None:
+    def forget_sessions_except(self, pids: set[int]) -> None:
         """Drop the cached background commands of all sessions except those in `pids`."""
         self._current = {pid: cached for pid, cached in self._current.items() if pid in pids}
 
-    def find_commands(self, pid: int, turn_ended: float) -> tuple[BackgroundTask, ...]:
+    def find_background_commands(self, pid: int, turn_ended: float) -> tuple[BackgroundTask, ...]:
         """Return the background commands of the Claude Code process `pid`.
 
         `turn_ended` is when the session's last turn ended. It is used as the start time of any newly found command.
@@ -50,7 +50,7 @@ class BackgroundCommandFinder:
                     _find_listening_port(child),
                 )
                 for child in processes.list_children(pid)
-                if (command := _read_shell_command(child))
+                if (command := _read_shell_command_of_process(child))
             )
             is_starting = any(not part.port and self._clock.now() - part.since < 5 * _LATER_SECS for part in parts)
             due = self._clock.monotonic() + (_SOON_SECS if is_starting else _LATER_SECS)
@@ -58,8 +58,8 @@ class BackgroundCommandFinder:
         return parts
 
 
-def _read_shell_command(pid: int) -> str:
-    match = re.match(_EVALUATED, " ".join(processes.read_cmdline(pid)[1:]))
+def _read_shell_command_of_process(pid: int) -> str:
+    match = re.match(_EVALUATED, " ".join(processes.read_arguments_or_process_name(pid)[1:]))
     return wording.to_one_line(match[1].strip("'").replace("'\"'\"'", "'"), wording.TITLE_CHARS) if match else ""
 
 

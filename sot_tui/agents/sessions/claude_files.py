@@ -30,7 +30,14 @@ from sot_tui.agents.sessions.session import (
     parse_pid,
     parse_timestamp,
 )
-from sot_tui.agents.sessions.usage import FIVE_HOURS, NO_USAGE, WEEK, RateLimitWindow, SessionUsage, to_percent
+from sot_tui.agents.sessions.usage import (
+    FIVE_HOURS,
+    NO_USAGE,
+    WEEK,
+    RateLimitWindow,
+    SessionUsage,
+    compute_capped_percent,
+)
 from sot_tui.agents.transcripts.summaries import claude_log, wording
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -60,7 +67,7 @@ _LONGEST_PROJECT = 200
 """Claude Code shortens a longer folder name and adds a hash."""
 
 
-class _ClaudeSessionFile(NamedTuple):
+class _ParsedClaudeSessionFile(NamedTuple):
     session: Session
     pid_domain: str
     process_start: str
@@ -109,13 +116,13 @@ def _read_running_sessions(
     is_ours = cache(partial(_is_same_pid_namespace, procs=procs))
     for name in files.list_folder(f"{folder}/{FOLDER}"):
         pid = parse_pid(name.removesuffix(".json"))
-        written = files.read(f"{folder}/{FOLDER}/{name}", _parse_session_file) if pid else None
+        written = files.read_and_parse(f"{folder}/{FOLDER}/{name}", _parse_session_file) if pid else None
         if written is None:
             continue
         session, domain, start, started_at = written
         if not is_ours(domain):
             yield session._replace(elsewhere=True, attach="", place=""), started_at
-        elif _process_start_times_match(procs.start_time(pid), start):
+        elif _process_start_times_match(procs.read_process_start_time(pid), start):
             yield session._replace(pid=pid), started_at
 
 
@@ -135,7 +142,7 @@ def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: 
 
     Usage saved before the session's process started (`started_at`) is ignored.
     """
-    session_id, usage = files.read(f"{usage_dir}/{session.id}", _parse_usage_figures) or ("", NO_USAGE)
+    session_id, usage = files.read_and_parse(f"{usage_dir}/{session.id}", _parse_session_usage) or ("", NO_USAGE)
     written = files.get_cached_mtime(f"{usage_dir}/{session.id}")
     if session_id != session.id or written < int(started_at):
         return session
@@ -144,7 +151,7 @@ def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: 
 
 
 def _apply_transcript_summary(session: Session, summary: ConversationSummary, started_at: float) -> Session:
-    session, report = summary.apply_to_session(session, started_at), session.report
+    session, report = summary.add_summary_fields_to_session(session, started_at), session.report
     if summary.since < int(started_at):
         return session
     is_limit = limit_messages.is_usage_limit_message(summary.error)
@@ -168,7 +175,9 @@ def _was_dialog_opened_by_user(
     That is assumed if it opened right after a slash command, or while no turn was running.
     """
     opened = session.report.since
-    typed = files.read(f"{folder}/history.jsonl", _parse_last_slash_command_times, end=True).get(session.id, 0.0)
+    typed = files.read_and_parse(f"{folder}/history.jsonl", _parse_last_slash_command_times, end=True).get(
+        session.id, 0.0
+    )
     if abs(opened - typed) < _MENU_SECS and typed and not (summary and summary.since > typed):
         return True
     return bool(summary and summary.turn != WORKING and opened - max(started_at, summary.since) > _MENU_SECS)
@@ -187,7 +196,7 @@ def _parse_last_slash_command_times(data: bytes) -> dict[str, float]:
     }
 
 
-def _parse_usage_figures(data: bytes) -> tuple[str, SessionUsage] | None:
+def _parse_session_usage(data: bytes) -> tuple[str, SessionUsage] | None:
     if not data:
         return None
     try:  # the tail of a longer, older input may follow the JSON
@@ -197,14 +206,14 @@ def _parse_usage_figures(data: bytes) -> tuple[str, SessionUsage] | None:
     windows = tuple(
         RateLimitWindow(minutes, used, parse_timestamp(get_nested_value(fields, "rate_limits", key, "resets_at")), 0.0)
         for key, minutes in (("five_hour", FIVE_HOURS), ("seven_day", WEEK))
-        if (used := to_percent(get_nested_value(fields, "rate_limits", key, "used_percentage"))) is not None
+        if (used := compute_capped_percent(get_nested_value(fields, "rate_limits", key, "used_percentage"))) is not None
     )
     model = get_nested_text(fields, "model", "display_name") or get_nested_text(fields, "model", "id")
-    context = to_percent(get_nested_value(fields, "context_window", "used_percentage"))
+    context = compute_capped_percent(get_nested_value(fields, "context_window", "used_percentage"))
     return (get_nested_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
 
 
-def add_command_to_approve_to_report(report: StatusReport, screen: str) -> StatusReport:
+def add_pending_command_to_report(report: StatusReport, screen: str) -> StatusReport:
     """If `screen` shows a dialog that asks to approve a command, return `report` with that command in its text.
 
     Otherwise return `report` unchanged.
@@ -219,11 +228,11 @@ def add_command_to_approve_to_report(report: StatusReport, screen: str) -> Statu
 def read_session_status(files: CachedFileReader, folder: str, pid: int) -> StatusReport:
     """Read the current status of the Claude Code session with this pid."""
     files.evict_files_unused_in_last_scan()
-    written = files.read(f"{folder}/{FOLDER}/{pid}.json", _parse_session_file)
+    written = files.read_and_parse(f"{folder}/{FOLDER}/{pid}.json", _parse_session_file)
     return written.session.report if written else StatusReport()
 
 
-def _parse_session_file(data: bytes) -> _ClaudeSessionFile | None:
+def _parse_session_file(data: bytes) -> _ParsedClaudeSessionFile | None:
     fields = parse_json_object(data)
     name, job = get_nested_text(fields, "name"), get_nested_text(fields, "jobId")
     session = Session(
@@ -243,7 +252,9 @@ def _parse_session_file(data: bytes) -> _ClaudeSessionFile | None:
         session = session._replace(place="the background", attach=f"{claude.TABLE.program} {command}")
     started_at = parse_timestamp(fields.get("startedAt"), 1000)
     return (
-        _ClaudeSessionFile(session, get_nested_text(fields, "pidDomain"), str(fields.get("procStart", "")), started_at)
+        _ParsedClaudeSessionFile(
+            session, get_nested_text(fields, "pidDomain"), str(fields.get("procStart", "")), started_at
+        )
         if session.id
         else None
     )

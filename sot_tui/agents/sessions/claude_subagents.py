@@ -32,7 +32,7 @@ def has_requested_tool_call_finished(files: CachedFileReader, event: Mapping[str
     )
     if not transcript or not agent or "/" in agent:
         return False
-    calls = files.read(f"{transcript}/subagents/agent-{agent}.jsonl", _parse_tool_calls, end=True)
+    calls = files.read_and_parse(f"{transcript}/subagents/agent-{agent}.jsonl", _parse_tool_calls, end=True)
     same_tool = [call for call in calls if call[0] == event.get("tool_name")]
     same_input = [call for call in same_tool if call[1] == event.get("tool_input")]
     ends = [ended for *_, ended in same_input or same_tool]  # a hook's input may have defaults filled in

@@ -56,14 +56,18 @@ class CodexThreadReader:
         previous_logs, self.logs = self.logs, {}
         headers, self._headers = self._headers, {}
         held = list(self._find_open_threads(codex_pids))
-        names = self._files.read(f"{self._folder}/session_index.jsonl", parse_thread_names, end=True) if held else {}
+        names = (
+            self._files.read_and_parse(f"{self._folder}/session_index.jsonl", parse_thread_names, end=True)
+            if held
+            else {}
+        )
         for thread, pid, opened in held:
             log = previous_logs.get(thread) or next(
                 iter(conversations.find_transcript_files(codex.TABLE, self._folder, thread)), ""
             )
             if log:
                 self.logs[thread] = log
-            folder, is_subagent = header = headers.get(log) or self._files.read(log, _parse_log_header)
+            folder, is_subagent = header = headers.get(log) or self._files.read_and_parse(log, _parse_log_header)
             if folder:
                 self._headers[log] = header
             if is_subagent:
@@ -85,7 +89,7 @@ class CodexThreadReader:
                 transcript=log,
                 title=wording.to_one_line(name, wording.TITLE_CHARS),
             )
-            yield summary.apply_to_session(session, opened - 1)
+            yield summary.add_summary_fields_to_session(session, opened - 1)
 
     def _find_open_threads(self, codex_pids: Iterable[int]) -> Iterator[tuple[str, int, float]]:
         """Yield each open Codex thread's id, the pid that holds its lock file, and when that file was created."""

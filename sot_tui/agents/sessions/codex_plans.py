@@ -27,7 +27,7 @@ class ProposedPlan(NamedTuple):
     markdown: str
 
 
-class PlanFinder:
+class CodexPendingPlanFinder:
     """Finds Codex plans that await approval. A log is only reread when it has changed."""
 
     def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
@@ -44,7 +44,7 @@ class PlanFinder:
         for session in sessions:
             if session.agent != codex.TABLE.key or not session.finished or (session.maybe_left and not session.pid):
                 continue
-            (markdown,) = self._files.read(session.transcript, parse_last_plan, end=True)
+            (markdown,) = self._files.read_and_parse(session.transcript, parse_last_plan, end=True)
             if markdown and not self._is_plan_menu_closed(session):
                 plans.append(ProposedPlan(session.id, session.row, session.finished, markdown))
         return plans

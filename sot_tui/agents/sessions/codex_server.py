@@ -14,7 +14,7 @@ import os
 
 from sot_tui.agents import codex
 from sot_tui.agents.doors import file_edits, server_forms
-from sot_tui.agents.doors.request_form import FormReply, RequestForm, list_or_empty
+from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm, list_or_empty
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, StatusReport
 from sot_tui.agents.sessions.session import BY_SERVER, Session, get_nested_text, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.websocket import WebSocket
@@ -80,7 +80,7 @@ class CodexClient:
 
     def list_sessions(self, *, track_requests: bool = False) -> list[Session]:
         """Return the server's current sessions. With `track_requests`, also collect their pending requests."""
-        self._drain_messages(ENGINE_TIMEOUT_SECS if track_requests else VERB_TIMEOUT_SECS)
+        self._receive_all_pending_messages(ENGINE_TIMEOUT_SECS if track_requests else VERB_TIMEOUT_SECS)
         while self._changed or self._new_requests:
             if not self._changed:
                 self._build_form_for_server_request(next(iter(self._new_requests)))
@@ -97,9 +97,9 @@ class CodexClient:
                 self._update_thread_subscription(thread_id, thread)
         return list(self._threads.values())
 
-    def answer_request(self, request: CodexRequest, reply: FormReply) -> bool:
+    def answer_request(self, request: CodexRequest, reply: ReplyToAgentRequest) -> bool:
         """Send the reply to a request, and return whether the request was still open."""
-        self._drain_messages(ENGINE_TIMEOUT_SECS)
+        self._receive_all_pending_messages(ENGINE_TIMEOUT_SECS)
         if self.requests.get(request.number) is not request:
             return False
         # Send free text first. It is held until the answer arrives, so the model reads both together.
@@ -122,12 +122,12 @@ class CodexClient:
         return thread in self._threads
 
     def _update_thread_subscription(self, name: str, thread: Any) -> None:
-        if _get_blocking_request_kind(thread) and name not in self._subscribed:
+        if _get_kind_of_request_blocking_thread(thread) and name not in self._subscribed:
             self._subscribed[name] = thread
             self._call_method_ignoring_error(
                 "thread/resume", threadId=name, excludeTurns=True
             )  # further fields override settings
-        elif not _get_blocking_request_kind(thread) and name in self._subscribed:
+        elif not _get_kind_of_request_blocking_thread(thread) and name in self._subscribed:
             del self._subscribed[name]
             self._call_method_ignoring_error("thread/unsubscribe", threadId=name)
             self._seen_requests = {
@@ -155,7 +155,7 @@ class CodexClient:
                 if get_nested_value(candidate, "id") == item
             )
             changes = list(
-                map(_add_overwritten_file_text, list_or_empty(get_nested_value(next(items, None), "changes")))
+                map(_add_current_file_text_to_change, list_or_empty(get_nested_value(next(items, None), "changes")))
             )
         thread = self._subscribed.get(name)
         form = server_forms.form_from_codex_request(method, params, changes, get_nested_text(thread, "cwd"))
@@ -168,7 +168,7 @@ class CodexClient:
                 number, name, get_nested_text(params, "turnId"), item, since, form, main, asker
             )
 
-    def _drain_messages(self, seconds: float) -> None:
+    def _receive_all_pending_messages(self, seconds: float) -> None:
         self._websocket.set_deadline(seconds)
         while self._websocket.is_readable():
             self._receive_message()
@@ -211,7 +211,7 @@ class CodexClient:
         return message
 
 
-def _add_overwritten_file_text(change: Any) -> Any:
+def _add_current_file_text_to_change(change: Any) -> Any:
     """Add to a proposed file change the current text of the file that it would overwrite.
 
     Codex reports an overwrite as a new file, so the old text would not be shown otherwise.
@@ -227,7 +227,7 @@ def _build_text_input(message: str) -> list[dict[str, str]]:
     return [{"type": "text", "text": message}]
 
 
-def _get_blocking_request_kind(thread: Any) -> str:
+def _get_kind_of_request_blocking_thread(thread: Any) -> str:
     return next(
         (
             kind
@@ -240,7 +240,7 @@ def _get_blocking_request_kind(thread: Any) -> str:
 
 def _thread_to_session(thread: Any) -> Session | None:
     """Convert a thread to a session. Returns None for closed, sub-agent and ephemeral (title-generating) threads."""
-    status, kind = get_nested_text(thread, "status", "type"), _get_blocking_request_kind(thread)
+    status, kind = get_nested_text(thread, "status", "type"), _get_kind_of_request_blocking_thread(thread)
     if (
         status in {"", "notLoaded"}
         or get_nested_value(thread, "ephemeral")

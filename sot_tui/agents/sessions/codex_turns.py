@@ -42,7 +42,7 @@ def fetch_latest_turns(server: CodexClient, thread: str) -> list[CodexTurn] | No
     return None if _is_thread_active(state) or (turns and turns[0].status == "inProgress") else turns
 
 
-def start_turn(server: CodexClient, thread: str, text: str, message_id: str) -> bool:
+def start_turn_if_idle(server: CodexClient, thread: str, text: str, message_id: str) -> bool:
     """Send a prompt or slash command to a Codex thread. If a turn is running, send nothing and return False."""
     if _is_thread_active(get_nested_value(server.call_method("thread/read", threadId=thread), "thread")):
         return False

@@ -35,7 +35,7 @@ def read_sessions(
         )
         pid = next((pid for pid in locks if pid and _is_copilot_process(procs, pid)), 0)
         if pid and name.isprintable():
-            workspace = files.read(f"{session_dir}/workspace.yaml", _parse_workspace_yaml)
+            workspace = files.read_and_parse(f"{session_dir}/workspace.yaml", _parse_workspace_yaml)
             title, log = (
                 wording.to_one_line(get_nested_text(workspace, "name"), wording.TITLE_CHARS),
                 f"{session_dir}/events.jsonl",
@@ -53,12 +53,14 @@ def read_sessions(
                 yield session._replace(report=StatusReport(IDLE, "", FILE))
             else:
                 report = summary.to_status_report(hides_approvals=False)
-                yield summary.apply_to_session(session._replace(report=report, transcript=log), 0.0)
+                yield summary.add_summary_fields_to_session(session._replace(report=report, transcript=log), 0.0)
 
 
 def _is_copilot_process(procs: ProcessInfoProvider, pid: int) -> bool:
-    argv = processes.read_cmdline(pid)
-    return procs.start_time(pid) is not None and (not argv or any(copilot.TABLE.program in arg for arg in argv))
+    argv = processes.read_arguments_or_process_name(pid)
+    return procs.read_process_start_time(pid) is not None and (
+        not argv or any(copilot.TABLE.program in arg for arg in argv)
+    )
 
 
 def _parse_workspace_yaml(data: bytes) -> dict[str, str]:

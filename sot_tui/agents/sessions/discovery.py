@@ -43,7 +43,7 @@ _SOCKET = "app-server-control/app-server-control.sock"
 _TABLES = {table.key: table for table in (claude.TABLE, codex.TABLE, copilot.TABLE)}
 
 
-class _ProcessLocation(NamedTuple):
+class _ProcessTerminalLocation(NamedTuple):
     ancestors: tuple[int, ...]
     """Ancestor processes that may have started this one for their own use."""
     terminal: str
@@ -57,7 +57,7 @@ class SessionScanner:
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], more_folders: str = "") -> None:
         self._home, self._environ = home, environ
-        self._extra_folders = [user_input.parse_path(folder, environ) for folder in more_folders.split(":")]
+        self._extra_folders = [user_input.resolve_typed_path(folder, environ) for folder in more_folders.split(":")]
         self._files, self._logs = CachedFileReader(home.disk), TranscriptFollower(home.disk)
         self._commands = BackgroundCommandFinder(home.clock)
         self._running: dict[int, tuple[str, str] | None] = {}
@@ -76,7 +76,7 @@ class SessionScanner:
         self._doubts: dict[tuple[str, str | int], tuple[object, float]] = {}
         self._reached: set[str] = set()
         self._retry_at: dict[str, float] = {}
-        self._locations: dict[tuple[str, int], _ProcessLocation] = {}
+        self._locations: dict[tuple[str, int], _ProcessTerminalLocation] = {}
         self._worktrees: dict[str, str] = {}
         self._panes: dict[str, dict[str, tmux_panes.TmuxPane]] = {}
         self.watched_folders: set[str] = set()
@@ -152,9 +152,9 @@ class SessionScanner:
             for folder in {session.folder for session in sessions if not session.elsewhere}
         }
         pids = {session.pid for session in sessions}
-        self._commands.forget_other_sessions(pids)
+        self._commands.forget_sessions_except(pids)
         top_level = [
-            self._add_worktree_to_session(self._add_session_location(session))
+            self._add_worktree_to_session(self._add_terminal_location_to_session(session))
             for session in sessions
             if pids.isdisjoint(self._locations[session.id, session.pid].ancestors)
         ]
@@ -167,7 +167,7 @@ class SessionScanner:
         worktree = "" if session.elsewhere else self._worktrees[session.folder]
         return session._replace(worktree=worktree) if worktree else session
 
-    def _add_session_location(self, session: Session) -> Session:
+    def _add_terminal_location_to_session(self, session: Session) -> Session:
         """Add to a session where it runs and how it can be notified of mail.
 
         It runs in a sot-tui terminal, a tmux pane or some other terminal.
@@ -191,7 +191,7 @@ class SessionScanner:
             location = f"tmux {tmux_pane.window}"
             if claude_files.DIALOGS.get(session.report.says) == "permission":  # as for a teammate in another pane
                 screen = tmux_panes.capture_pane_text(socket, pane, self._environ)
-                session = session._replace(report=claude_files.add_command_to_approve_to_report(session.report, screen))
+                session = session._replace(report=claude_files.add_pending_command_to_report(session.report, screen))
         else:  # it runs in another terminal that was launched from that pane
             pane = socket = ""
         return session._replace(row=row, door=channel, terminal=terminal, pane=pane, place=location, tmux_socket=socket)
@@ -209,7 +209,11 @@ class SessionScanner:
         for session in claude_files.read_sessions(self._files, self._logs, self._home.procs, folder, figures):
             report = session.report
             may_have_some = report.parts or report.kind == MENU  # the session file cannot report both at once
-            commands = self._commands.find_commands(session.pid, report.since) if may_have_some and session.pid else ()
+            commands = (
+                self._commands.find_background_commands(session.pid, report.since)
+                if may_have_some and session.pid
+                else ()
+            )
             yield session._replace(report=report._replace(parts=commands)) if commands else session
 
     def _read_copilot_sessions(self, folder: str) -> Iterable[Session]:
@@ -231,9 +235,9 @@ class SessionScanner:
             _add_details_from_codex_log(session, by_file.pop(session.id, None))
             for session in self._fetch_codex_server_sessions(f"{folder}/{_SOCKET}")
         ]
-        holders = {session.pid: processes.read_cmdline(session.pid) for session in by_file.values()}
+        holders = {session.pid: processes.read_arguments_or_process_name(session.pid) for session in by_file.values()}
         for socket, pid in _find_private_codex_servers([*running, *holders]).items():
-            holders[pid] = processes.read_cmdline(pid)
+            holders[pid] = processes.read_arguments_or_process_name(pid)
             by_file |= {
                 session.id: _add_details_from_codex_log(session, by_file.get(session.id))._replace(pid=pid)
                 for session in self._fetch_codex_server_sessions(socket)
@@ -248,7 +252,7 @@ class SessionScanner:
         for pid, session in by_pid.items():
             thread_ids = [other.id for other in by_file.values() if other.pid == pid]
             by_pid[pid] = session._replace(
-                maybe_left=self._has_more_threads_than_terminals((folder, pid), thread_ids, 1)
+                maybe_left=self._has_recent_surplus_of_codex_threads((folder, pid), thread_ids, 1)
             )
         sessions = [
             *by_pid.values(),
@@ -258,7 +262,9 @@ class SessionScanner:
         self._doubts = {key: doubt for key, doubt in self._doubts.items() if key[0] != folder or key[1] in places}
         return sessions
 
-    def _has_more_threads_than_terminals(self, key: tuple[str, str | int], threads: list[str], terminals: int) -> bool:
+    def _has_recent_surplus_of_codex_threads(
+        self, key: tuple[str, str | int], threads: list[str], terminals: int
+    ) -> bool:
         """Return whether Codex has more open conversations (threads) than terminals, and may soon close the extra ones.
 
         That is assumed for `THREAD_CLOSE_SECS` after the threads or the number of terminals last changed. `key` names
@@ -302,14 +308,14 @@ class SessionScanner:
             processes.read_stdin_terminal(pid): pid for pid in candidates if processes.read_cwd(pid) == session.folder
         }
         free = [pid for terminal, pid in clients.items() if terminal not in taken]
-        free = [pid for pid in free if not codex.socket_path_from_argv(processes.read_cmdline(pid))]
+        free = [pid for pid in free if not codex.socket_path_from_argv(processes.read_arguments_or_process_name(pid))]
         threads = [other.id for other in served if other.folder == session.folder]
         newest = max(
             (other for other in served if other.folder == session.folder), key=lambda other: other.report.since
         )
-        doubt = self._has_more_threads_than_terminals((folder, session.folder), threads, len(free))
+        doubt = self._has_recent_surplus_of_codex_threads((folder, session.folder), threads, len(free))
         is_known = (len(free) == 1 and session is newest) or (
-            free and len(threads) == 1 and _are_all_clients_on_same_thread(free, session.id)
+            free and len(threads) == 1 and _do_all_codex_clients_show_thread(free, session.id)
         )
         return session._replace(pid=min(free) if is_known else 0, maybe_left=doubt)
 
@@ -352,7 +358,7 @@ class SessionScanner:
         Gemini CLI, pi and opencode write no session files, so they also give None. Their processes are remembered, and
         their sessions are inferred later.
         """
-        program = catalog.program_name_from_argv(processes.read_cmdline(pid))
+        program = catalog.program_name_from_argv(processes.read_arguments_or_process_name(pid))
         self._unannounced.pop(pid, None)
         table = catalog.find_agent_by_program(program, inferred_sessions.TABLES)
         if table and (
@@ -362,7 +368,7 @@ class SessionScanner:
         table = catalog.find_agent_by_program(program, _TABLES)
         variables = processes.read_selected_env_vars(pid, ("HOME", table.folder_variable)) if table else {}
         if variables is processes.UNKNOWN:  # its sessions can still be found if it uses the default folder
-            variables = {} if processes.belongs_to_other_account(pid) else {"HOME": paths.home_folder(self._environ)}
+            variables = {} if processes.is_owned_by_other_os_user(pid) else {"HOME": paths.home_folder(self._environ)}
         if table is None or variables.get("HOME") != paths.home_folder(self._environ):
             return None
         return table.key, os.path.realpath(os.path.join(processes.read_cwd(pid) or "", table.config_folder(variables)))
@@ -376,19 +382,19 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
     """
     servers: dict[str, int] = {}
     for pid in pids:
-        argv = processes.read_cmdline(pid)
+        argv = processes.read_arguments_or_process_name(pid)
         socket = codex.socket_path_from_argv(argv) if codex.SERVER in argv else ""
         if socket and (socket not in servers or pid not in processes.iter_ancestors(servers[socket])):
             servers[socket] = pid
     return servers
 
 
-def _are_all_clients_on_same_thread(clients: list[int], thread: str) -> bool:
+def _do_all_codex_clients_show_thread(clients: list[int], thread: str) -> bool:
     """Return whether these Codex client processes all appear to show the conversation `thread`.
 
     They do if at most one lacks the thread's id on its command line. That one may have created the thread.
     """
-    return sum(thread not in processes.read_cmdline(pid) for pid in clients) <= 1
+    return sum(thread not in processes.read_arguments_or_process_name(pid) for pid in clients) <= 1
 
 
 def _add_details_from_codex_log(served: Session, logged: Session | None) -> Session:
@@ -416,10 +422,10 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
     return served._replace(report=report._replace(says=logged.report.says)) if same else served
 
 
-def _find_process_terminal(pid: int) -> _ProcessLocation:
+def _find_process_terminal(pid: int) -> _ProcessTerminalLocation:
     terminal, ancestors, row = processes.read_stdin_terminal(pid), [], ""
     for other in processes.iter_ancestors(pid):
-        argv = processes.read_cmdline(other)
+        argv = processes.read_arguments_or_process_name(other)
         if processes.is_capsule_command(argv):
             row = next((os.path.basename(arg) for arg in argv[1:] if "/workspaces/" in arg), "")
             break
@@ -427,6 +433,6 @@ def _find_process_terminal(pid: int) -> _ProcessLocation:
             break  # it has a terminal of its own
         ancestors.append(other)
     tmux = processes.read_selected_env_vars(pid, ("TMUX", "TMUX_PANE")) or {}
-    return _ProcessLocation(
+    return _ProcessTerminalLocation(
         tuple(ancestors), terminal, tmux.get("TMUX_PANE", ""), tmux_panes.parse_tmux_socket(tmux.get("TMUX", "")), row
     )

@@ -44,7 +44,7 @@ class HandleSessionLink(NamedTuple):
     """The linked git worktree that the agent had moved into at its last hook, as long as that folder exists."""
 
 
-def handle_links_folder(environ: Mapping[str, str]) -> str:
+def handle_session_links_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/sessions"
 
 
@@ -67,7 +67,7 @@ def link_handle_to_session(
     if not joins and is_handle_used_by_other_agent(home, environ, handle):
         return
     pid, variable = find_ancestor_agent(home.procs.pid())
-    path = f"{handle_links_folder(environ)}/{handle}.json"
+    path = f"{handle_session_links_folder(environ)}/{handle}.json"
     previous = _read_link_file(home, path)
     session = (
         session or environ.get(variable, "") or str(previous.get("session", "") if previous.get("pid") == pid else "")
@@ -77,7 +77,7 @@ def link_handle_to_session(
         "session": session[:QUESTION_CHARS],
         "asked": previous.get("asked", "") if asked is None else asked[:QUESTION_CHARS],
         "pid": pid,
-        "start": home.procs.start_time(pid) if pid else None,
+        "start": home.procs.read_process_start_time(pid) if pid else None,
         "domain": _format_machine_and_pid_namespace(home),
     }
     if worktree is None and previous.get("pid") == pid:
@@ -97,7 +97,7 @@ def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], ha
     stored = (
         {}
         if environ.get("SOT_WORKSPACE_ID")
-        else _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
+        else _read_link_file(home, f"{handle_session_links_folder(environ)}/{handle}.json")
     )
     pid = stored.get("pid")
     if (
@@ -109,13 +109,15 @@ def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], ha
         return False
     if stored.get("domain") != _format_machine_and_pid_namespace(home) or _has_process_exited(home, stored):
         return False
-    return codex.SHARED not in processes.read_cmdline(pid) or _is_codex_thread_open(pid, stored.get("session"))
+    return codex.SHARED not in processes.read_arguments_or_process_name(pid) or _is_codex_thread_open(
+        pid, stored.get("session")
+    )
 
 
 def is_handle_used_by_this_session(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether an address (handle) is already linked to the agent session in which this process runs."""
     pid = find_ancestor_agent(home.procs.pid())[0]
-    link = _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
+    link = _read_link_file(home, f"{handle_session_links_folder(environ)}/{handle}.json")
     return bool(pid) and link.get("pid") == pid and not is_handle_used_by_other_codex_thread(home, environ, handle)
 
 
@@ -125,8 +127,8 @@ def is_handle_used_by_other_codex_thread(home: CommHome, environ: Mapping[str, s
     Codex's shared server runs several conversations (threads) in one process, so the pid cannot tell them apart.
     """
     pid, variable = find_ancestor_agent(home.procs.pid())
-    link = _read_link_file(home, f"{handle_links_folder(environ)}/{handle}.json")
-    if not pid or link.get("pid") != pid or codex.SHARED not in processes.read_cmdline(pid):
+    link = _read_link_file(home, f"{handle_session_links_folder(environ)}/{handle}.json")
+    if not pid or link.get("pid") != pid or codex.SHARED not in processes.read_arguments_or_process_name(pid):
         return False
     return link.get("session") != environ.get(variable) and _is_codex_thread_open(pid, link.get("session"))
 
@@ -142,14 +144,14 @@ def _is_codex_thread_open(server: int, thread: object) -> bool:
     return os.path.exists(f"{codex.TABLE.config_folder(variables)}/{codex.LOCKS}/{thread}.lock")
 
 
-def read_handle_links(
+def read_address_to_session_links(
     home: CommHome, environ: Mapping[str, str], handles: Mapping[str, object]
 ) -> dict[str, HandleSessionLink]:
     """Read which session and process use each of the given addresses (handles).
 
     An agent in a container runs no hooks. Its session is taken from the conversation id stored for its terminal (row).
     """
-    links, directory, domain = {}, handle_links_folder(environ), ""
+    links, directory, domain = {}, handle_session_links_folder(environ), ""
     with suppress(OSError):
         for name in home.disk.listdir(directory):
             handle, ending = os.path.splitext(name)
@@ -203,7 +205,7 @@ def find_ancestor_agent(pid: int) -> tuple[int, str]:
     Returns its pid (0 if none) and the name of the environment variable that holds its session id.
     """
     for other in processes.iter_ancestors(pid):
-        argv = processes.read_cmdline(other)
+        argv = processes.read_arguments_or_process_name(other)
         if processes.is_capsule_command(argv):
             break
         if table := catalog.find_agent_by_program(catalog.program_name_from_argv(argv)):
@@ -215,7 +217,7 @@ def _has_process_exited(home: CommHome, stored: Mapping[str, object]) -> bool:
     pid, start = stored.get("pid"), stored.get("start")
     if not isinstance(pid, int) or not 0 < pid < 1 << 31:
         return False
-    current_start = home.procs.start_time(pid)
+    current_start = home.procs.read_process_start_time(pid)
     return current_start is None or (UNREADABLE_FIELD not in (current_start, start) and current_start != start)
 
 

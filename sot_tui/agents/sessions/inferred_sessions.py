@@ -73,14 +73,19 @@ def read_interactive_agent_process(
     A process is ignored if it is not interactive, if its `$HOME` differs from the caller's, or if it is a child that
     the agent started to relaunch itself.
     """
-    argv, variables = processes.read_cmdline(pid), processes.read_selected_env_vars(pid, _VARIABLES) or {}
+    argv, variables = (
+        processes.read_arguments_or_process_name(pid),
+        processes.read_selected_env_vars(pid, _VARIABLES) or {},
+    )
     parent = next(processes.iter_ancestors(pid), 0)
     if variables.get("HOME") != paths.home_folder(environ) or not processes.read_stdin_terminal(pid):
         return None
     programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == table.program]
     if not programs or arguments.has_option_or_subcommand(table, argv[programs[0] + 1 :], table.options.batch):
         return None
-    if argv[programs[0]] in processes.read_cmdline(parent)[:3]:  # the agent relaunched itself with more memory
+    if (
+        argv[programs[0]] in processes.read_arguments_or_process_name(parent)[:3]
+    ):  # the agent relaunched itself with more memory
         return None
     folder, age = processes.read_cwd(pid), processes.read_process_age_secs(pid)
     if not folder or not isinstance(age, float):
@@ -164,15 +169,13 @@ class InferredSessionReader:
                     )
             if agent == gemini.TABLE.key:
                 stored = [
-                    conversation
-                    for conversation in stored
-                    if not self._is_old_unresumed_conversation(conversation, group)
+                    conversation for conversation in stored if not self._is_stale_and_not_resumed(conversation, group)
                 ]
             for agent_process, conversation in match_conversations_to_processes(group, stored).items():
                 if session := self._build_session(agent_process, conversation):
                     yield session
 
-    def _is_old_unresumed_conversation(
+    def _is_stale_and_not_resumed(
         self, conversation: StoredConversation, running: Sequence[InteractiveAgentProcess]
     ) -> bool:
         """Return whether a conversation predates all running agent processes, and none of them has resumed it.
@@ -200,7 +203,7 @@ class InferredSessionReader:
         if (
             summary.turn != DONE and 0 < summary.since < agent_process.started_at
         ):  # the state was left by an earlier process
-            summary = summary.interrupt_turn(agent_process.started_at)
+            summary = summary.with_turn_interrupted(agent_process.started_at)
         report = summary.to_status_report(
             hides_approvals=agent_process.agent != pi.TABLE.key
         )  # pi asks for no permissions
@@ -213,18 +216,20 @@ class InferredSessionReader:
             agent_process.pid,
             transcript=conversation.log,
         )
-        return summary.apply_to_session(session, agent_process.started_at)
+        return summary.add_summary_fields_to_session(session, agent_process.started_at)
 
     def _find_log_folder(self, agent: str, store: str, folder: str) -> str:
         if agent != gemini.TABLE.key:
             return store
-        project = get_nested_text(self._files.read(f"{store}/projects.json", parse_json_object), "projects", folder)
+        project = get_nested_text(
+            self._files.read_and_parse(f"{store}/projects.json", parse_json_object), "projects", folder
+        )
         return os.path.join(store, "tmp", project, "chats") if project else ""
 
     def _read_log_conversations(self, logs: str, folder: str, began: float) -> Iterator[StoredConversation]:
         for path in (f"{logs}/{name}" for name in self._files.list_folder(logs) if name.endswith(".jsonl")):
             with suppress(OSError):
-                written = self._home.disk.target_stat(path).st_mtime
+                written = self._home.disk.stat_following_links(path).st_mtime
                 if written < began:
                     continue
                 if not self._headers.get(path, ("",))[0]:

@@ -18,7 +18,7 @@ FIRST_START_SECS = 600.0
 _MAX_SESSIONS = 1000
 
 
-class SeenTurnCutoffs(NamedTuple):
+class LastSeenTurnTimes(NamedTuple):
     """Cutoff times, one overall and one per session. A turn that ended before either counts as seen by the user."""
 
     before: float
@@ -32,16 +32,16 @@ class SeenTurnCutoffs(NamedTuple):
         return session.finished > max(self.before, self.sessions.get(_session_key(session), 0.0))
 
 
-def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> SeenTurnCutoffs:
+def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> LastSeenTurnTimes:
     """Read the stored cutoff times that tell which finished agent turns the user has seen.
 
     If the file is missing or damaged, all turns that ended over `FIRST_START_SECS` seconds ago count as seen.
     """
     return _get_seen_turns_file(home, environ).read_or_default(
-        lambda fields: SeenTurnCutoffs(
+        lambda fields: LastSeenTurnTimes(
             float(fields["before"]), {key: float(time) for key, time in fields["sessions"].items()}
         ),
-        SeenTurnCutoffs(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),
+        LastSeenTurnTimes(home.clock.now() - FIRST_START_SECS, {}, is_stored=False),
     )
 
 

@@ -103,7 +103,7 @@ class CachedFileReader:
         except (FileNotFoundError, NotADirectoryError):
             return []
 
-    def read(self, path: str, parse: Callable[[bytes], T], *, end: bool = False) -> T:
+    def read_and_parse(self, path: str, parse: Callable[[bytes], T], *, end: bool = False) -> T:
         """Return the result of `parse` for the start of a file, or for its tail if `end` is set.
 
         An unreadable file is parsed as b"". If `parse` returns an empty value, the file may be half-written, so the
@@ -111,7 +111,7 @@ class CachedFileReader:
         """
         cached = self._previous.get((path, end))
         try:
-            status = self._disk.target_stat(path)
+            status = self._disk.stat_following_links(path)
             version = (status.st_ino, status.st_size, status.st_mtime_ns)
             if cached is None or cached[0] != version:
                 parsed = parse(self._read_bytes(path, max(0, status.st_size - READ_BYTES) if end else 0))

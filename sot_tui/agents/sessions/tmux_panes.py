@@ -53,4 +53,4 @@ def capture_pane_lines(socket: str, pane: str, environ: Mapping[str, str]) -> tu
 
 
 def _run_tmux(socket: str, environ: Mapping[str, str], *command: str) -> list[str]:
-    return runner.capture_output(["tmux", "-u", "-S", socket, *command], TIMEOUT_SECS, env=environ).split("\n")
+    return runner.run_and_capture_stdout(["tmux", "-u", "-S", socket, *command], TIMEOUT_SECS, env=environ).split("\n")

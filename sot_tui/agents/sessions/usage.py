@@ -20,7 +20,7 @@ class RateLimitWindow(NamedTuple):
     at: float
     """When the agent reported this figure."""
 
-    def is_current(self, now: float) -> bool:
+    def has_not_reset_yet(self, now: float) -> bool:
         """Return whether this usage figure is still valid: the rate limit has not reset since it was reported."""
         return now < (self.resets or self.at + 60 * (self.minutes or FIVE_HOURS))
 
@@ -40,7 +40,7 @@ class SessionUsage(NamedTuple):
 NO_USAGE = SessionUsage()
 
 
-def to_percent(part: object, total: object = 100) -> float | None:
+def compute_capped_percent(part: object, total: object = 100) -> float | None:
     """Return `part` as a percentage of `total`, capped at 100, or None if either is not a valid number."""
     if isinstance(part, bool) or not isinstance(part, int | float) or not isinstance(total, int):
         return None

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 _COMMAND = re.compile(r"<command-name>([^<]*)")
 
 
-def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
+def _parse_claude_record_events(record: dict[str, Any]) -> Iterator[events.Event]:
     kind, content = record.get("type"), get_nested_value(record, "message", "content")
     if record.get("isSidechain") or record.get("isCompactSummary") or record.get("isApiErrorMessage"):
         return
@@ -76,6 +76,6 @@ FORMAT = events.TranscriptFormat(
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?false, ?(?:"attachment": ?\{"type": ?"(?!queued_command)'
     rb'|[^{]{0,200}+\{"role": ?"user", ?"content": ?\[\{"(?:tool_use_id|type": ?"tool_result)"' + events.NO_MAIL + b")",
     (b'"structuredPatch"', b'"new_source"'),
-    _parse_events,
+    _parse_claude_record_events,
     rb'"entrypoint": ?"(sdk-)?',
 )

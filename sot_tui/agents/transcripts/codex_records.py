@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 ARCHIVE = "archived_sessions"
 
 
-def _parse_events(record: dict[str, Any]) -> Iterator[events.Event]:
+def _parse_codex_record_events(record: dict[str, Any]) -> Iterator[events.Event]:
     payload = record.get("payload")
     if not isinstance(payload, dict):
         return
@@ -53,7 +53,7 @@ FORMAT = events.TranscriptFormat(
     rb'|response_item", ?"payload": ?\{"type": ?"(?:(?!message"|function_call_output")'
     rb'|message", ?(?:"id":[^,]*+, ?)?"role": ?"developer"|function_call_output"' + events.NO_MAIL + b"))",
     (b'"task_complete"', b'"changes"'),
-    _parse_events,
+    _parse_codex_record_events,
     rb'\A[^\n]*?"source": ?"(exec")?',
     "session_index.jsonl",
     b'"session_meta"',

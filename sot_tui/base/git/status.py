@@ -22,7 +22,7 @@ class ChangedFile(NamedTuple):
     """Git's ids of the content before and after. All zeros if the file does not exist on that side."""
 
 
-class ChangeTotals(NamedTuple):
+class ChangedFileAndLineCounts(NamedTuple):
     """How many files have changed, and how many lines were added and removed in them."""
 
     files: int = 0
@@ -61,7 +61,7 @@ class GitStatus(NamedTuple):
     clean: bool | None = None
     notes: tuple[str, ...] = ()
     """Short labels for anything unusual, such as `detached`."""
-    totals: ChangeTotals | None = None
+    totals: ChangedFileAndLineCounts | None = None
     largest_files: tuple[ChangedFile, ...] = ()
     version: str = ""
     """A hash that changes whenever the folder's diff does."""
@@ -70,6 +70,8 @@ class GitStatus(NamedTuple):
     """Why conflicts could not be predicted."""
 
 
-def sum_changes(files: tuple[ChangedFile, ...]) -> ChangeTotals:
+def sum_changed_files_and_lines(files: tuple[ChangedFile, ...]) -> ChangedFileAndLineCounts:
     """Count changed files and their added and removed lines. Files with unknown line counts add no lines."""
-    return ChangeTotals(len(files), sum(file.added or 0 for file in files), sum(file.removed or 0 for file in files))
+    return ChangedFileAndLineCounts(
+        len(files), sum(file.added or 0 for file in files), sum(file.removed or 0 for file in files)
+    )

@@ -32,14 +32,14 @@ def list_pids() -> list[int]:
 
 
 def read_process_status(pid: int) -> ProcessStatus:
-    name, fields = _read_stat(pid)
+    name, fields = _read_proc_stat_fields(pid)
     if fields[0] in {b"Z", b"X"}:
         raise ProcessLookupError(pid)
     return ProcessStatus(int(fields[1]), name, int(fields[19]), fields[0] == b"T")
 
 
 def read_owner_uid(pid: int) -> int:
-    return int(_read_file(pid, "status").partition(b"\nUid:")[2].split()[1])
+    return int(_read_proc_pid_file(pid, "status").partition(b"\nUid:")[2].split()[1])
 
 
 def read_process_age_secs(pid: int) -> float:
@@ -49,12 +49,12 @@ def read_process_age_secs(pid: int) -> float:
 
 
 def read_arguments(pid: int) -> list[str]:
-    line = _read_file(pid, "cmdline")
+    line = _read_proc_pid_file(pid, "cmdline")
     return os.fsdecode(line.removesuffix(b"\0")).split("\0") if line else []
 
 
 def read_environment(pid: int) -> dict[str, str]:
-    pairs = (pair.partition("=") for pair in os.fsdecode(_read_file(pid, "environ")).split("\0"))
+    pairs = (pair.partition("=") for pair in os.fsdecode(_read_proc_pid_file(pid, "environ")).split("\0"))
     return {name: value for name, equals, value in pairs if name and equals}
 
 
@@ -67,7 +67,7 @@ def read_cwd(pid: int) -> str:
 
 
 def read_controlling_terminal(pid: int) -> str:
-    device = int(_read_stat(pid)[1][4]) & 0xFFFFFFFF
+    device = int(_read_proc_stat_fields(pid)[1][4]) & 0xFFFFFFFF
     return {136: f"pts/{os.minor(device)}", 4: f"tty{os.minor(device)}"}.get(os.major(device), "")
 
 
@@ -80,7 +80,7 @@ def list_children(pid: int) -> list[int]:
     children: list[int] = []
     for thread in os.listdir(f"{ROOT}/{pid}/task"):
         with suppress(OSError):  # the thread has exited
-            children += map(int, _read_file(pid, f"task/{thread}/children").split())
+            children += map(int, _read_proc_pid_file(pid, f"task/{thread}/children").split())
     return children
 
 
@@ -117,7 +117,9 @@ def holds_exclusive_flock(pid: int, path: str) -> bool:
     """Return whether a process holds an exclusive flock(2) lock on a file."""
     from sot_tui.base import lock_table  # noqa: PLC0415  (as above)
 
-    details = b"".join(_read_file(pid, f"fdinfo/{descriptor}") for descriptor in _find_descriptors_for_file(pid, path))
+    details = b"".join(
+        _read_proc_pid_file(pid, f"fdinfo/{descriptor}") for descriptor in _find_descriptors_for_file(pid, path)
+    )
     return any(
         entry.kind == "FLOCK" and entry.exclusive
         for entry in lock_table.parse_proc_locks(details.replace(b"lock:", b""))
@@ -140,7 +142,7 @@ def read_pid_namespace() -> str:
     return str(os.stat(f"{ROOT}/self/ns/pid").st_ino)
 
 
-def read_start_tick(pid: int, root: str = ROOT) -> str:
+def read_start_time_in_ticks(pid: int, root: str = ROOT) -> str:
     """Return a process's start time in clock ticks, even if it is a zombie.
 
     Raises OSError if the value is unreliable: a time namespace shifts it, or /proc belongs to another pid namespace.
@@ -194,15 +196,15 @@ def _read_tcp_sockets(process: str) -> Iterator[list[str]]:
             yield from map(str.split, file)
 
 
-def _read_stat(pid: int) -> tuple[str, list[bytes]]:
+def _read_proc_stat_fields(pid: int) -> tuple[str, list[bytes]]:
     """Return a process's name, and the fields of its `stat` file that follow the name."""
-    head, _, rest = _read_file(pid, "stat").rpartition(b")")
+    head, _, rest = _read_proc_pid_file(pid, "stat").rpartition(b")")
     fields = rest.split()
     if len(fields) < 20:
         raise OSError(errno.EIO, "the process status is incomplete")
     return head.partition(b"(")[2].decode("utf-8", "replace"), fields
 
 
-def _read_file(pid: int, name: str) -> bytes:
+def _read_proc_pid_file(pid: int, name: str) -> bytes:
     with open(f"{ROOT}/{pid}/{name}", "rb", buffering=0) as file:
         return file.readall()

@@ -96,7 +96,7 @@ def list_listening_ports(pid: int) -> list[int]:
 
 
 def has_file_open(pid: int, path: str) -> bool:
-    return bool(_filter_files_open_in_process(pid, {path: os.lstat(path)}))
+    return bool(_select_files_open_in_process(pid, {path: os.lstat(path)}))
 
 
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:
@@ -107,11 +107,11 @@ def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[
     holders: dict[str, int] = {}
     for pid in candidates:
         with suppress(OSError):
-            holders |= dict.fromkeys(_filter_files_open_in_process(pid, files), pid)
+            holders |= dict.fromkeys(_select_files_open_in_process(pid, files), pid)
     return holders
 
 
-def _filter_files_open_in_process(pid: int, files: Mapping[str, os.stat_result]) -> list[str]:
+def _select_files_open_in_process(pid: int, files: Mapping[str, os.stat_result]) -> list[str]:
     """Return those of `files` that a process has open. Inodes are compared, because several paths can name one file."""
     with _convert_psutil_errors_to_os_errors():
         open_files = psutil.Process(pid).open_files()

@@ -23,7 +23,7 @@ async def load_away_mode(core: EngineCore) -> None:
     )
 
 
-async def set_away(core: EngineCore, *, away: bool) -> CommandOutcome:
+async def set_away_mode(core: EngineCore, *, away: bool) -> CommandOutcome:
     """Turn away mode on or off: create or remove its marker file, then update the engine's in-memory state."""
 
     def write_or_remove_away_marker() -> None:

@@ -11,7 +11,12 @@ from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import needs
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.fleet import snoozes, state as rules
-from sot_tui.fleet.status.attention import get_attention_item, has_unseen_result, is_snoozed, make_snooze
+from sot_tui.fleet.status.attention import (
+    capture_state_for_snooze,
+    get_reason_agent_needs_user,
+    has_unseen_result,
+    is_snoozed,
+)
 from sot_tui.fleet.values import MailCountStatus
 
 if TYPE_CHECKING:
@@ -28,7 +33,7 @@ async def _answer_agent_request(context: CommandContext, command: needs.AnswerAg
     return (
         await context.running.requests.answer(command)
         or await mail_questions.answer_mail_question(core, context.mailroom, command)
-        or await screen_dialogs.answer_with_keys(
+        or await screen_dialogs.answer_dialog_by_typing_keys(
             context.dialogs, context.require_row_supervisor(), core.fleet, core.home.clock.now(), command
         )
     )
@@ -36,34 +41,36 @@ async def _answer_agent_request(context: CommandContext, command: needs.AnswerAg
 
 @command_handler(needs.AnswerDialog, log=EventTopic.ROW)
 async def _answer_dialog(context: CommandContext, command: needs.AnswerDialog) -> CommandOutcome:
-    return await context.dialogs.answer(context.require_row_supervisor(), command)
+    return await context.dialogs.answer_dialog(context.require_row_supervisor(), command)
 
 
-@command_handler(needs.ReadDialog, rescan=False)
-async def _read_dialog(context: CommandContext, command: needs.ReadDialog) -> needs.TerminalDialogContent:
-    return await context.dialogs.read(context.require_row_supervisor(), command.row, enlarge=False)
+@command_handler(needs.ReadTerminalDialog, rescan=False)
+async def _read_dialog(context: CommandContext, command: needs.ReadTerminalDialog) -> needs.TerminalDialogContent:
+    return await context.dialogs.read_dialog(context.require_row_supervisor(), command.row, enlarge=False)
 
 
-@command_handler(needs.ReadWholeDialog)
+@command_handler(needs.ReadDialogInEnlargedTerminal)
 async def _enlarge_and_read_dialog(
-    context: CommandContext, command: needs.ReadWholeDialog
+    context: CommandContext, command: needs.ReadDialogInEnlargedTerminal
 ) -> needs.TerminalDialogContent:
-    return await context.dialogs.read(context.require_row_supervisor(), command.row, enlarge=True)
+    return await context.dialogs.read_dialog(context.require_row_supervisor(), command.row, enlarge=True)
 
 
-@command_handler(needs.ReadKeyOnlyDialogs)
-async def _read_key_only_dialogs(context: CommandContext, _command: needs.ReadKeyOnlyDialogs) -> needs.KeyOnlyDialogs:
+@command_handler(needs.ReadKeyboardOnlyDialogs)
+async def _read_keyboard_only_dialogs(
+    context: CommandContext, _command: needs.ReadKeyboardOnlyDialogs
+) -> needs.KeyboardOnlyDialogs:
     if (rows := context.running.rows()) is None:
-        return needs.KeyOnlyDialogs()
-    requests = await screen_dialogs.read_screen_requests(
+        return needs.KeyboardOnlyDialogs()
+    requests = await screen_dialogs.read_screen_dialogs_as_requests(
         context.dialogs, rows, context.core.fleet, context.home.clock.now()
     )
-    return needs.KeyOnlyDialogs(tuple(requests.items()))
+    return needs.KeyboardOnlyDialogs(tuple(requests.items()))
 
 
-@command_handler(needs.SetAway, log=EventTopic.OPERATOR)
-async def _set_away_mode(context: CommandContext, command: needs.SetAway) -> CommandOutcome:
-    return await away.set_away(context.core, away=command.away)
+@command_handler(needs.SetAwayMode, log=EventTopic.OPERATOR)
+async def _set_away_mode(context: CommandContext, command: needs.SetAwayMode) -> CommandOutcome:
+    return await away.set_away_mode(context.core, away=command.away)
 
 
 @command_handler(needs.MarkTurnSeen, log=EventTopic.DONE)
@@ -96,29 +103,31 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
         }
         core.update_fleet(sessions=sessions)
     if agent is None or is_in_registry:
-        written = await core.write_registry(
+        written = await core.run_registry_write(
             "our own write (clear done)", lambda: registry.clear_done_flag(core.home, key, fleet.host)
         )
         if isinstance(written, registry.RegistryWriteFailed):
             return CommandOutcome.failure(written.message)
         return CommandOutcome(good=True, sentence=f"marked @{key} as seen" if written is not None else "")
     if rows and row:
-        await rows.mark_viewed(row.id)
-    return CommandOutcome(good=True, sentence=f"marked {row.label if row else rules.label_or_address(agent)} as seen")
+        await rows.mark_turn_seen(row.id)
+    return CommandOutcome(
+        good=True, sentence=f"marked {row.label if row else rules.get_agent_label_or_address(agent)} as seen"
+    )
 
 
 @command_handler(needs.SnoozeWaitingAgent, log=EventTopic.ASIDE, rescan=False)
 async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeWaitingAgent) -> CommandOutcome:
     core, fleet, handle = context.core, context.core.fleet, command.handle
     agent = rules.find_agent(fleet, handle)
-    if agent is None or (command.aside and get_attention_item(fleet, agent, core.home.clock.now()) is None):
+    if agent is None or (command.aside and get_reason_agent_needs_user(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
     name, marks = (
         rules.format_agent_name(agent),
         {key: mark for key, mark in fleet.aside.items() if _should_keep_snooze(fleet, key)},
     )
     if command.aside:
-        marks[handle] = make_snooze(fleet, agent)
+        marks[handle] = capture_state_for_snooze(fleet, agent)
     else:
         marks.pop(handle, None)
     if error := await core.run_in_thread("desk", lambda: snoozes.write_snoozes(core.home, core.environ, marks)):

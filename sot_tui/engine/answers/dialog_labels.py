@@ -33,7 +33,7 @@ class DialogLabelReader:
     ) -> None:
         self._environ, self._rows, self._in_thread = environ, rows, in_thread
 
-    async def read(self, session: Session, subject: str) -> tuple[str, ...]:
+    async def read_option_labels(self, session: Session, subject: str) -> tuple[str, ...]:
         """Return the option labels of the dialog about `subject`, a command or file name.
 
         The result is empty if the dialog does not appear or its options are not numbered.
@@ -54,9 +54,9 @@ class DialogLabelReader:
         if session.tmux_socket and session.pane:
             return await self._in_thread(lambda: self._capture_tmux_pane(session))
         rows = self._rows()
-        if capsule := rows.capsule_client(session.row) if rows and session.row else None:
+        if capsule := rows.get_capsule_client(session.row) if rows and session.row else None:
             with suppress(CapsuleUnreachable):
-                return (await capsule.snapshot()).screen
+                return (await capsule.fetch_screen_snapshot()).screen
         return None
 
     def _capture_tmux_pane(self, session: Session) -> ScreenSnapshot | None:

@@ -34,7 +34,7 @@ from sot_tui.wire import hook_to_engine
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.doors.request_form import FormReply, RequestForm
+    from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.answers.requests import PendingRequests
@@ -75,19 +75,19 @@ class HookRequestHandler:
         """Shut down the worker threads."""
         self._pool.close()
 
-    async def serve(
+    async def serve_hook_request(
         self, message: HookInput, pid: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         """Show a hook's request on the dashboard until the user answers it or the agent's dialog closes.
 
         `pid` is the hook process that sent the request.
         """
-        agent, event = catalog.get_agent_definition(message.get_str("agent")).key, message.get_object("event")
+        agent, event = catalog.get_agent_definition(message.get_str("agent")).key, message.get_object_field("event")
         form = hook_forms.form_from_hook_request(agent, event.fields)
-        is_claude, is_hidden = agent == claude.TABLE.key, message.is_true("hidden")
+        is_claude, is_hidden = agent == claude.TABLE.key, message.is_field_true("hidden")
         if form is None or (is_hidden and not is_claude and not self._core.fleet.away):
             return
-        session = await self._find_ancestor_session(pid, agent, event.session)
+        session = await self._find_session_that_ran_hook(pid, agent, event.session_id)
         if session is None or self._open_counts[session.pid] >= MAX_REQUESTS_PER_AGENT:
             return
         is_on_screen = not is_hidden and not self._open_counts[session.pid]
@@ -96,20 +96,22 @@ class HookRequestHandler:
             dialog = claude_choices.PermissionDialogContext()
             if is_claude and form.kind == PERMISSION:
                 subject = needs.get_request_command_or_file(form.command, form.paths)
-                labels = await self._labels.read(session, subject) if is_on_screen else ()
-                dialog = await self._pool.run(partial(self._build_dialog_context, session, labels))
+                labels = await self._labels.read_option_labels(session, subject) if is_on_screen else ()
+                dialog = await self._pool.run(partial(self._build_permission_dialog_context, session, labels))
             request = _HookRequest(self._core, self._requests, self._pool.run, message, session)
-            await request.build_pending_request(pid, dialog)
+            await request.prepare_form_and_pending_request(pid, dialog)
             if is_on_screen and session.row and form.kind == PERMISSION and not request.has_answer_options:
-                await request.publish_until_dialog_closes(writer)  # our terminal's dialog can be answered by keys
+                await request.show_read_only_until_dialog_closes(
+                    writer
+                )  # our terminal's dialog can be answered by keys
                 return
             was_settled = await request.wait_for_answer(reader, writer)
             if is_claude and not was_settled and (is_hidden or (request.asker and not is_on_screen)):
-                await request.publish_until_dialog_closes(writer)
+                await request.show_read_only_until_dialog_closes(writer)
         finally:
             self._open_counts -= Counter([session.pid])
 
-    def _build_dialog_context(
+    def _build_permission_dialog_context(
         self, session: Session, labels: tuple[str, ...]
     ) -> claude_choices.PermissionDialogContext:
         home, environ = self._core.home, self._core.environ
@@ -120,7 +122,7 @@ class HookRequestHandler:
         )
         return claude_choices.PermissionDialogContext(labels, folder, bool(managed_in))
 
-    async def _find_ancestor_session(self, pid: int, agent: str, session_id: str) -> Session | None:
+    async def _find_session_that_ran_hook(self, pid: int, agent: str, session_id: str) -> Session | None:
         """Return the session with this id if the hook process `pid` descends from that session's agent, else None.
 
         If there is no match, sessions are scanned once more, because the session may have just started.
@@ -155,7 +157,7 @@ class _HookRequest:
         self, core: EngineCore, requests: PendingRequests, in_thread: ThreadRunner, message: HookInput, session: Session
     ) -> None:
         self._core, self._requests, self._in_thread = core, requests, in_thread
-        self._message, self._event, self._session = message, message.get_object("event").fields, session
+        self._message, self._event, self._session = message, message.get_object_field("event").fields, session
         self._since = min(parse_timestamp(message.fields.get("since")), core.home.clock.now())
         self._path = hook_forms.get_edited_file_path(session.agent, self._event)
         self._file: file_edits.FileSnapshot | None = None
@@ -169,13 +171,22 @@ class _HookRequest:
     def has_answer_options(self) -> bool:
         return self._pending.form_to_display.is_answerable
 
-    async def build_pending_request(self, hook_pid: int, dialog: claude_choices.PermissionDialogContext) -> None:
+    async def prepare_form_and_pending_request(
+        self, hook_pid: int, dialog: claude_choices.PermissionDialogContext
+    ) -> None:
         self._hook_pid, self._dialog = hook_pid, dialog
         self._file = await self._in_thread(self._read_file_to_edit) if self._path else None
         request_id, form = await self._in_thread(partial(self._build_request_form, self._file))
         session = self._session
         self._pending = PendingRequest(
-            request_id, session.id, self.asker, needs.HOOK, self._since, form, _refuse_answer, pid=session.pid
+            request_id,
+            session.id,
+            self.asker,
+            needs.HOOK,
+            self._since,
+            form,
+            _refuse_answer_outside_terminal,
+            pid=session.pid,
         )
 
     async def wait_for_answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
@@ -191,7 +202,7 @@ class _HookRequest:
             Some dialogs stay hidden while the hook runs. Their hook keeps waiting only if the user is in away mode and
             the request has options that can be chosen remotely.
             """
-            return self._message.is_true("hidden") and not (core.fleet.away and self.has_answer_options)
+            return self._message.is_field_true("hidden") and not (core.fleet.away and self.has_answer_options)
 
         if should_let_hook_exit_unanswered() or waiting.id in core.fleet.requests:
             return not should_let_hook_exit_unanswered()
@@ -205,7 +216,7 @@ class _HookRequest:
             while not await wait_for_event(self._finished, self._poll_interval_secs()):
                 if await self._is_subagent_request_resolved():
                     return True
-                await self._refresh_diff()
+                await self._refresh_diff_if_file_changed()
             return self._confirmed
         finally:
             self._finished.set()
@@ -213,7 +224,7 @@ class _HookRequest:
             self._requests.remove(waiting)
             await cancel_and_wait(listening)
 
-    async def publish_until_dialog_closes(self, writer: asyncio.StreamWriter) -> None:
+    async def show_read_only_until_dialog_closes(self, writer: asyncio.StreamWriter) -> None:
         """Let the hook exit, and show the request read-only on the dashboard while the agent's own dialog is open."""
         writer.write(b"\n")
         clock, offered = self._core.home.clock, self._pending
@@ -227,7 +238,14 @@ class _HookRequest:
         form = offered.form.as_read_only()
         request_id = needs.make_attention_item_id(offered.id, needs.TERMINAL)
         waiting = PendingRequest(
-            request_id, offered.session, self.asker, needs.TERMINAL, self._since, form, _refuse_answer, pid=offered.pid
+            request_id,
+            offered.session,
+            self.asker,
+            needs.TERMINAL,
+            self._since,
+            form,
+            _refuse_answer_outside_terminal,
+            pid=offered.pid,
         )
         self._requests.add(waiting)
         try:
@@ -240,7 +258,7 @@ class _HookRequest:
             self._requests.remove(waiting)
 
     async def _is_subagent_request_resolved(self) -> bool:
-        return await self._in_thread(self._has_subagent_result) if self.asker else False
+        return await self._in_thread(self._has_subagent_tool_call_finished) if self.asker else False
 
     def _poll_interval_secs(self) -> float | None:
         return DIALOG_POLL_SECS if self.asker and not self._path else FILE_POLL_SECS if self._path else None
@@ -250,10 +268,10 @@ class _HookRequest:
             self._confirmed = await reader.read(len(hook_to_engine.ANSWER_CONFIRMED)) == hook_to_engine.ANSWER_CONFIRMED
         self._finished.set()
 
-    async def _send_reply(self, writer: asyncio.StreamWriter, reply: FormReply) -> str:
+    async def _send_reply(self, writer: asyncio.StreamWriter, reply: ReplyToAgentRequest) -> str:
         shown_id = self._pending.id
         if hook_forms.reply_allows_tool(reply):
-            await self._refresh_diff(is_answering=True)
+            await self._refresh_diff_if_file_changed(is_answering=True)
         if self._finished.is_set() or await self._is_subagent_request_resolved():
             return TOO_LATE
         if self._pending.id != shown_id:
@@ -263,14 +281,16 @@ class _HookRequest:
             return NOT_CONFIRMED
         return "" if self._confirmed else TOO_LATE
 
-    async def _refresh_diff(self, *, is_answering: bool = False) -> None:
+    async def _refresh_diff_if_file_changed(self, *, is_answering: bool = False) -> None:
         """If the file that the agent wants to edit has changed, show the updated diff under a new request id."""
         if not self._path or (file := await self._in_thread(self._read_file_to_edit)) == self._file:
             return
         request_id, form = await self._in_thread(partial(self._build_request_form, file))
         if is_answering or not self._pending.answered:
             self._file = file
-            self._requests.replace(self._pending, request_id, form, FILE_CHANGED.format(id=request_id))
+            self._requests.replace_request_id_and_form(
+                self._pending, request_id, form, FILE_CHANGED.format(id=request_id)
+            )
 
     # The methods below block, and run in a thread.
 
@@ -283,7 +303,7 @@ class _HookRequest:
             raise ValueError("the hook's input is no request")
         return needs.make_attention_item_id(self._hook_pid, self._message.fields, form.options, file), form
 
-    def _has_subagent_result(self) -> bool:
+    def _has_subagent_tool_call_finished(self) -> bool:
         self._files.evict_files_unused_in_last_scan()
         return claude_subagents.has_requested_tool_call_finished(self._files, self._event, self._since)
 
@@ -294,13 +314,19 @@ class _HookRequest:
         """
         home, environ, session = self._core.home, self._core.environ, self._session
         mark = self._message.get_str("mark")
-        has_run = mark.isalnum() and not mail_signals.get_mail_signal_file(home, environ, session.id).has_flag(mark)
-        if has_run or home.procs.start_time(session.pid) is None or (self.asker and self._has_subagent_result()):
+        has_run = mark.isalnum() and not mail_signals.get_mail_signal_file(home, environ, session.id).has_flag_file(
+            mark
+        )
+        if (
+            has_run
+            or home.procs.read_process_start_time(session.pid) is None
+            or (self.asker and self._has_subagent_tool_call_finished())
+        ):
             return None
         return claude_files.read_session_status(
             CachedFileReader(home.disk), session.account or claude.TABLE.config_folder(environ), session.pid
         )
 
 
-async def _refuse_answer(_reply: FormReply) -> str:
+async def _refuse_answer_outside_terminal(_reply: ReplyToAgentRequest) -> str:
     raise RefusedError("this request can only be answered in its terminal")

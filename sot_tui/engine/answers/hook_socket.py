@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.answers.hook_requests import HookRequestHandler
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.prompts.plugin_route import PluginConnections
+    from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 
 REQUEST_TIMEOUT_SECS = 10.0
 SOCKET_CHECK_SECS = 10.0
@@ -35,14 +35,16 @@ SOCKET_CHECK_SECS = 10.0
 class HookSocketServer:
     """Accepts connections from agent hooks and from the Claude Code plugin."""
 
-    def __init__(self, core: EngineCore, requests: HookRequestHandler, plugins: PluginConnections) -> None:
+    def __init__(self, core: EngineCore, requests: HookRequestHandler, plugins: ClaudePluginConnections) -> None:
         self._core, self._requests, self._plugins = core, requests, plugins
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Serve until cancelled. Raises UnreadableError if the socket file is removed or replaced."""
         home = self._core.home
-        listener = await listeners.wait_for_listener(home, self._core.run_in_thread("desk", self._open_socket))
+        listener = await listeners.await_listener_or_close_on_cancel(
+            home, self._core.run_in_thread("desk", self._open_socket)
+        )
         try:
             server = await asyncio.start_unix_server(
                 self._on_connection, sock=listener.socket, limit=hook_to_engine.LINE_BYTES, start_serving=False
@@ -82,9 +84,9 @@ class HookSocketServer:
                 if line == hook_to_engine.PROMPT_CHANNEL:
                     pid = peers.get_peer_pid(writer.get_extra_info("socket"))
                     parent = await self._core.run_in_thread("desk", lambda: next(processes.iter_ancestors(pid), 0))
-                    await self._plugins.serve(parent, reader, writer)
+                    await self._plugins.serve_plugin_connection(parent, reader, writer)
                     return
                 pid = peers.get_peer_pid(writer.get_extra_info("socket"))
-                await self._requests.serve(HookInput(jsonline.decode_object(line)), pid, reader, writer)
+                await self._requests.serve_hook_request(HookInput(jsonline.decode_object(line)), pid, reader, writer)
                 if not reader.at_eof():
                     writer.write(b"\n")  # means "no answer"; after a plain disconnect the hook would try again

@@ -24,7 +24,7 @@ from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE
 from sot_tui.base import processes, runner
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import notice_policy
 from sot_tui.session import announced_mail
@@ -83,7 +83,7 @@ class MailNoticeService:
                     self._tasks.pop(handle).result()
                 due = {
                     name: item
-                    for name, item in notice_policy.find_notifiable_sessions(core.fleet).items()
+                    for name, item in notice_policy.find_sessions_notifiable_without_typing(core.fleet).items()
                     if core.fleet.get_mail(name).unread
                 }
                 self._batches = {
@@ -91,7 +91,7 @@ class MailNoticeService:
                 }
                 for handle in due.keys() - self._tasks.keys():
                     self._tasks[handle] = asyncio.create_task(
-                        self._notify_if_due(handle, due[handle]), name="sot-notice"
+                        self._notify_session_of_mail_if_due(handle, due[handle]), name="sot-notice"
                     )
                 mark_healthy()
                 await asyncio.sleep(PAUSE_SECS)
@@ -100,10 +100,10 @@ class MailNoticeService:
             unsubscribe()
             await cancel_and_wait(*self._tasks.values())
 
-    async def _notify_if_due(self, handle: str, session: Session) -> None:
+    async def _notify_session_of_mail_if_due(self, handle: str, session: Session) -> None:
         fleet, batch = self._core.fleet, self._batches.setdefault(handle, _MailNoticeState(session.id))
         count = await self._blocking(
-            partial(self._count_mail_needing_notice, handle, session, batch, fleet.get_mail(handle).total)
+            partial(self._count_unread_if_notice_is_due, handle, session, batch, fleet.get_mail(handle).total)
         )
         if count is None or handle not in fleet.agents:
             batch.idle_since, batch.tries, batch.not_before = None, 0, 0.0
@@ -127,15 +127,17 @@ class MailNoticeService:
             description, succeeded = f"not told of its mail by its {session.door}: {error.strerror or error}", False
         if description and batch.tries == 1:
             self._core.apply_event(
-                LogEvent(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
+                LogOnlyEvent(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
             )
 
-    def _count_mail_needing_notice(
+    def _count_unread_if_notice_is_due(
         self, handle: str, session: Session, batch: _MailNoticeState, total: int
     ) -> inbox.UnreadCount | None:
         """Return a session's unread count if it is idle and has mail that it was not notified of, otherwise None."""
         signal_files = mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id)
-        if not notice_policy.can_notification_start_turn(session, in_turn=signal_files.has_flag(mail_signals.TURN)):
+        if not notice_policy.can_notification_start_turn(
+            session, in_turn=signal_files.has_flag_file(mail_signals.TURN)
+        ):
             return None
         if (
             batch.total == total
@@ -161,7 +163,7 @@ class MailNoticeService:
         by_server = session.door == BY_SERVER
 
         def queue_notice_in_codex() -> str:
-            if not announced_mail.claim_right_to_send_notice(self._home, session.id, count):
+            if not announced_mail.try_claim_unread_mail_notice(self._home, session.id, count):
                 return ""
             try:
                 if not (

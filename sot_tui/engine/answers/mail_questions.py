@@ -10,7 +10,7 @@ from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.agents.doors.request_form import DECLINED
 from sot_tui.base.errors import SotError
 from sot_tui.comm import questions
-from sot_tui.engine.answers.requests import parse_choices
+from sot_tui.engine.answers.requests import parse_chosen_option_indexes
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.engine.fleet_events import UnreadCountsUpdated
 from sot_tui.fleet import open_questions
@@ -35,13 +35,14 @@ async def answer_mail_question(
             if not (question := questions.read_questions(home, operator).get(command.id)):
                 return None
             if command.text or len(command.numbers) != 1:  # a single number that is not an option is a free-text answer
-                parse_choices(open_questions.question_to_request(question), command)
+                parse_chosen_option_indexes(open_questions.convert_mailed_question_to_request(question), command)
             text_reply = questions.QuestionReply(questions.ANSWER, command.text)
             reply = question.parse_answer(str(command.numbers[0])) if command.numbers else text_reply
             if tuple(command.numbers) == (NO_NUMBER,):
                 reply = questions.QuestionReply(questions.ANSWER, DECLINED)
             return CommandOutcome(
-                True, replying.send_reply(home, core.environ, os.path.basename(home.path), question, reply)
+                True,
+                replying.send_reply_to_mail_question(home, core.environ, os.path.basename(home.path), question, reply),
             )
         except SotError as error:
             return CommandOutcome(good=False, sentence=error.message) if question else None

@@ -16,22 +16,22 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 from sot_tui.base import config, paths
 from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.client import AnswerAgentRequest, Command, EventTopic, ReadKeyOnlyDialogs
+from sot_tui.engine.client import AnswerAgentRequest, Command, EventTopic, ReadKeyboardOnlyDialogs
 from sot_tui.engine.core import SHUTDOWN_SECS
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.labels import build_label
+from sot_tui.fleet.labels import build_agent_label
 from sot_tui.fleet.needs import KEYS
 from sot_tui.fleet.status.attention import is_snoozed
-from sot_tui.fleet.user_marks import MarksFile
-from sot_tui.fleet.values import MAIL, Agent, Request
+from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.fleet.values import MAIL, Agent, PendingAgentRequest
 from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch
-from sot_tui.notify.phone.envelope import PushEnvelope
+from sot_tui.notify.phone.envelope import PushTitleAndReplyTopic
 from sot_tui.notify.phone.listener import PhoneTapListener
-from sot_tui.notify.phone.offers import CHANGED, PushedButtonRegistry, PushedButtons
+from sot_tui.notify.phone.offers import CHANGED, PushedButtonRegistry, PushWithButtonsRecord
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 if TYPE_CHECKING:
@@ -58,10 +58,10 @@ class EngineCommandRunner(Protocol):
         """Run the command."""
 
 
-class AgentRequest(NamedTuple):
+class PendingRequestWithAgent(NamedTuple):
     """A pending request and the agent that made it."""
 
-    request: Request
+    request: PendingAgentRequest
     agent: Agent
 
 
@@ -85,7 +85,7 @@ class PhoneButtonService:
         self._path = f"{paths.tui_state_folder(core.environ)}/buttons.json"
         self._changed, self._tapped = asyncio.Event(), asyncio.Event()
         self._taps: dict[str, str] = {}
-        self._dialogs: dict[tuple[object, ...], float | AgentRequest] = {}
+        self._dialogs: dict[tuple[object, ...], float | PendingRequestWithAgent] = {}
         """For each dialog without an answer channel: when it appeared, and later the request read from it."""
         self._missed: set[str] = set()
         """Needs that the previous engine pushed and this one has not seen yet."""
@@ -101,7 +101,9 @@ class PhoneButtonService:
             offer.need for offer in self._offers.all if not offer.used
         } | self._offers.get_requests_awaiting_confirmation()
         if not self._offers.all:
-            self._offers.all.append(PushedButtons("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0}))
+            self._offers.all.append(
+                PushWithButtonsRecord("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0})
+            )
         await self._save_offered_buttons()
         call_soon: Callable[..., object] = asyncio.get_running_loop().call_soon_threadsafe
         listener = PhoneTapListener(
@@ -127,19 +129,19 @@ class PhoneButtonService:
 
     # Pending requests
 
-    def _collect_pending_requests(self) -> dict[str, AgentRequest]:
+    def _collect_pending_requests(self) -> dict[str, PendingRequestWithAgent]:
         fleet = self._core.fleet
         agents = rules.list_agents(fleet) if fleet.requests else ()
         needs = [
-            AgentRequest(request, agent)
+            PendingRequestWithAgent(request, agent)
             for agent in agents
             for request in rules.list_pending_non_dialog_requests(fleet, agent)
         ]
-        needs += [need for need in self._dialogs.values() if isinstance(need, AgentRequest)]
+        needs += [need for need in self._dialogs.values() if isinstance(need, PendingRequestWithAgent)]
         for request in fleet.get_mail(fleet.operator).questions:
-            needs.append(AgentRequest(request, fleet.agents.get(request.session, Agent(request.session))))
+            needs.append(PendingRequestWithAgent(request, fleet.agents.get(request.session, Agent(request.session))))
         waiting = {
-            switch.hash_secret((pending.id, pending.session, pending.lines, pending.options)): AgentRequest(
+            switch.hash_secret((pending.id, pending.session, pending.lines, pending.options)): PendingRequestWithAgent(
                 pending, agent
             )
             for pending, agent in needs
@@ -155,30 +157,34 @@ class PhoneButtonService:
         it has been open for a while.
         """
         fleet, now = self._core.fleet, self._home.clock.monotonic()
-        shown: dict[tuple[object, ...], AgentRequest] = {}
+        shown: dict[tuple[object, ...], PendingRequestWithAgent] = {}
         for row in fleet.rows.values():
-            agent = rules.find_agent(fleet, rules.terminal_list_key(row.id))
+            agent = rules.find_agent(fleet, rules.make_agent_key_for_terminal(row.id))
             if (
                 agent
                 and unhooked_needs.is_showing_dialog(fleet, agent)
                 and not rules.list_pending_non_dialog_requests(fleet, agent)
             ):
                 verdict = rules.get_state_with_source(fleet, agent, self._home.clock.now())
-                unread = Request(f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ())
-                shown[row.id, verdict.since, verdict.summary, row.screen.says] = AgentRequest(unread, agent)
+                unread = PendingAgentRequest(
+                    f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ()
+                )
+                shown[row.id, verdict.since, verdict.summary, row.screen.says] = PendingRequestWithAgent(unread, agent)
         self._dialogs = {key: self._dialogs.get(key, now) for key in shown}
         cutoff = now - (SETTLE_SECS if fleet.away and not self._missed else unhooked_needs.DIALOG_DELAY_SECS)
         if due := [
-            key for key, since in self._dialogs.items() if not isinstance(since, AgentRequest) and since <= cutoff
+            key
+            for key, since in self._dialogs.items()
+            if not isinstance(since, PendingRequestWithAgent) and since <= cutoff
         ]:
             by_session = {
-                request.session: request for _, request in (await self._run_command(ReadKeyOnlyDialogs())).requests
+                request.session: request for _, request in (await self._run_command(ReadKeyboardOnlyDialogs())).requests
             }
             for key in due:
                 request, agent = shown[key]
-                self._dialogs[key] = AgentRequest(by_session.get(request.session, request), agent)
+                self._dialogs[key] = PendingRequestWithAgent(by_session.get(request.session, request), agent)
 
-    def _seconds_until_push(self, need: AgentRequest, tapped: bool) -> float | None:
+    def _seconds_until_push(self, need: PendingRequestWithAgent, tapped: bool) -> float | None:
         """Return the seconds until an agent's request should be pushed to the phone, or None if it should not be."""
         (request, agent), fleet, now = need, self._core.fleet, self._home.clock.now()
         if is_snoozed(fleet, agent):
@@ -186,7 +192,7 @@ class PhoneButtonService:
         if request.door == MAIL:
             # A recent question from an offline agent is still pushed, but gets new buttons only once they work.
             is_recent = now - request.since < engine_pushes.MAX_AGE_SECS and not (agent.host and tapped)
-            return 0.0 if is_recent or rules.is_live(fleet, agent, now) else None
+            return 0.0 if is_recent or rules.has_recent_heartbeat(fleet, agent, now) else None
         return (
             0.0
             if fleet.away or request.door == KEYS
@@ -216,10 +222,14 @@ class PhoneButtonService:
             first = confirming or first
             has_work = bool(first or self._offers.notes)
             budget, may_try = self._pusher.budget, self._home.clock.monotonic() >= self._retry_at
-            if has_work and may_try and await self._core.run_in_thread("desk", partial(budget.try_acquire, need=True)):
+            if (
+                has_work
+                and may_try
+                and await self._core.run_in_thread("desk", partial(budget.try_take_push_token, need=True))
+            ):
                 self._offers.forget_oldest_pushes(waiting)
                 await (
-                    self._push_tap_feedback()
+                    self._push_result_of_button_tap()
                     if self._offers.notes
                     else self._push_request_to_phone(first, waiting[first])
                 )
@@ -227,7 +237,9 @@ class PhoneButtonService:
             budget.needs_wait = has_work
             mark_healthy()
             # A dialog that has not been read yet may have been pushed already.
-            has_unread_dialogs = not all(isinstance(dialog, AgentRequest) for dialog in self._dialogs.values())
+            has_unread_dialogs = not all(
+                isinstance(dialog, PendingRequestWithAgent) for dialog in self._dialogs.values()
+            )
             outdated = self._offers.list_pushes_to_remove_from_phone(
                 self._collect_pending_requests().keys() | self._missed
             )
@@ -239,7 +251,7 @@ class PhoneButtonService:
                 self._changed, 0.5 if has_unread_dialogs or any(due.values()) else 2 if should_poll else None
             )
 
-    async def _remove_phone_notification(self, offer: PushedButtons) -> None:
+    async def _remove_phone_notification(self, offer: PushWithButtonsRecord) -> None:
         if offer.stands:
             offer.stands = False  # if its request comes back, it is pushed again
             await self._save_offered_buttons()
@@ -250,32 +262,34 @@ class PhoneButtonService:
             self._remove_at = self._home.clock.monotonic() + REMOVE_RETRY_SECS
 
     def _build_push_content(
-        self, need: AgentRequest, envelope: PushEnvelope, *, confirming: bool
+        self, need: PendingRequestWithAgent, envelope: PushTitleAndReplyTopic, *, confirming: bool
     ) -> buttons.PushContent:
         """Build a phone notification's text and buttons. Blocks, because it reads files and settings from disk."""
         environ = self._core.environ
-        user_allow_list = config.load_config(environ, self._home.disk).get_lines("phone_allow")
+        user_allow_list = config.load_config(environ, self._home.disk).get_setting_as_lines("phone_allow")
         assessment = risk.assess_risk(need.request, ProjectPathChecker(need.agent.root, environ), user_allow_list)
         return buttons.build_push_content(need.request, assessment, envelope, confirming=confirming)
 
-    def _make_push_envelope(self, title: str, tag: int) -> PushEnvelope:
-        return PushEnvelope(title, self._setup.build_topic_to_embed_in_buttons(self._target), f"#{tag}" if tag else "")
+    def _make_push_envelope(self, title: str, tag: int) -> PushTitleAndReplyTopic:
+        return PushTitleAndReplyTopic(
+            title, self._setup.build_ntfy_topic_for_push_buttons(self._target), f"#{tag}" if tag else ""
+        )
 
-    async def _push_request_to_phone(self, key: str, need: AgentRequest) -> None:
+    async def _push_request_to_phone(self, key: str, need: PendingRequestWithAgent) -> None:
         request, agent = need
-        marks = await self._core.run_in_thread("desk", MarksFile(self._home, self._core.environ).read)
-        label = build_label(self._core.fleet, agent, marks)
+        marks = await self._core.run_in_thread("desk", UserPreferencesFile(self._home, self._core.environ).read)
+        label = build_agent_label(self._core.fleet, agent, marks)
         name = label._replace(name=label.name + (f" ({request.asker})" if request.asker else "")).heading
         title = f"{sanitize_line(name, 64)} · {self._pusher.host}"
         tag, confirming = (
-            self._offers.choose_number_to_show_on_push(key, self._collect_pending_requests().keys() | self._missed),
+            self._offers.choose_push_reference_number(key, self._collect_pending_requests().keys() | self._missed),
             key in self._offers.get_requests_awaiting_confirmation(),
         )
         envelope = self._make_push_envelope(title, tag)
         body, labels = await self._core.run_in_thread(
             "desk", partial(self._build_push_content, need, envelope, confirming=confirming)
         )
-        offer, codes = self._offers.add(key, title, labels, self._home.clock.now())
+        offer, codes = self._offers.register_push_and_button_codes(key, title, labels, self._home.clock.now())
         offer.tag, offer.confirms = tag, confirming
         await self._save_offered_buttons()
         notice, actions = (
@@ -286,7 +300,7 @@ class PhoneButtonService:
             engine_pushes.ASKED, notice, partial(self._offers.mark_delivered, offer), actions, offer.sequence
         )
 
-    async def _push_tap_feedback(self) -> None:
+    async def _push_result_of_button_tap(self) -> None:
         notes = self._offers.notes
         notice = PushNotification(*notes[0], INFO if TEST_TAP_MESSAGE in notes[0] else WARNING)
         await self._send_push(engine_pushes.TAPPED, notice, lambda: notes.pop(0))
@@ -308,13 +322,13 @@ class PhoneButtonService:
                 self._retry_at = self._home.clock.monotonic() + engine_pushes.compute_retry_delay(self._failures) / 10
                 self._failures += 1
 
-        await _run_with_shutdown_grace(send_push_or_schedule_retry())
+        await _await_with_grace_period_on_cancel(send_push_or_schedule_retry())
 
     # -- answering ---------------------------------------------------------------------------------------------------
 
     def _log_tap_listener_status(self, error: str) -> None:
         message = f"push buttons cannot be heard ({error}); trying again" if error else "push buttons are heard again"
-        self._core.apply_event(LogEvent(EventTopic.PUSH, message, not error))
+        self._core.apply_event(LogOnlyEvent(EventTopic.PUSH, message, not error))
 
     def _queue_button_tap(self, message_id: str, code: str) -> None:
         if self._offers.find_push_for_button_tap(message_id, code):
@@ -332,11 +346,11 @@ class PhoneButtonService:
                 if offer is None or offer.need not in missed:
                     del self._taps[message_id]
                     if offer:
-                        await _run_with_shutdown_grace(
+                        await _await_with_grace_period_on_cancel(
                             self._handle_button_tap(offer, message_id, offer.answers[switch.hash_secret(code)])
                         )
 
-    async def _handle_button_tap(self, offer: PushedButtons, message_id: str, number: int) -> None:
+    async def _handle_button_tap(self, offer: PushWithButtonsRecord, message_id: str, number: int) -> None:
         core = self._core
         if (
             await core.run_in_thread(
@@ -348,27 +362,29 @@ class PhoneButtonService:
         waiting = self._collect_pending_requests()
         if not offer.need:
             offer.taps.append(message_id)
-            self._offers.finish_button_tap(offer, TEST_TAP_MESSAGE)
+            self._offers.mark_button_tap_handled(offer, TEST_TAP_MESSAGE)
         elif reason := self._offers.accept_button_tap(offer, message_id, waiting, self._home.clock.now()):
-            core.apply_event(LogEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {reason}", good=False))
+            core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {reason}", good=False))
         elif not await self._is_button_still_valid(waiting[offer.need], offer, number):
-            self._offers.finish_button_tap(offer, CHANGED)
-            core.apply_event(LogEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {CHANGED}", good=False))
+            self._offers.mark_button_tap_handled(offer, CHANGED)
+            core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {CHANGED}", good=False))
         elif number < 0:
             offer.awaits_confirmation = True
-            self._offers.finish_button_tap(offer, "")
+            self._offers.mark_button_tap_handled(offer, "")
         else:
             await self._save_offered_buttons()
             need = waiting[offer.need]
             outcome = await self._run_command(AnswerAgentRequest(need.request.id, (number,)))
             self._dialogs = {key: dialog for key, dialog in self._dialogs.items() if dialog != need}
-            self._offers.finish_button_tap(
+            self._offers.mark_button_tap_handled(
                 offer, "" if outcome.good else f"Too late or refused: {sanitize_line(outcome.sentence, 400)}"
             )
         await self._save_offered_buttons()
         self._changed.set()
 
-    async def _is_button_still_valid(self, need: AgentRequest, offer: PushedButtons, number: int) -> bool:
+    async def _is_button_still_valid(
+        self, need: PendingRequestWithAgent, offer: PushWithButtonsRecord, number: int
+    ) -> bool:
         """Return whether a button tapped on the phone would still be offered if its notification were built now.
 
         It may not be if a symlink or the allow-list has changed since the notification was sent.
@@ -399,7 +415,7 @@ async def run_phone_button_service(
         raise
 
 
-async def _run_with_shutdown_grace(work: Coroutine[None, None, None]) -> None:
+async def _await_with_grace_period_on_cancel(work: Coroutine[None, None, None]) -> None:
     """Await `work`. If this task is cancelled, let `work` run for up to `SHUTDOWN_SECS` more.
 
     This lets it save its result before the service restarts.

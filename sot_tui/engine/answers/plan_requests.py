@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import codex
 from sot_tui.agents.doors.effects import NO_NUMBER
-from sot_tui.agents.doors.request_form import FormReply, RequestForm
+from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.answers.requests import TOO_LATE, PendingRequest
 from sot_tui.engine.client import AnswerDialog
@@ -25,16 +25,16 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.codex_plans import ProposedPlan
     from sot_tui.engine.answers.requests import PendingRequests
-    from sot_tui.engine.rows.dialogs import TerminalDialogs
+    from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Fleet
 
 
-class CodexPlanRequests:
+class CodexPlanApprovalTracker:
     """Keeps one pending request for each Codex plan that awaits approval."""
 
     def __init__(
-        self, requests: PendingRequests, dialogs: TerminalDialogs, rows: Callable[[], RowManager | None]
+        self, requests: PendingRequests, dialogs: TerminalDialogController, rows: Callable[[], RowManager | None]
     ) -> None:
         self._requests, self._dialogs, self._rows = requests, dialogs, rows
         self._pending: dict[ProposedPlan, PendingRequest] = {}
@@ -69,7 +69,7 @@ class CodexPlanRequests:
             else None
         )
 
-    async def _type_answer(self, row: str, shown: ParsedDialog | None, reply: FormReply) -> str:
+    async def _type_answer(self, row: str, shown: ParsedDialog | None, reply: ReplyToAgentRequest) -> str:
         """Choose the user's answer in Codex's plan menu by sending keys.
 
         The menu is read again first, because the highlighted option may have moved since the user saw it.
@@ -79,16 +79,16 @@ class CodexPlanRequests:
             rows is None
             or menu is None
             or shown is None
-            or _strip_label_descriptions(menu) != _strip_label_descriptions(shown)
+            or _list_labels_without_descriptions(menu) != _list_labels_without_descriptions(shown)
         ):
             return TOO_LATE
-        outcome = await self._dialogs.answer(rows, AnswerDialog(row, str(reply.data["key"]), menu.lines))
+        outcome = await self._dialogs.answer_dialog(rows, AnswerDialog(row, str(reply.data["key"]), menu.lines))
         if not outcome.good:
             raise RefusedError(outcome.sentence)
         return ""
 
 
-def _strip_label_descriptions(menu: ParsedDialog) -> list[str]:
+def _list_labels_without_descriptions(menu: ParsedDialog) -> list[str]:
     """Return a menu's option labels without the description after each, whose text depends on the terminal's width."""
     return [label.partition("  ")[0] for label in menu.labels]
 
@@ -101,9 +101,9 @@ def _build_plan_form(plan: ProposedPlan, menu: ParsedDialog | None) -> RequestFo
         lines,
         tuple(re.sub(" {2,}", ": ", label) for label in menu.labels) if menu else (),
         "",
-        lambda chosen, _: FormReply({"key": chosen[0] + 1}),
+        lambda chosen, _: ReplyToAgentRequest({"key": chosen[0] + 1}),
         effects=menu.option_effects if menu else (),
         body_format="markdown",
         body_start=1,
-        refusal=FormReply({"key": NO_NUMBER}) if menu else None,
+        refusal=ReplyToAgentRequest({"key": NO_NUMBER}) if menu else None,
     )

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 from unicodedata import category
 
 from sot_tui.agents.doors.effects import NO_NUMBER
-from sot_tui.agents.doors.request_form import NO, PERMISSION, FormReply, RequestForm, string_or_empty
+from sot_tui.agents.doors.request_form import NO, PERMISSION, ReplyToAgentRequest, RequestForm, string_or_empty
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import needs, state as rules
-from sot_tui.fleet.values import Request
+from sot_tui.fleet.values import PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -27,7 +27,7 @@ MAX_RETIRED_IDS = 1000
 NOT_CONFIRMED = "its agent did not confirm the answer; look at its terminal"
 MAX_ANSWER_CHARS = 20_000
 REFUSAL = [NO_NUMBER - 1]
-"""The result of `parse_choices` for the answer 0."""
+"""The result of `parse_chosen_option_indexes` for the answer 0."""
 
 
 @dataclass(slots=True)
@@ -40,7 +40,7 @@ class PendingRequest:
     door: str
     since: float
     form: RequestForm
-    send: Callable[[FormReply], Awaitable[str]]
+    send: Callable[[ReplyToAgentRequest], Awaitable[str]]
     """Sends a reply and returns an error message, or "" on success.
 
     Raises RefusedError if the request is still open.
@@ -56,10 +56,10 @@ class PendingRequest:
         return self.form if self.form.fits_size_limits else self.form.as_read_only()
 
     @property
-    def dashboard_request(self) -> Request:
+    def request_for_display(self) -> PendingAgentRequest:
         """This request as the immutable value that the dashboard displays."""
         form = self.form_to_display
-        return Request(
+        return PendingAgentRequest(
             self.id, self.session, self.door, self.since, form.kind,
             title=" ".join(form.title[:TEXT_LIMIT].split()),
             lines=tuple(map(_escape_invisible_characters, form.lines)),
@@ -97,7 +97,7 @@ class PendingRequests:
             self._remember_settled_request(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
         self._publish_to_fleet()
 
-    def replace(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
+    def replace_request_id_and_form(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
         """Give a pending request a new id and form. A later answer to the old id is refused with `reason`."""
         self._remember_settled_request(pending.id, reason)
         pending.former_ids = (*pending.former_ids, pending.id)[-MAX_RETIRED_IDS:]
@@ -111,7 +111,7 @@ class PendingRequests:
             is_being_answered = any(other.id == command.id for other in self._pending)
             reason = ALREADY_ANSWERED if is_being_answered else self._retired.get(command.id)
             return CommandOutcome.failure(f"{command.id}: {reason}") if reason else None
-        request, fleet = pending.dashboard_request, self._core.fleet
+        request, fleet = pending.request_for_display, self._core.fleet
         if any(
             item.id == pending.id for item in fleet.get_mail(fleet.operator).questions
         ):  # senders choose question ids
@@ -126,7 +126,7 @@ class PendingRequests:
             ),
             "a session",
         )
-        numbers = parse_choices(request, command)
+        numbers = parse_chosen_option_indexes(request, command)
         labels = [NO] if numbers == REFUSAL else [request.options[number] for number in numbers]
         choice = ", ".join(f"“{label[:NAME_LIMIT]}”" for label in labels)
         choice = choice or ("a no with your words" if request.kind == PERMISSION else "your words")
@@ -136,7 +136,9 @@ class PendingRequests:
         if next_step is None:
             raise RefusedError(f"{pending.id} takes no answer from here; answer it in its terminal")
         if isinstance(next_step, RequestForm):
-            self.replace(pending, needs.make_attention_item_id(pending.id), next_step, ALREADY_ANSWERED)
+            self.replace_request_id_and_form(
+                pending, needs.make_attention_item_id(pending.id), next_step, ALREADY_ANSWERED
+            )
             return CommandOutcome(good=True, sentence=f"noted {choice}; {name} has another question ({pending.id})")
         pending.answered = True
         try:
@@ -160,11 +162,11 @@ class PendingRequests:
 
     def _publish_to_fleet(self) -> None:
         self._core.update_fleet(
-            requests={pending.id: pending.dashboard_request for pending in self._unanswered_requests()}
+            requests={pending.id: pending.request_for_display for pending in self._unanswered_requests()}
         )
 
 
-def parse_choices(request: Request, command: AnswerAgentRequest) -> list[int]:
+def parse_chosen_option_indexes(request: PendingAgentRequest, command: AnswerAgentRequest) -> list[int]:
     """Validate an answer and return the chosen options as zero-based indexes.
 
     The result is empty for a text answer, and `REFUSAL` if the user chose 0 to deny the request. Raises RefusedError if

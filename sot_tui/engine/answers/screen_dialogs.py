@@ -5,28 +5,28 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.answers.requests import parse_choices
+from sot_tui.engine.answers.requests import parse_chosen_option_indexes
 from sot_tui.engine.client import AnswerDialog, CommandOutcome
 from sot_tui.fleet import needs, state as rules
-from sot_tui.fleet.values import Request, State
+from sot_tui.fleet.values import PendingAgentRequest, State
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import AnswerAgentRequest
-    from sot_tui.engine.rows.dialogs import TerminalDialogs
+    from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Agent, Fleet
 
 
-async def read_screen_requests(
-    dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float
-) -> dict[str, Request]:
-    """Read the dialogs on blocked agents' screens, and return each as a `Request`, keyed by agent address.
+async def read_screen_dialogs_as_requests(
+    dialogs: TerminalDialogController, rows: RowManager, fleet: Fleet, now: float
+) -> dict[str, PendingAgentRequest]:
+    """Read the dialogs on blocked agents' screens, and return each as a `PendingAgentRequest`, keyed by agent address.
 
     A dialog that cannot be read in full is left out. A request's id depends on the dialog's exact text and on when it
     opened.
     """
 
-    async def read_agent_dialog_as_request(agent: Agent) -> Request | None:
+    async def read_agent_dialog_as_request(agent: Agent) -> PendingAgentRequest | None:
         row, verdict = rules.find_terminal(fleet, agent), rules.get_state_with_source(fleet, agent, now)
         if row is None or verdict.state is not State.BLOCKED or rules.list_answerable_requests(fleet, agent, now):
             return None
@@ -39,7 +39,7 @@ async def read_screen_requests(
         )
         labels = dialog.labels[: len(dialog.option_number_keys)]
         since = verdict.since or 0.0
-        return Request(
+        return PendingAgentRequest(
             request_id,
             row.id,
             needs.KEYS,
@@ -59,17 +59,18 @@ async def read_screen_requests(
     }
 
 
-async def answer_with_keys(
-    dialogs: TerminalDialogs, rows: RowManager, fleet: Fleet, now: float, command: AnswerAgentRequest
+async def answer_dialog_by_typing_keys(
+    dialogs: TerminalDialogController, rows: RowManager, fleet: Fleet, now: float, command: AnswerAgentRequest
 ) -> CommandOutcome:
     """Type the answer to the on-screen dialog whose id is in `command`, or explain why it cannot be answered.
 
     Raises RefusedError if the answer is invalid for the dialog.
     """
-    for request in (await read_screen_requests(dialogs, rows, fleet, now)).values():
+    for request in (await read_screen_dialogs_as_requests(dialogs, rows, fleet, now)).values():
         if request.id == command.id:
-            return await dialogs.answer(
-                rows, AnswerDialog(request.session, str(parse_choices(request, command)[0] + 1), request.lines)
+            return await dialogs.answer_dialog(
+                rows,
+                AnswerDialog(request.session, str(parse_chosen_option_indexes(request, command)[0] + 1), request.lines),
             )
     for need in needs.list_items_needing_user(fleet, {}, now):
         if need["id"] == command.id:

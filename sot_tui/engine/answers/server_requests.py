@@ -11,14 +11,14 @@ from sot_tui.fleet import needs
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.doors.request_form import FormReply
+    from sot_tui.agents.doors.request_form import ReplyToAgentRequest
     from sot_tui.agents.sessions.codex_server import CodexClient, CodexRequest
     from sot_tui.engine.answers.requests import PendingRequests
     from sot_tui.engine.answers.subagent_dialogs import SubagentDialogCloser
     from sot_tui.engine.executors import ThreadRunner
 
 
-class CodexServerRequests:
+class CodexServerRequestTracker:
     """Lists the pending requests of Codex's servers, and sends the user's answers back.
 
     The server connections may be used only from the worker thread that scans sessions. The constructor argument
@@ -54,9 +54,9 @@ class CodexServerRequests:
                 self._pending[id(server_request)] = request
                 self._requests.add(request)
 
-    async def _send_reply(self, server: CodexClient, server_request: CodexRequest, reply: FormReply) -> str:
+    async def _send_reply(self, server: CodexClient, server_request: CodexRequest, reply: ReplyToAgentRequest) -> str:
         leftover = (
-            await self._subagent_dialogs.find_closing_keypress(server_request.session, server_request.asker)
+            await self._subagent_dialogs.find_keypress_to_close_dialog(server_request.session, server_request.asker)
             if server_request.asker
             else None
         )
@@ -66,5 +66,5 @@ class CodexServerRequests:
         except OSError:
             return NOT_CONFIRMED
         if leftover:
-            await self._subagent_dialogs.send_closing_keypress(leftover)
+            await self._subagent_dialogs.press_key_to_close_dialog(leftover)
         return ""

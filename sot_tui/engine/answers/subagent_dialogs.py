@@ -16,21 +16,23 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.dialogs import TerminalDialogs
+    from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
 
 
 class SubagentDialogCloser:
     """Closes the dialog that Codex leaves on screen after a sub-agent's request was answered through its server.
 
-    Call `find_closing_keypress` before sending the answer, so that the sub-agent's next request is not mistaken for
-    this one.
+    Call `find_keypress_to_close_dialog` before sending the answer, so that the sub-agent's next request is not mistaken
+    for this one.
     """
 
-    def __init__(self, core: EngineCore, dialogs: TerminalDialogs, rows: Callable[[], RowManager | None]) -> None:
+    def __init__(
+        self, core: EngineCore, dialogs: TerminalDialogController, rows: Callable[[], RowManager | None]
+    ) -> None:
         self._core, self._dialogs, self._rows = core, dialogs, rows
 
-    async def find_closing_keypress(self, session: str, subagent: str) -> AnswerDialog | None:
+    async def find_keypress_to_close_dialog(self, session: str, subagent: str) -> AnswerDialog | None:
         """Return the command that closes a sub-agent's dialog by choosing No.
 
         Returns None unless the sub-agent has exactly one open request and its dialog is on screen.
@@ -45,7 +47,7 @@ class SubagentDialogCloser:
         is_its_dialog = bool(details) and details[0][:2] == ["Thread:", subagent]
         return AnswerDialog(row, offer.option_number_keys[-1], offer.lines) if is_its_dialog else None
 
-    async def send_closing_keypress(self, keypress: AnswerDialog) -> None:
-        """Send the keypress from `find_closing_keypress`, if the same dialog is still open."""
+    async def press_key_to_close_dialog(self, keypress: AnswerDialog) -> None:
+        """Send the keypress from `find_keypress_to_close_dialog`, if the same dialog is still open."""
         if rows := self._rows():
-            await self._dialogs.answer(rows, keypress)
+            await self._dialogs.answer_dialog(rows, keypress)

@@ -101,7 +101,7 @@ class CommandOutcome(CommandResult):
         return cls(good=False, sentence=reason)
 
 
-class ResultWithError(CommandResult):
+class ResultWithErrorField(CommandResult):
     """A result that carries its error message in the field `fault`."""
 
     @classmethod
@@ -109,7 +109,7 @@ class ResultWithError(CommandResult):
         return cls(fault=reason)  # type: ignore[call-arg]  # each subclass declares the field
 
 
-class CommandChannel(Enum):
+class CommandOriginChannel(Enum):
     """The channel through which a command reached the engine."""
 
     HOST = "host"
@@ -125,7 +125,7 @@ class CommandChannel(Enum):
 class CommandOrigin(NamedTuple):
     """Who sent a command. The engine determines it; it is never read from the command's fields."""
 
-    via: CommandChannel = CommandChannel.HOST
+    via: CommandOriginChannel = CommandOriginChannel.HOST
     pid: int = 0
     """The process at the other end of the socket, as the kernel reports it; 0 if there is none or it is hidden."""
     terminal: str = ""

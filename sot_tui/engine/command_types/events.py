@@ -69,7 +69,7 @@ class EventLogPage(CommandResult):
 
 
 @frozen
-class ReadEvents(Command[EventLogPage], name="read_events", access=READS):
+class ReadEventLog(Command[EventLogPage], name="read_events", access=READS):
     """Return the event log's lines after line number `after`, as far as they are still in memory."""
 
     after: int = 0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
 from sot_tui.agents.transcripts.reading.entries import TranscriptEntry  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithError
+from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
@@ -14,7 +14,7 @@ CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT = 1000, 10_000
 
 
 @frozen
-class ConversationPage(ResultWithError):
+class ConversationPage(ResultWithErrorField):
     """Consecutive entries of a conversation log, oldest first, with their start and end positions in the log."""
 
     entries: tuple[TranscriptEntry, ...] = ()
@@ -47,7 +47,7 @@ class ReadConversationPage(Command[ConversationPage], name="read_conversation", 
     """As the previous page reported it."""
 
 
-class FoundConversation(NamedTuple):
+class ConversationSearchHit(NamedTuple):
     """A past conversation in a list or in search results, with one message from it, such as the match."""
 
     agent: str
@@ -65,10 +65,10 @@ class FoundConversation(NamedTuple):
 
 
 @frozen
-class ConversationSearchResults(ResultWithError):
+class ConversationSearchResults(ResultWithErrorField):
     """One batch of results from a search of past conversations, newest first. The search may still be running."""
 
-    found: tuple[FoundConversation, ...] = ()
+    found: tuple[ConversationSearchHit, ...] = ()
     has_more: bool = False
     hidden_headless: int = 0
     warning: str = ""
@@ -100,7 +100,7 @@ class SearchConversations(
 class FinishedTask(NamedTuple):
     """One finished turn of an agent: a prompt and its answer. The prompt is in the `conversation` field."""
 
-    conversation: FoundConversation
+    conversation: ConversationSearchHit
     answer: str
     ended: float
     secs: float
@@ -123,7 +123,7 @@ class FinishedTaskGroup(NamedTuple):
 
 
 @frozen
-class FinishedWork(ResultWithError):
+class FinishedTasksThisWeek(ResultWithErrorField):
     """The tasks that agents finished this week, grouped by project. Today's groups come before the earlier ones."""
 
     groups: tuple[FinishedTaskGroup, ...] = ()
@@ -135,7 +135,7 @@ class FinishedWork(ResultWithError):
 
 
 @frozen
-class ListFinishedWork(UsesCallerEnvironment, Command[FinishedWork], name="list_finished_work", access=READS):
+class ListFinishedWork(UsesCallerEnvironment, Command[FinishedTasksThisWeek], name="list_finished_work", access=READS):
     """Return the tasks that agents finished today and this week."""
 
     today_start: float
@@ -144,7 +144,7 @@ class ListFinishedWork(UsesCallerEnvironment, Command[FinishedWork], name="list_
 
 
 @frozen
-class ResumeFolderOptions(ResultWithError):
+class AlternativeResumeFolders(ResultWithErrorField):
     """Other folders in which to resume a past conversation, if its original folder is gone or not allowed."""
 
     repository: str = ""
@@ -155,7 +155,7 @@ class ResumeFolderOptions(ResultWithError):
 
 
 @frozen
-class FindResumeFolders(Command[ResumeFolderOptions], name="find_resume_folders", access=READS):
+class FindAlternativeResumeFolders(Command[AlternativeResumeFolders], name="find_resume_folders", access=READS):
     """Return the folders in which a past conversation could be resumed instead of its original one."""
 
     folder: str
@@ -166,7 +166,7 @@ class FindResumeFolders(Command[ResumeFolderOptions], name="find_resume_folders"
 class CreateFolderForResume(Command[CommandOutcome], name="create_substitute_folder", access=WRITES):
     """Create a substitute folder for resuming a conversation whose original folder cannot be used.
 
-    The path is one that `FindResumeFolders` proposed.
+    The path is one that `FindAlternativeResumeFolders` proposed.
     """
 
     folder: str

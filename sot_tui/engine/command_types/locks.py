@@ -8,33 +8,33 @@ from typing import TYPE_CHECKING, Self
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.fleet.values import LockState
+from sot_tui.fleet.values import RegistryLockState
 
 if TYPE_CHECKING:
-    from sot_tui.comm.lock_inspection import ReclaimMarkers
-    from sot_tui.fleet.proc_locks import InboxLocks
+    from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
+    from sot_tui.fleet.proc_locks import InboxLockScan
 
 
 @frozen
-class InspectRegistryLock(Command[LockState], name="look_at_lock", access=READS):
+class InspectRegistryLock(Command[RegistryLockState], name="look_at_lock", access=READS):
     """Inspect the registry lock without taking it."""
 
-    def build_failure(self, reason: str) -> LockState:
-        """Raise RefusedError, because `LockState` has no field for an error."""
+    def build_failure(self, reason: str) -> RegistryLockState:
+        """Raise RefusedError, because `RegistryLockState` has no field for an error."""
         raise RefusedError(reason)
 
 
 @frozen
-class AllLockStates(CommandResult):
+class RegistryAndInboxLockStates(CommandResult):
     """The state of the registry lock and of every inbox lock."""
 
-    registry: LockState
-    markers: ReclaimMarkers
-    inboxes: InboxLocks
+    registry: RegistryLockState
+    markers: RegistryLockReclaimMarkers
+    inboxes: InboxLockScan
 
 
 @frozen
-class InspectAllLocks(Command[AllLockStates], name="look_at_locks", access=READS):
+class InspectAllLocks(Command[RegistryAndInboxLockStates], name="look_at_locks", access=READS):
     """Return the state of the registry lock and the inbox locks, without taking any of them.
 
     The result includes the marker files that are left when a dead process's registry lock is removed.
@@ -61,7 +61,7 @@ ANOTHER_WRITER = "another writer cleared it"
 
 
 class LockRecoveryStatus(Enum):
-    """The possible results of `RecoverLock`."""
+    """The possible results of `ClearStaleRegistryLock`."""
 
     CLEARED = "cleared"
     ANOTHER = ANOTHER_WRITER
@@ -72,7 +72,7 @@ class LockRecoveryStatus(Enum):
 
 @frozen
 class LockRecoveryResult(CommandResult):
-    """The result of `RecoverLock`, with a one-line message."""
+    """The result of `ClearStaleRegistryLock`, with a one-line message."""
 
     what: LockRecoveryStatus
     sentence: str
@@ -83,7 +83,9 @@ class LockRecoveryResult(CommandResult):
 
 
 @frozen
-class RecoverLock(Command[LockRecoveryResult], name="recover", access=WRITES, if_refused="the lock was left as it is"):
+class ClearStaleRegistryLock(
+    Command[LockRecoveryResult], name="recover", access=WRITES, if_refused="the lock was left as it is"
+):
     """Clear the registry lock, after checking once more that the process holding it is dead (FLD-12)."""
 
     record: str

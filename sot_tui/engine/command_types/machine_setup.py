@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithError
+from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
 
 @frozen
-class HookSetupPreview(ResultWithError):
+class HookSetupPreview(ResultWithErrorField):
     """A summary of the changes that `sot-tui setup` would make, for the user to confirm."""
 
     summary: tuple[tuple[str, str], ...] = ()
@@ -32,7 +32,7 @@ class ApplyHookSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply
 
 
 @frozen
-class PushSetupPreview(ResultWithError):
+class PushSetupPreview(ResultWithErrorField):
     """The current push notification settings, and the changes that saving a push address would make."""
 
     saved_address: str = ""

@@ -7,7 +7,14 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Self
 
-from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult, ResultWithError
+from sot_tui.engine.command_types.command import (
+    READS,
+    WRITES,
+    Command,
+    CommandOutcome,
+    CommandResult,
+    ResultWithErrorField,
+)
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 
@@ -97,7 +104,7 @@ class MessagePage(CommandResult):
     total: int = 0
     """The number of complete lines in the inbox."""
     batch: int = 0
-    """Identifies the batch that a poll read, for `AdvanceInboxCursor`; 0 after a peek or if nothing was new."""
+    """Identifies the batch that a poll read, for `MarkMessageBatchRead`; 0 after a peek or if nothing was new."""
     notes: tuple[str, ...] = ()
     """Warnings for the reader, such as a cursor that was moved back or a lock error."""
     busy: bool = False
@@ -112,8 +119,8 @@ class MessagePage(CommandResult):
 class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
     """Return a page of an inbox's messages, without marking any as read.
 
-    If `poll` is set, the result also records which messages are new, so that `AdvanceInboxCursor` can mark them as read
-    later. `poll` is allowed only on the user's own inbox.
+    If `poll` is set, the result also records which messages are new, so that `MarkMessageBatchRead` can mark them as
+    read later. `poll` is allowed only on the user's own inbox.
     """
 
     handle: str
@@ -127,7 +134,7 @@ class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
 
 
 @frozen
-class MessageBody(ResultWithError):
+class MessageBody(ResultWithErrorField):
     """The text of one message, or the error that prevented reading it."""
 
     text: str = ""
@@ -274,7 +281,7 @@ class DeleteDraft(Command[CommandOutcome], name="drop_draft", access=WRITES):
 
 
 @frozen
-class EditorFile(ResultWithError):
+class EditorTempFile(ResultWithErrorField):
     """The path of a private file in which the user can edit text with an external editor, or an error."""
 
     path: str = ""
@@ -283,7 +290,7 @@ class EditorFile(ResultWithError):
 
 
 @frozen
-class CreateEditorFile(Command[EditorFile], name="lay_out", access=WRITES, if_refused="no file was made"):
+class CreateTempFileForEditor(Command[EditorTempFile], name="lay_out", access=WRITES, if_refused="no file was made"):
     """Write `text`, or the full text of an inbox message, to a private file that the user can open in an editor."""
 
     text: str = ""
@@ -291,14 +298,14 @@ class CreateEditorFile(Command[EditorFile], name="lay_out", access=WRITES, if_re
 
 
 @frozen
-class CollectEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_refused=""):
+class ReadAndDeleteEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_refused=""):
     """Read the file that an editor has saved, and remove it."""
 
-    sheet: EditorFile
+    sheet: EditorTempFile
 
 
 @frozen
-class AdvanceInboxCursor(Command[CommandOutcome], name="listed", access=WRITES):
+class MarkMessageBatchRead(Command[CommandOutcome], name="listed", access=WRITES):
     """Mark a batch of messages that `ReadInbox` returned as read. Send this once all of them are on screen.
 
     The inbox's read position (cursor) moves to the end of that batch, so messages that arrived later stay unread.

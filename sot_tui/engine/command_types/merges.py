@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithError
+from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
 
 @frozen
-class ConfirmedMergeDetails:
+class UserConfirmedMergePlan:
     """The details of a merge plan as the user confirmed them. The merge is refused if they change before it runs."""
 
     agent: str
@@ -28,7 +28,7 @@ class ConfirmedMergeDetails:
 
 
 @frozen
-class MergeChoices:
+class UserMergeOptions:
     """How the user wants one branch merged."""
 
     method: str
@@ -43,7 +43,7 @@ class MergeChoices:
 
 
 @frozen
-class MergeDescription:
+class MergeVariantPreview:
     """What a merge would do with one combination of options: method, clean-up, and committing uncommitted work."""
 
     method: str
@@ -68,9 +68,9 @@ class MergePreview:
     agent: str
     name: str
     folder: str = ""
-    shown: ConfirmedMergeDetails | None = None
+    shown: UserConfirmedMergePlan | None = None
     error: str = ""
-    descriptions: tuple[MergeDescription, ...] = ()
+    descriptions: tuple[MergeVariantPreview, ...] = ()
     default_method: str = ""
     commit_message: str = ""
     """A suggested message for the uncommitted work."""
@@ -85,7 +85,7 @@ class MergePreview:
 
 
 @frozen
-class MergePreviews(ResultWithError):
+class MergePreviews(ResultWithErrorField):
     """The plans for several agents, in the order in which they would be merged."""
 
     previews: tuple[MergePreview, ...] = ()
@@ -93,7 +93,7 @@ class MergePreviews(ResultWithError):
 
 
 @frozen
-class PlanMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_merges", access=USER_ONLY, if_refused=""):
+class PreviewMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_merges", access=USER_ONLY, if_refused=""):
     """Work out what merging these agents' branches, one after the other, would do. No file or branch changes."""
 
     agents: tuple[str, ...]
@@ -103,11 +103,11 @@ class PlanMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_merge
 
 
 @frozen
-class MergeToQueue:
+class ConfirmedMergeRequest:
     """One confirmed merge: the plan that was shown, and the user's choices."""
 
-    shown: ConfirmedMergeDetails
-    choices: MergeChoices
+    shown: UserConfirmedMergePlan
+    choices: UserMergeOptions
 
 
 @frozen
@@ -116,7 +116,7 @@ class QueueMerges(UsesCallerEnvironment, Command[CommandOutcome], name="queue_me
 
     batch: str
     """Chosen by the sender, so that repeating a command whose reply was lost queues nothing twice."""
-    requests: tuple[MergeToQueue, ...]
+    requests: tuple[ConfirmedMergeRequest, ...]
 
 
 @frozen
@@ -127,7 +127,7 @@ class CancelMerges(Command[CommandOutcome], name="cancel_merges", access=USER_ON
 
 
 @frozen
-class DismissMerge(Command[CommandOutcome], name="dismiss_merge", access=USER_ONLY):
+class DismissFinishedMerge(Command[CommandOutcome], name="dismiss_merge", access=USER_ONLY):
     """Remove a finished merge from the queue's list."""
 
     id: str
@@ -136,7 +136,7 @@ class DismissMerge(Command[CommandOutcome], name="dismiss_merge", access=USER_ON
 
 
 @frozen
-class MergeOutput(ResultWithError):
+class MergeOutputTail(ResultWithErrorField):
     """The last part of the output of a merge's git hooks, set-up command and check command."""
 
     lines: tuple[str, ...] = ()
@@ -146,14 +146,14 @@ class MergeOutput(ResultWithError):
 
 
 @frozen
-class ReadMergeOutput(Command[MergeOutput], name="read_merge_output", access=READS):
+class ReadMergeOutput(Command[MergeOutputTail], name="read_merge_output", access=READS):
     """Return the output of a running or finished merge."""
 
     id: str
 
 
 @frozen
-class MergeUndoPreview(ResultWithError):
+class MergeUndoPreview(ResultWithErrorField):
     """A description of what undoing the last merge would do. If it cannot be undone, `fault` holds the reason."""
 
     title: str = ""

@@ -9,10 +9,10 @@ from sot_tui.engine.command_types.command import (
     Command,
     CommandOutcome,
     CommandResult,
-    ResultWithError,
+    ResultWithErrorField,
 )
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.fleet.values import Request  # noqa: TC001  (the wire reads field types at run time)
+from sot_tui.fleet.values import PendingAgentRequest  # noqa: TC001  (the wire reads field types at run time)
 
 
 @frozen
@@ -31,14 +31,14 @@ class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITE
 
 
 @frozen
-class RemoveStaleHandle(Command[CommandOutcome], name="leave", access=WRITES):
+class RemoveStaleAddress(Command[CommandOutcome], name="leave", access=WRITES):
     """Unregister the address of an agent that no longer runs. The result has the same message as `sot-tui leave`."""
 
     handle: str
 
 
 @frozen
-class TerminalDialogContent(ResultWithError):
+class TerminalDialogContent(ResultWithErrorField):
     """The dialog that an agent shows in its terminal (row)."""
 
     lines: tuple[str, ...] = ()
@@ -56,14 +56,14 @@ class TerminalDialogContent(ResultWithError):
 
 
 @frozen
-class ReadWholeDialog(Command[TerminalDialogContent], name="read_whole_dialog", access=READS):
+class ReadDialogInEnlargedTerminal(Command[TerminalDialogContent], name="read_whole_dialog", access=READS):
     """Return the full text of a dialog that is cut off on screen, by briefly making the agent's terminal taller."""
 
     row: str
 
 
 @frozen
-class ReadDialog(Command[TerminalDialogContent], name="read_dialog", access=READS):
+class ReadTerminalDialog(Command[TerminalDialogContent], name="read_dialog", access=READS):
     """Return the dialog on an agent's screen."""
 
     row: str
@@ -94,22 +94,22 @@ class AnswerAgentRequest(
 
 
 @frozen
-class KeyOnlyDialogs(CommandResult):
+class KeyboardOnlyDialogs(CommandResult):
     """The agents' dialogs that can be answered only by pressing keys in their terminals.
 
     Each is paired with the id that its agent has in the dashboard's list.
     """
 
-    requests: tuple[tuple[str, Request], ...] = ()
+    requests: tuple[tuple[str, PendingAgentRequest], ...] = ()
 
 
 @frozen
-class ReadKeyOnlyDialogs(Command[KeyOnlyDialogs], name="read_screens", access=READS):
+class ReadKeyboardOnlyDialogs(Command[KeyboardOnlyDialogs], name="read_screens", access=READS):
     """Read the on-screen dialogs of blocked agents that cannot be answered through a hook or a server."""
 
 
 @frozen
-class SetAway(Command[CommandOutcome], name="set_away", access=USER_ONLY):
+class SetAwayMode(Command[CommandOutcome], name="set_away", access=USER_ONLY):
     """Turn away mode on or off."""
 
     away: bool

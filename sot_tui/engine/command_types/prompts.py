@@ -15,7 +15,7 @@ UNSENT_PROMPT = "unsent-prompt:"
 
 
 @frozen
-class PromptOutcome(CommandResult):
+class SendPromptResult(CommandResult):
     """The result of `SendPrompt`. On success, the prompt was delivered or safely queued."""
 
     good: bool
@@ -29,7 +29,7 @@ class PromptOutcome(CommandResult):
 
 
 @frozen
-class SendPrompt(Command[PromptOutcome], name="send_prompt", access=USER_ONLY):
+class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY):
     """Add a prompt to an agent's queue. An idle agent gets it at once."""
 
     to: str
@@ -41,7 +41,7 @@ class SendPrompt(Command[PromptOutcome], name="send_prompt", access=USER_ONLY):
     """If the new agent turns out to have only an inbox, send the prompt as mail; if that fails too, save it as a draft.
     """
 
-    def build_refusal(self, reason: str) -> PromptOutcome:
+    def build_refusal(self, reason: str) -> SendPromptResult:
         return self.build_failure(f"Not sent: {reason}")
 
 
@@ -54,7 +54,7 @@ class EditPrompt(Command[CommandOutcome], name="edit_prompt", access=USER_ONLY):
 
 
 @frozen
-class MovePrompt(Command[CommandOutcome], name="move_prompt", access=USER_ONLY):
+class ReorderQueuedPrompt(Command[CommandOutcome], name="move_prompt", access=USER_ONLY):
     """Move a queued prompt within its queue."""
 
     id: str
@@ -70,7 +70,7 @@ class RemovePrompt(Command[CommandOutcome], name="remove_prompt", access=USER_ON
 
 
 @frozen
-class PauseQueue(Command[CommandOutcome], name="pause_queue", access=USER_ONLY):
+class SetPromptQueuePaused(Command[CommandOutcome], name="pause_queue", access=USER_ONLY):
     """Pause an agent's prompt queue, or resume it regardless of why it was paused."""
 
     to: str

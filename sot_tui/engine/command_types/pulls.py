@@ -21,7 +21,7 @@ class PullRequestPreview:
     """The next step for a pull request (open, update, merge or clean up), for display. All of its text is untrusted."""
 
     fingerprint: str
-    """Identifies this plan in `RunPullRequestStep`."""
+    """Identifies this plan in `RunPlannedPullRequestStep`."""
     heading: str
     button: str
     details: tuple[tuple[str, str], ...]
@@ -40,7 +40,7 @@ class PullRequestPreview:
 
 
 @frozen
-class FeedbackPreview:
+class PullRequestFeedbackPreview:
     """A prompt that quotes a pull request's feedback, for the user to read before it is sent."""
 
     number: int
@@ -50,7 +50,7 @@ class FeedbackPreview:
 
 
 @frozen
-class PullRequestJob(CommandResult):
+class PullRequestJobProgress(CommandResult):
     """The progress of a background pull request command, and its result once it is done."""
 
     id: str = ""
@@ -62,7 +62,7 @@ class PullRequestJob(CommandResult):
     """The last lines printed by the check, a hook or the server."""
     fix_prompt: str = ""
     plan: PullRequestPreview | None = None
-    feedback: FeedbackPreview | None = None
+    feedback: PullRequestFeedbackPreview | None = None
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -70,7 +70,9 @@ class PullRequestJob(CommandResult):
 
 
 @frozen
-class PlanPullRequest(UsesCallerEnvironment, Command[PullRequestJob], name="plan_pull_request", access=USER_ONLY):
+class PlanNextPullRequestStep(
+    UsesCallerEnvironment, Command[PullRequestJobProgress], name="plan_pull_request", access=USER_ONLY
+):
     """Ask GitHub about an agent's branch, and plan the next step: open, update or merge a pull request, or clean up."""
 
     agent: str
@@ -79,10 +81,10 @@ class PlanPullRequest(UsesCallerEnvironment, Command[PullRequestJob], name="plan
 
 
 @frozen
-class RunPullRequestStep(
-    UsesCallerEnvironment, Command[PullRequestJob], name="run_pull_request_step", access=USER_ONLY
+class RunPlannedPullRequestStep(
+    UsesCallerEnvironment, Command[PullRequestJobProgress], name="run_pull_request_step", access=USER_ONLY
 ):
-    """Open, update or merge a pull request, or clean up after it, as `PlanPullRequest` proposed.
+    """Open, update or merge a pull request, or clean up after it, as `PlanNextPullRequestStep` proposed.
 
     Refused if anything in that plan has changed.
     """
@@ -99,7 +101,7 @@ class RunPullRequestStep(
 
 @frozen
 class ReadPullRequestFeedback(
-    UsesCallerEnvironment, Command[PullRequestJob], name="read_pull_request_feedback", access=USER_ONLY
+    UsesCallerEnvironment, Command[PullRequestJobProgress], name="read_pull_request_feedback", access=USER_ONLY
 ):
     """Fetch the failed checks' logs and the unresolved comments of a pull request. Nothing is sent to the agent."""
 
@@ -107,7 +109,7 @@ class ReadPullRequestFeedback(
 
 
 @frozen
-class WaitForPullRequestJob(Command[PullRequestJob], name="wait_for_pull_request_job", access=WRITES):
+class WaitForPullRequestJob(Command[PullRequestJobProgress], name="wait_for_pull_request_job", access=WRITES):
     """Return a job's progress as soon as it changes, or after a few seconds."""
 
     id: str
@@ -121,7 +123,7 @@ class CancelPullRequestJob(Command[CommandOutcome], name="cancel_pull_request_jo
 
 
 @frozen
-class MarkFeedbackHandled(Command[CommandOutcome], name="mark_feedback_handled", access=WRITES):
+class MarkPullRequestFeedbackHandled(Command[CommandOutcome], name="mark_feedback_handled", access=WRITES):
     """Mark these items of a pull request's feedback as handled, so that they no longer ask for the user's attention."""
 
     agent: str

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.git.status import GitStatus
-from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithError
+from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.work.review.values import DiffRange, ReviewComment, ReviewDiff, ReviewedVersion
 
@@ -16,7 +16,7 @@ class RefreshGitStatus(Command[CommandOutcome], name="refresh_git_status", acces
 
 
 @frozen
-class StoredReview(ResultWithError):
+class SavedCodeReview(ResultWithErrorField):
     """The user's comments and "viewed" marks in the code review of one folder."""
 
     comments: tuple[ReviewComment, ...] = ()
@@ -28,19 +28,19 @@ class StoredReview(ResultWithError):
 
 
 @frozen
-class LoadReview(Command[StoredReview], name="load_review", access=READS):
+class LoadReview(Command[SavedCodeReview], name="load_review", access=READS):
     """Return the user's comments and "viewed" marks in a folder's code review."""
 
     folder: str
 
 
 @frozen
-class DiffResult(ResultWithError):
+class DiffResult(ResultWithErrorField):
     """The result of `ReadDiff`: a folder's git status and the requested diff."""
 
     status: GitStatus = GitStatus()
     shown: ReviewedVersion = ReviewedVersion()
-    """The version that the diff leads to, for `MarkChangesSeen`."""
+    """The version that the diff leads to, for `MarkChangesReviewed`."""
     diff: ReviewDiff | None = None
     """None after a failure, or if the caller has this version already."""
     fault: str = ""
@@ -61,7 +61,7 @@ class ReadDiff(Command[DiffResult], name="read_diff", access=READS):
 
 
 @frozen
-class FileLines(ResultWithError):
+class FileLinesResult(ResultWithErrorField):
     """Consecutive lines of a file. Invalid bytes are escaped as lone surrogates."""
 
     lines: tuple[str, ...] = ()
@@ -69,7 +69,7 @@ class FileLines(ResultWithError):
 
 
 @frozen
-class ReadFileLines(Command[FileLines], name="read_file_lines", access=READS):
+class ReadFileLinesForDiff(Command[FileLinesResult], name="read_file_lines", access=READS):
     """Return lines of one version of a file in a diff."""
 
     folder: str
@@ -90,7 +90,7 @@ class SaveReviewComment(Command[CommandOutcome], name="save_review_comment", acc
 
 
 @frozen
-class MarkChangesSeen(Command[CommandOutcome], name="mark_changes_seen", access=WRITES):
+class MarkChangesReviewed(Command[CommandOutcome], name="mark_changes_seen", access=WRITES):
     """Record which version of a folder's files the user has reviewed."""
 
     folder: str

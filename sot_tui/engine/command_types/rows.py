@@ -7,7 +7,14 @@ from typing import Self
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
-from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult, ResultWithError
+from sot_tui.engine.command_types.command import (
+    READS,
+    WRITES,
+    Command,
+    CommandOutcome,
+    CommandResult,
+    ResultWithErrorField,
+)
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 
@@ -85,7 +92,7 @@ class OpenShell(
 
 
 @frozen
-class EndRow(Command[CommandOutcome], name="end_row", access=WRITES, if_refused="nothing was changed"):
+class StopAgentTerminal(Command[CommandOutcome], name="end_row", access=WRITES, if_refused="nothing was changed"):
     """Stop the process in an agent's terminal. With `remove`, also remove the terminal from the list."""
 
     row: str
@@ -123,7 +130,7 @@ class GetResumeCommand(UsesCallerEnvironment, Command[ResumeCommandLine], name="
 
 
 @frozen
-class FolderSuggestions(ResultWithError):
+class FolderSuggestions(ResultWithErrorField):
     """Suggestions for the form that starts an agent."""
 
     names: tuple[str, ...] = ()
@@ -156,7 +163,7 @@ class ListFolders(UsesCallerEnvironment, Command[FolderSuggestions], name="list_
 
 
 @frozen
-class BranchSuggestions(ResultWithError):
+class BranchSuggestions(ResultWithErrorField):
     """The branches that a new worktree can start from."""
 
     default: str = ""
@@ -178,7 +185,7 @@ FOLDERS_LIMIT = 50
 
 
 @frozen
-class RemoteScreen(ResultWithError):
+class RemoteAgentScreen(ResultWithErrorField):
     """The screen of an agent on another machine, as that machine's daemon reports it."""
 
     lines: tuple[str, ...] = ()
@@ -188,7 +195,7 @@ class RemoteScreen(ResultWithError):
 
 
 @frozen
-class ReadRemoteScreen(Command[RemoteScreen], name="look_elsewhere", access=READS):
+class ReadRemoteScreen(Command[RemoteAgentScreen], name="look_elsewhere", access=READS):
     """Fetch an agent's screen from another machine."""
 
     handle: str

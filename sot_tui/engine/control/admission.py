@@ -82,7 +82,7 @@ class HandshakeValidator:
             return hello
         return (
             self._check_protocol_version(hello)
-            or _require_host_and_user(hello)
+            or _reject_if_host_or_user_missing(hello)
             or self._check_comm_home(hello)
             or _check_dashboard_version(hello)
             or hello
@@ -163,7 +163,7 @@ class _InvalidHelloField(Exception):
     """A field of a client's first message (hello) has the wrong type or size."""
 
 
-def _require_host_and_user(hello: ClientHello) -> HandshakeRejection | None:
+def _reject_if_host_or_user_missing(hello: ClientHello) -> HandshakeRejection | None:
     missing = " and ".join(name for name in ("host", "os_user") if not getattr(hello, name))
     return HandshakeRejection("identity_missing", f"this hello does not say its {missing}") if missing else None
 

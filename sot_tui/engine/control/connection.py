@@ -20,7 +20,7 @@ from sot_tui.wire import client as wire
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping, Sequence
 
-    from sot_tui.engine.ops.request import OpenTerminalChannel
+    from sot_tui.engine.ops.request import RemoteTerminalChannel
     from sot_tui.wire.client import DaemonFrame
 
 WRITE_SECS = 10.0
@@ -59,7 +59,7 @@ class PeerConnection:
         self.last_sent_fleet = Fleet()
         self.parts: dict[int, str] = {}
         self.write_pauses = 0
-        self.terminals: dict[int, OpenTerminalChannel] = {}
+        self.terminals: dict[int, RemoteTerminalChannel] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self.pending = asyncio.Semaphore(PENDING_LIMIT)
         self.drop_reason = ""
@@ -85,7 +85,7 @@ class PeerConnection:
     def _drop_connection_if_task_failed(self, name: str) -> None:
         task = self._tasks.pop(name)
         if not task.cancelled() and (error := task.exception()):
-            self.drop(f"{name} failed: {type(error).__name__}: {error}")
+            self.abort_connection(f"{name} failed: {type(error).__name__}: {error}")
 
     # -- reading -------------------------------------------------------------------------------------------------------
 
@@ -143,7 +143,7 @@ class PeerConnection:
             self._has_outgoing.set()
         return sent
 
-    def cancel_send(self, sent: asyncio.Future[bool]) -> bool:
+    def cancel_queued_frame(self, sent: asyncio.Future[bool]) -> bool:
         """Remove a frame from the outgoing queue. Return False if it is already being sent."""
         remaining = deque(out for out in self._outgoing if out.sent is not sent)
         withdrawn, self._outgoing = len(remaining) < len(self._outgoing), remaining
@@ -155,7 +155,7 @@ class PeerConnection:
         if self._closed:
             return
         if self._waiting_bytes + len(data) > EVENTS_BYTES:
-            self.drop("it does not take its events")
+            self.abort_connection("it does not take its events")
             return
         self._waiting_bytes += len(data)
         self._outgoing.append(_QueuedFrame(data, None))
@@ -175,9 +175,9 @@ class PeerConnection:
             async with asyncio.timeout(WRITE_SECS):
                 await self._writer.drain()
         except TimeoutError:
-            self.drop(f"it did not take a frame within {WRITE_SECS:g} s")
+            self.abort_connection(f"it did not take a frame within {WRITE_SECS:g} s")
         except OSError:
-            self.drop("")
+            self.abort_connection("")
         finally:
             if out.sent is None:
                 self._waiting_bytes -= len(out.data)
@@ -188,7 +188,7 @@ class PeerConnection:
         """Wait until all queued frames have been written."""
         await self.send(b"")
 
-    def drop(self, reason: str) -> None:
+    def abort_connection(self, reason: str) -> None:
         """Abort the connection at once, and wake all callers that are waiting for a frame to be written."""
         if self._closed:
             return

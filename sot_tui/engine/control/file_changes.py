@@ -35,7 +35,7 @@ class FileChangeBroadcaster:
 
     def read_initial_contents(self) -> None:
         """Read both files before any client connects, so that only changes are broadcast. Call it in a thread."""
-        self._registry.check_for_change()
+        self._registry.reread_and_report_if_changed()
         self._hosts_hash = hash_hosts_file(self._home, self._environ)
 
     async def poll_for_changes(self, has_clients: asyncio.Event) -> None:
@@ -43,7 +43,7 @@ class FileChangeBroadcaster:
         while True:
             await asyncio.sleep(POLL_SECS)
             await has_clients.wait()
-            if await self._in_thread(self._registry.check_for_change):
+            if await self._in_thread(self._registry.reread_and_report_if_changed):
                 self._broadcast("workspace.changed", {"action": "agent_state", "slug": "", "workspace_id": ""})
             new_hash = await self._in_thread(lambda: hash_hosts_file(self._home, self._environ))
             if new_hash != self._hosts_hash:
@@ -59,10 +59,10 @@ class _RegistryChangeDetector:
         self._data = b""
         self._seen: dict[str, tuple[object, ...]] | None = None
 
-    def check_for_change(self) -> bool:
+    def reread_and_report_if_changed(self) -> bool:
         """Read the registry and return whether it has changed. The first call only records it."""
         try:
-            data = self._home.disk.read_up_to(self._home.registry_path, registry.MAX_REGISTRY_BYTES)
+            data = self._home.disk.read_with_size_limit(self._home.registry_path, registry.MAX_REGISTRY_BYTES)
         except OSError:
             return False
         if data == self._data:
@@ -71,6 +71,6 @@ class _RegistryChangeDetector:
         if parsed is None:
             return False
         previous, self._data = self._seen, data
-        entries = {handle: parsed.entry(handle) or {} for handle in parsed.agents}
+        entries = {handle: parsed.entry(handle) or {} for handle in parsed.entries_by_handle}
         self._seen = {handle: tuple(entry.get(key) for key in _DISPLAYED_KEYS) for handle, entry in entries.items()}
         return previous is not None and previous != self._seen

@@ -98,7 +98,9 @@ def open_control_socket(home: CommHome, path: str) -> ControlSocketListener:
     return ControlSocketListener(listener, path, (file_stat.st_dev, file_stat.st_ino))
 
 
-async def wait_for_listener(home: CommHome, in_thread: Awaitable[ControlSocketListener]) -> ControlSocketListener:
+async def await_listener_or_close_on_cancel(
+    home: CommHome, in_thread: Awaitable[ControlSocketListener]
+) -> ControlSocketListener:
     """Return the listening socket that `in_thread` opens. If cancelled, close it so that it does not leak."""
     listening = asyncio.ensure_future(in_thread)
     try:

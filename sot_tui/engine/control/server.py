@@ -171,7 +171,7 @@ class ControlServer:
 
         Raises RefusedError if it cannot listen.
         """
-        self._listener = await listeners.wait_for_listener(
+        self._listener = await listeners.await_listener_or_close_on_cancel(
             self._home, self._pool.run(lambda: listeners.open_control_socket(self._home, self.config.path))
         )
         self._unsubscribe_rows = self._rows.subscribe_to_changes(self._publish_row_change)
@@ -198,7 +198,7 @@ class ControlServer:
             self._unsubscribe_rows()
             unsubscribe_fleet()
             for connection in tuple(self._connections):
-                connection.drop("")
+                connection.abort_connection("")
             while self._unstarted_sockets:
                 self._unstarted_sockets.pop().close()
             self._group = None
@@ -245,10 +245,10 @@ class ControlServer:
                 self._log_rejection(f"a connection could not be accepted: {error.strerror}")
                 await asyncio.sleep(ACCEPT_PAUSE_SECS)
                 continue
-            self._start_connection(accepted)
+            self._start_serving_connection(accepted)
             await asyncio.sleep(0)  # yield to the loop: accept does not suspend while connections are waiting
 
-    def _start_connection(self, accepted: socket.socket) -> None:
+    def _start_serving_connection(self, accepted: socket.socket) -> None:
         """Start serving an accepted socket, unless its peer is another account or there are too many connections."""
         try:
             is_own_account, pid = peers.is_peer_same_user(accepted), peers.get_peer_pid(accepted)
@@ -257,7 +257,7 @@ class ControlServer:
             return
         if not is_own_account:
             self._log_rejection("a process of another account was turned away from the control socket")
-        elif len(self._connection_tasks) >= CONNECTIONS_LIMIT and not self._evict_connection(pid):
+        elif len(self._connection_tasks) >= CONNECTIONS_LIMIT and not self._evict_connection_of_busiest_client(pid):
             self._log_rejection(f"there are {CONNECTIONS_LIMIT} connections; one more was turned away")
         elif self._group is not None and not self._draining:
             task = self._group.create_task(self._run_connection(accepted, pid), name="sot-connection")
@@ -267,7 +267,7 @@ class ControlServer:
             return
         accepted.close()
 
-    def _evict_connection(self, pid: int) -> bool:
+    def _evict_connection_of_busiest_client(self, pid: int) -> bool:
         """Close one connection to make room for a new one from process `pid`. Return whether one was closed.
 
         Only a connection of a process that has too many open is closed.
@@ -307,9 +307,9 @@ class ControlServer:
         try:
             await self._serve_requests(connection)
         except ConnectionDropped as dropped:
-            connection.drop(str(dropped))
+            connection.abort_connection(str(dropped))
         except TimeoutError:
-            connection.drop("it was silent")
+            connection.abort_connection("it was silent")
         except Exception as error:  # noqa: BLE001  (an error must end only this connection)
             self._log(f"a connection ended by a fault: {type(error).__name__}: {error}", False)
         finally:
@@ -342,7 +342,7 @@ class ControlServer:
             await connection.send(wire.encode_frame(first.number, "res", "hello", hello.to_payload()))
             return
         if hello.role is ClientRole.HANDOFF:
-            await self._reject_handoff_client(connection, first)
+            await self._reject_unsupported_handoff_role(connection, first)
             return
         self._admit_client(connection, hello, first)
         pings = False
@@ -364,7 +364,7 @@ class ControlServer:
                 raise ConnectionDropped("it said hello twice")
             pings = pings or frame.op == "ping"
             await connection.pending.acquire()
-            self._start_request(connection, frame)
+            self._start_request_task(connection, frame)
         # A client that has finished sending may still be reading.
         if connection.in_flight:
             await asyncio.wait(connection.in_flight)
@@ -375,7 +375,7 @@ class ControlServer:
         connection.hello = hello
         self._admitted[connection] = None
         self._has_clients.set()
-        missed = self._find_missed_events(hello)
+        missed = self._list_events_missed_by_client(hello)
         connection.send_event(self._build_hello_response(first, pending=missed is None))
         for data in missed or ():
             connection.send_event(data)
@@ -403,7 +403,7 @@ class ControlServer:
         }
         return wire.encode_frame(first.number, "res", "hello", payload, self.revision)
 
-    def _find_missed_events(self, hello: ClientHello) -> list[bytes] | None:
+    def _list_events_missed_by_client(self, hello: ClientHello) -> list[bytes] | None:
         """Return the events that a reconnecting peer has missed, or None if some are no longer available."""
         if not hello.session_id:
             return []
@@ -411,7 +411,7 @@ class ControlServer:
             return None
         return self._replay.list_events_after(hello.last_seen_revision)
 
-    async def _reject_handoff_client(self, connection: PeerConnection, first: DaemonFrame) -> None:
+    async def _reject_unsupported_handoff_role(self, connection: PeerConnection, first: DaemonFrame) -> None:
         """Complete the handshake of a client with the unsupported `handoff` role, then refuse its first request."""
         await connection.send(self._build_hello_response(first, pending=False))
         async with asyncio.timeout(HELLO_SECS):
@@ -431,7 +431,7 @@ class ControlServer:
         if not self._admitted:
             self._has_clients.clear()
         if connection.window:
-            self.report_window_count()
+            self.report_connected_dashboard_count()
         hello = connection.hello
         if hello.role is ClientRole.LINK:
             self._hub.remove_link(connection)
@@ -443,7 +443,7 @@ class ControlServer:
 
     # -- requests ------------------------------------------------------------------------------------------------------
 
-    def _start_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
+    def _start_request_task(self, connection: PeerConnection, frame: DaemonFrame) -> None:
         if self._group is None or self._draining:
             connection.pending.release()
             return
@@ -510,11 +510,11 @@ class ControlServer:
 
     async def get_hub_link_status(self) -> LinkStatus:
         """Return the status of this machine's connection to the mail relay (hub), and of those from other machines."""
-        linked = self._hub.linked_hosts()
+        linked = self._hub.list_connected_host_names()
         shown = tuple(sanitize_line(host, links.MAX_REASON_CHARS) for host in linked)
         return self._link()._replace(linked=shown, missing=await self._hub.list_unlinked_hosts(linked))
 
-    def report_window_count(self) -> None:
+    def report_connected_dashboard_count(self) -> None:
         """Report the current number of connected windows to the engine."""
         self._on_window_count(sum(connection.window for connection in self._admitted))
 

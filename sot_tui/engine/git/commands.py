@@ -5,15 +5,15 @@ from __future__ import annotations
 from sot_tui.engine.client import (
     CommandOutcome,
     DiffResult,
-    FileLines,
+    FileLinesResult,
     LoadReview,
-    MarkChangesSeen,
+    MarkChangesReviewed,
     MarkFileViewed,
     ReadDiff,
-    ReadFileLines,
+    ReadFileLinesForDiff,
     RefreshGitStatus,
+    SavedCodeReview,
     SaveReviewComment,
-    StoredReview,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 
@@ -25,7 +25,7 @@ async def _refresh_git_status(context: CommandContext, command: RefreshGitStatus
 
 
 @command_handler(LoadReview, rescan=False)
-async def _load_review(context: CommandContext, command: LoadReview) -> StoredReview:
+async def _load_review(context: CommandContext, command: LoadReview) -> SavedCodeReview:
     return await context.running.reviews.load_review(command.folder)
 
 
@@ -34,8 +34,8 @@ async def _read_diff(context: CommandContext, command: ReadDiff) -> DiffResult:
     return await context.running.reviews.read_diff(command)
 
 
-@command_handler(ReadFileLines, rescan=False)
-async def _read_file_lines(context: CommandContext, command: ReadFileLines) -> FileLines:
+@command_handler(ReadFileLinesForDiff, rescan=False)
+async def _read_file_lines(context: CommandContext, command: ReadFileLinesForDiff) -> FileLinesResult:
     return await context.running.reviews.read_file_lines(command)
 
 
@@ -45,8 +45,8 @@ async def _save_review_comment(context: CommandContext, command: SaveReviewComme
     return CommandOutcome(good=True)
 
 
-@command_handler(MarkChangesSeen, rescan=False)
-async def _mark_changes_seen(context: CommandContext, command: MarkChangesSeen) -> CommandOutcome:
+@command_handler(MarkChangesReviewed, rescan=False)
+async def _mark_changes_reviewed(context: CommandContext, command: MarkChangesReviewed) -> CommandOutcome:
     version = command.version._replace(at=context.home.clock.now())
     await context.running.reviews.update_review(command.folder, lambda store: store.save_last_reviewed_version(version))
     return CommandOutcome(good=True)

@@ -12,10 +12,10 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
-from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLines, SavedDraft, StoredReview
+from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLinesResult, SavedCodeReview, SavedDraft
 from sot_tui.engine.core import SHUTDOWN_SECS
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.values import EngineRole
 from sot_tui.work import checkout
@@ -27,7 +27,7 @@ from sot_tui.work.review.values import ReviewedVersion
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.client import ReadDiff, ReadFileLines
+    from sot_tui.engine.client import ReadDiff, ReadFileLinesForDiff
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.git.status import GitStatusService
     from sot_tui.engine.window_state_store import WindowStateStore
@@ -75,8 +75,8 @@ class ReviewService:
             snapshot = await self._run_git(partial(reader.take_snapshot, folder, last))
         if snapshot is None or not snapshot.files:
             snapshot = await self._run_git(partial(reader.take_snapshot, folder))
-            self._git.store_snapshot(folder, snapshot)
-        status = snapshot.summarize()
+            self._git.store_and_publish_git_status(folder, snapshot)
+        status = snapshot.to_git_status_summary()
         shown = ReviewedVersion(snapshot.tree, snapshot.fork, status.branch)
         if snapshot.files is not None and status.version == command.known_version:
             return DiffResult(status, shown)
@@ -86,13 +86,13 @@ class ReviewService:
             return DiffResult(status, fault=error.message)
         return DiffResult(status, shown, diff)
 
-    async def read_file_lines(self, command: ReadFileLines) -> FileLines:
+    async def read_file_lines(self, command: ReadFileLinesForDiff) -> FileLinesResult:
         reader, last = self._readers[self._can_save_reviews], self._git.snapshots.get(command.folder)
 
-        def read_blob_line_range() -> FileLines:
+        def read_blob_line_range() -> FileLinesResult:
             work_tree = last.work_tree if last and last.work_tree.top else checkout.find_checkout(command.folder)
             lines = reader.read_blob_lines(work_tree, command.blob)
-            return FileLines(tuple(lines[max(0, command.start) :][: max(0, command.count) or None]))
+            return FileLinesResult(tuple(lines[max(0, command.start) :][: max(0, command.count) or None]))
 
         return await self._run_git(read_blob_line_range)
 
@@ -101,7 +101,7 @@ class ReviewService:
 
     # -- comments and marks --------------------------------------------------------------------------------------------
 
-    async def load_review(self, folder: str) -> StoredReview:
+    async def load_review(self, folder: str) -> SavedCodeReview:
         """Return a folder's review comments and "viewed" marks.
 
         The result is empty if they belong to a removed worktree that had the same path.
@@ -110,11 +110,11 @@ class ReviewService:
         if await self._run_in_store_thread(store.is_worktree_removed):
             if self._can_save_reviews:
                 await self._end_review(store)
-            return StoredReview()
+            return SavedCodeReview()
 
-        def load_stored_review() -> StoredReview:
+        def load_stored_review() -> SavedCodeReview:
             comments, damaged_paths = store.load_comments()
-            return StoredReview(
+            return SavedCodeReview(
                 comments, store.load_last_reviewed_version(), store.load_viewed_marks(), "".join(damaged_paths[:1])
             )
 
@@ -164,11 +164,11 @@ class ReviewService:
                 draft = SavedDraft(slot, "", format_comments(unsent), f"Comments on {name}", "its worktree was removed")
                 if error := await self._core.run_in_thread("desk", partial(self._drafts.save_draft, draft)):
                     raise RefusedError(f"the unsent comments on the earlier {name} could not be saved: {error}")
-            await self._run_in_store_thread(store.delete)
+            await self._run_in_store_thread(store.delete_review)
         if unsent:
             comments = f"{len(unsent)} unsent comments are" if len(unsent) > 1 else "1 unsent comment is"
             notice = f"The worktree {name} was removed. {comments} now a draft; u in the list shows it"
-            self._core.apply_event(LogEvent(EventTopic.NOTICE, notice))
+            self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, notice))
 
 
 def _call_with_errors_as_refusals(function: Callable[[], T]) -> T:

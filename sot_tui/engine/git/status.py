@@ -156,7 +156,7 @@ class GitStatusService:
             if self._unpublished:
                 self._publish_statuses()
             if snapshots := {folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.fingerprints}:
-                for folder in await self.pool.run(partial(_list_outdated_folders, snapshots)):
+                for folder in await self.pool.run(partial(_list_folders_with_outdated_status, snapshots)):
                     if self.snapshots.get(folder) is snapshots[folder]:
                         self.request_refresh(folder)
 
@@ -180,9 +180,9 @@ class GitStatusService:
     async def _read_folder_status(self, folder: str) -> None:
         self._pending_folders.pop(folder, None)
         if folder in self._folders and self.watched.is_set():
-            self.store_snapshot(folder, await self.pool.run(partial(changes.read_changes, folder)))
+            self.store_and_publish_git_status(folder, await self.pool.run(partial(changes.read_git_snapshot, folder)))
 
-    def store_snapshot(self, folder: str, snapshot: GitSnapshot) -> None:
+    def store_and_publish_git_status(self, folder: str, snapshot: GitSnapshot) -> None:
         """Publish a folder's git state, unless a newer state is already known or no agent works in the folder."""
         previous = self.snapshots.get(folder)
         if folder not in self._folders or (previous and snapshot.at < previous.at <= self._core.home.clock.now()):
@@ -207,7 +207,7 @@ class GitStatusService:
                 continue
             checkout = snapshot.work_tree
             forecast = self._forecasts.get(checkout.common, {}).get(checkout.top, ConflictForecast())
-            statuses[folder] = snapshot.summarize()._replace(
+            statuses[folder] = snapshot.to_git_status_summary()._replace(
                 conflicts=forecast.conflicts, conflicts_error=forecast.error
             )
         self._core.update_fleet(git=statuses)
@@ -239,9 +239,9 @@ class GitStatusService:
         busy = {snapshots[folder].work_tree.top for folder in mid_turn & snapshots.keys()}
         newest_last = sorted(snapshots.values(), key=lambda snapshot: snapshot.at)
         forecaster = self._forecasters.setdefault(common, ConflictForecaster())
-        self._forecasts[common] = await self.pool.run(partial(forecaster.predict, newest_last, busy))
+        self._forecasts[common] = await self.pool.run(partial(forecaster.predict_conflicts, newest_last, busy))
         self._publish_statuses(snapshots)
 
 
-def _list_outdated_folders(snapshots: dict[str, GitSnapshot]) -> list[str]:
+def _list_folders_with_outdated_status(snapshots: dict[str, GitSnapshot]) -> list[str]:
     return [folder for folder, snapshot in snapshots.items() if snapshot.is_outdated()]

@@ -6,15 +6,15 @@ from dataclasses import replace
 from functools import partial
 
 from sot_tui.engine.client import (
+    AlternativeResumeFolders,
     CommandOutcome,
     ConversationPage,
     ConversationSearchResults,
     CreateFolderForResume,
-    FindResumeFolders,
-    FinishedWork,
+    FindAlternativeResumeFolders,
+    FinishedTasksThisWeek,
     ListFinishedWork,
     ReadConversationPage,
-    ResumeFolderOptions,
     SearchConversations,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
@@ -34,22 +34,26 @@ async def _search_conversations(context: CommandContext, command: SearchConversa
         archive = TranscriptArchive(context.home, await context.callers.get_environment(context.origin, command.asker))
         may_index = command.may_index and context.core.fleet.stance is not EngineRole.READ_ONLY
         context.history.start_search(archive, replace(command, may_index=may_index))
-    return await context.history.fetch_results(command.search_id, max(0, command.offset))
+    return await context.history.fetch_search_results(command.search_id, max(0, command.offset))
 
 
 @command_handler(ListFinishedWork, rescan=False)
-async def _list_finished_work(context: CommandContext, command: ListFinishedWork) -> FinishedWork:
+async def _list_finished_work(context: CommandContext, command: ListFinishedWork) -> FinishedTasksThisWeek:
     archive = TranscriptArchive(context.home, await context.callers.get_environment(context.origin, command.asker))
     return await context.history.list_finished_work(archive, command)
 
 
-@command_handler(FindResumeFolders, rescan=False)
-async def _find_resume_folders(context: CommandContext, command: FindResumeFolders) -> ResumeFolderOptions:
+@command_handler(FindAlternativeResumeFolders, rescan=False)
+async def _find_folders_to_resume_in(
+    context: CommandContext, command: FindAlternativeResumeFolders
+) -> AlternativeResumeFolders:
     _, repository = await context.in_thread(partial(merge_status.locate_removed_worktree, command.folder))
-    return ResumeFolderOptions(repository, substitute_folder.path_for_conversation(context.environ, command.past))
+    return AlternativeResumeFolders(
+        repository, substitute_folder.make_substitute_folder_path(context.environ, command.past)
+    )
 
 
 @command_handler(CreateFolderForResume, rescan=False)
 async def _create_folder_for_resume(context: CommandContext, command: CreateFolderForResume) -> CommandOutcome:
-    await context.in_thread(partial(substitute_folder.create_folder, context.environ, command.folder))
+    await context.in_thread(partial(substitute_folder.create_substitute_folder, context.environ, command.folder))
     return CommandOutcome(good=True)

@@ -19,7 +19,7 @@ READ_SECS, SEARCH_SECS = 0.05, 0.4
 """After this time, a reply is sent with whatever it has."""
 
 
-def read_page(request: ReadConversationPage) -> ConversationPage:
+def read_conversation_page(request: ReadConversationPage) -> ConversationPage:
     """Read the requested part of a log. The caller must have checked that the path is a conversation's."""
     log = logs.open_transcript(request.agent, request.path, request.conversation)
     log.file_identity = request.file_identity

@@ -14,11 +14,11 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
     CONVERSATIONS_LIMIT,
     FINISHED_TASKS_LIMIT,
+    ConversationSearchHit,
     ConversationSearchResults,
     FinishedTask,
     FinishedTaskGroup,
-    FinishedWork,
-    FoundConversation,
+    FinishedTasksThisWeek,
 )
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.history import log_pages
@@ -42,7 +42,7 @@ class _RunningSearch:
 
     def __init__(self, archive: TranscriptArchive, request: SearchConversations, pool: GrowingThreadPool) -> None:
         self.archive = archive
-        self.found: list[FoundConversation] = []
+        self.found: list[ConversationSearchHit] = []
         self.hidden_headless = 0
         self.abandon_timer: asyncio.TimerHandle | None = None
         self.task = asyncio.create_task(pool.run(partial(self._collect_results, request)), name="sot-search")
@@ -52,7 +52,7 @@ class _RunningSearch:
             if not request.includes_headless and self.archive.is_headless_conversation(hit.file):
                 self.hidden_headless += 1
                 continue
-            self.found.append(_to_found_conversation(hit))
+            self.found.append(_convert_hit_to_found_conversation(hit))
             if len(self.found) == CONVERSATIONS_LIMIT:
                 return
 
@@ -84,7 +84,7 @@ class HistoryService:
             raise RefusedError("it is not a listed agent's conversation, or one that a search has found")
         if not 0 <= (request.position or 0) < 1 << 62 or request.line < 0:
             raise RefusedError("there is no such position in a log")
-        return await self._page_pool.run(partial(log_pages.read_page, request))
+        return await self._page_pool.run(partial(log_pages.read_conversation_page, request))
 
     def has_search(self, search_id: str) -> bool:
         return search_id in self._searches
@@ -95,7 +95,7 @@ class HistoryService:
         self._stop_search(request.search_id)
         self._searches[request.search_id] = _RunningSearch(archive, request, self._search_pool)
 
-    async def fetch_results(self, search_id: str, offset: int) -> ConversationSearchResults:
+    async def fetch_search_results(self, search_id: str, offset: int) -> ConversationSearchResults:
         """Return a search's results from `offset` on, waiting briefly if there are none yet.
 
         Raises RefusedError if the search no longer exists.
@@ -128,18 +128,18 @@ class HistoryService:
             if running.abandon_timer:
                 running.abandon_timer.cancel()
 
-    async def list_finished_work(self, archive: TranscriptArchive, request: ListFinishedWork) -> FinishedWork:
+    async def list_finished_work(self, archive: TranscriptArchive, request: ListFinishedWork) -> FinishedTasksThisWeek:
         with archive:
             return await self._search_pool.run(partial(_collect_finished_work, archive, request))
 
 
-def _to_found_conversation(hit: search.ConversationHit) -> FoundConversation:
+def _convert_hit_to_found_conversation(hit: search.ConversationHit) -> ConversationSearchHit:
     file, source = hit.file, hit.file.source
     log = (source.format.table.key, file.id, file.path, source.folder, file.modified_at)
-    return FoundConversation(*log, hit.folder, hit.title, hit.text, hit.line, hit.at)
+    return ConversationSearchHit(*log, hit.folder, hit.title, hit.text, hit.line, hit.at)
 
 
-def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork) -> FinishedWork:
+def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork) -> FinishedTasksThisWeek:
     groups = finished.list_finished_turns(archive, period_starts=(request.today_start, request.week_start))
     files = {turn.hit.file.path: turn.hit.file for group in groups for turn in group.turns}
     headless = {path for path, file in files.items() if archive.is_headless_conversation(file)}
@@ -147,12 +147,16 @@ def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork
     for group in groups:
         turns = group.turns[: max(0, room)]
         room -= len(group.turns)
-        if tasks := tuple(_to_finished_task(turn, is_headless=turn.hit.file.path in headless) for turn in turns):
+        if tasks := tuple(
+            _convert_turn_to_finished_task(turn, is_headless=turn.hit.file.path in headless) for turn in turns
+        ):
             described.append(FinishedTaskGroup(group.period, group.period == finished.TODAY, group.project, tasks))
-    return FinishedWork(tuple(described), max(0, -room), archive.describe_skipped_files())
+    return FinishedTasksThisWeek(tuple(described), max(0, -room), archive.describe_skipped_files())
 
 
-def _to_finished_task(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:
+def _convert_turn_to_finished_task(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:
     is_saved = turn.state in {merge_status.MERGED, merge_status.COMMITTED}
     work = (turn.answer, turn.ended, turn.secs, turn.branch, turn.files)
-    return FinishedTask(_to_found_conversation(turn.hit), *work, turn.state, is_saved, turn.summary, is_headless)
+    return FinishedTask(
+        _convert_hit_to_found_conversation(turn.hit), *work, turn.state, is_saved, turn.summary, is_headless
+    )

@@ -30,14 +30,19 @@ def explain_account_change_refusal(row: Row, account: str, environ: Mapping[str,
     return f"{row.label} already uses the account {account}" * (account == (row.account or launch.DEFAULT_ACCOUNT))
 
 
-def copy_conversation(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> None:
+def copy_conversation_to_account(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> None:
     """Copy a stopped agent's conversation, with its sub-agents and checkpoints, to another account. Raises OSError."""
     table, row_folder = catalog.get_agent_definition(row.agent), paths.row_folder(environ, row.id)
     folders = dict(launch.list_accounts(environ))
     if account not in folders:
         raise FileNotFoundError(errno.ENOENT, "that account is gone")
-    default_folder = launch.account_folder(environ, row.account) if row.account else table.config_folder(environ)
-    source, target = conversations.read_config_folder(home, row_folder, row.agent) or default_folder, folders[account]
+    default_folder = (
+        launch.get_account_config_folder(environ, row.account) if row.account else table.config_folder(environ)
+    )
+    source, target = (
+        conversations.read_stored_agent_config_folder(home, row_folder, row.agent) or default_folder,
+        folders[account],
+    )
     conversation_id = conversations.read_conversation_id(home, row_folder, row.agent)
     if conversation_id is None:
         conversation_id = conversations.find_conversation_for_legacy_row(table, source, row.root, row.created)

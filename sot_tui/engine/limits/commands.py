@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 @command_handler(ContinueStoppedAgents, log=EventTopic.ROW)
-async def _continue_stopped_agents(context: CommandContext, command: ContinueStoppedAgents) -> CommandOutcome:
+async def _continue_agents_after_usage_limit(context: CommandContext, command: ContinueStoppedAgents) -> CommandOutcome:
     return await context.limits.continue_stopped_agents(_require_row_manager(context), command)
 
 

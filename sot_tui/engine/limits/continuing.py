@@ -53,7 +53,9 @@ class UsageLimitHandler:
         if not due:
             return CommandOutcome(good=False, sentence="No agent is ready to continue")
         self._continued |= {agent.handle: since for agent, since in due.items()}
-        outcomes = await asyncio.gather(*(self._continue_agent(rows, agent, command.asker) for agent in due))
+        outcomes = await asyncio.gather(
+            *(self._resume_and_send_continue_prompt(rows, agent, command.asker) for agent in due)
+        )
         failures = []
         for agent, outcome in zip(due, outcomes, strict=True):
             if not outcome.good:
@@ -64,34 +66,36 @@ class UsageLimitHandler:
             not failures, f"Told {count} to continue" + f". Not told: {', '.join(failures)}" * bool(failures)
         )
 
-    async def _continue_agent(self, rows: RowManager, agent: Agent, caller_pid: int) -> CommandOutcome:
+    async def _resume_and_send_continue_prompt(self, rows: RowManager, agent: Agent, caller_pid: int) -> CommandOutcome:
         row, to = rules.find_terminal(self._core.fleet, agent), overview.identity(self._core.fleet, agent)
         if row and rules.describe_how_program_ended(row):
-            resumed = await rows.resume(row.id, caller_pid)
+            resumed = await rows.restart_agent(row.id, caller_pid)
             if isinstance(resumed, TerminalRequestRefused):
                 return CommandOutcome(good=False, sentence=resumed.sentence)
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)
-        outcome = await self._prompts.send(SendPrompt(to, CONTINUE_PROMPT), first=True)
+        outcome = await self._prompts.send_prompt(SendPrompt(to, CONTINUE_PROMPT), first=True)
         return CommandOutcome(outcome.good, outcome.sentence.removeprefix("Not sent: "))
 
     async def change_account(self, rows: RowManager, command: ChangeAccount) -> CommandOutcome:
         """Restart an agent under another account, and tell it to continue if a usage limit had stopped it."""
-        core, row = self._core, rows.find(command.row)
+        core, row = self._core, rows.find_terminal(command.row)
         if row is None:
             return CommandOutcome(good=False, sentence="That agent is gone")
         if error := await self._blocking(
             partial(accounts.explain_account_change_refusal, row, command.account, core.environ)
         ):
             return CommandOutcome(good=False, sentence=error)
-        agent = rules.find_agent(core.fleet, rules.terminal_list_key(row.id))
+        agent = rules.find_agent(core.fleet, rules.make_agent_key_for_terminal(row.id))
         was_limited = agent and rules.get_state(core.fleet, agent, core.home.clock.now()) is State.LIMITED
         account = "" if command.account == DEFAULT_ACCOUNT else command.account
-        copy_conversation = partial(accounts.copy_conversation, core.home, row, command.account)
+        copy_conversation = partial(accounts.copy_conversation_to_account, core.home, row, command.account)
         if refused := await rows.change_account(row.id, account, command.asker, copy_conversation):
             return CommandOutcome(good=False, sentence=refused.sentence)
         if was_limited:
-            outcome = await self._prompts.send(SendPrompt(rules.terminal_list_key(row.id), CONTINUE_PROMPT), first=True)
+            outcome = await self._prompts.send_prompt(
+                SendPrompt(rules.make_agent_key_for_terminal(row.id), CONTINUE_PROMPT), first=True
+            )
             if not outcome.good:
                 return CommandOutcome(
                     good=False, sentence=f"Moved {row.label}, but did not continue it. {outcome.sentence}"

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 KEPT_SECS = 60.0
 
 
-class CallerEnvironments:
+class CallerEnvironmentResolver:
     """Finds the environment variables that a new agent would get from the dashboard that starts it.
 
     For a dashboard on another machine, this means running a login shell. That is too slow to repeat on every keystroke,
@@ -35,7 +35,7 @@ class CallerEnvironments:
     async def get_environment(self, origin: CommandOrigin, caller_pid: int) -> Mapping[str, str]:
         if not caller_pid:
             return self._engine_environ
-        resolve = partial(environment_origin.resolve_environment, self._home, self._engine_environ, caller_pid)
+        resolve = partial(environment_origin.resolve_agent_environment, self._home, self._engine_environ, caller_pid)
         if not origin.machine:
             return await self._in_thread(resolve)
         if caller_pid not in self._by_pid:

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command, TerminalViewer
-    from sot_tui.engine.machines.ssh_connection import RemoteReply
+    from sot_tui.engine.machines.ssh_connection import RemoteDaemonResponse
     from sot_tui.wire.machines.stored import RemoteMachine
 
 T = TypeVar("T")
@@ -95,12 +95,12 @@ class RemoteEngineClient:
         self._home, self._environ, self._readonly, self._why_not_user = home, environ, readonly, why_not_user
         self.machine = machine
         self.status = MachineStatus(ConnectionState.CONNECTING, home.clock.now())
-        self.fleet = Fleet(stance=EngineRole.VIEWER, stance_why=self._describe_status())
+        self.fleet = Fleet(stance=EngineRole.VIEWER, stance_why=self._explain_why_not_connected())
         """The last known state. It is read-only while the machine is not connected, and says why."""
         self._received = Fleet()
         self._clock_offset = 0.0
         self._connection: SshDaemonConnection | None = None
-        self._daemon = handshake.RemoteDaemon("", "", "")
+        self._daemon = handshake.RemoteDaemonInfo("", "", "")
         self._delta_parts: list[str] = []
         self._has_fleet, self._connected, self._retry_now = asyncio.Event(), asyncio.Event(), asyncio.Event()
         self._first_attempt_ended = asyncio.Event()
@@ -157,7 +157,7 @@ class RemoteEngineClient:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    def listen_for_notices(self, show: Callable[[LateCommandResultNotice], None]) -> Callable[[], None]:
+    def subscribe_to_late_command_results(self, show: Callable[[LateCommandResultNotice], None]) -> Callable[[], None]:
         """Call `show` once the outcome of a command whose reply was lost is known. Return an unsubscribe function."""
         self._notice_listeners.append(show)
         return lambda: self._notice_listeners.remove(show)
@@ -171,7 +171,7 @@ class RemoteEngineClient:
             was_connected = self.status.is_connected
             state = ConnectionState.NEEDS_UPGRADE if isinstance(error, MachineNeedsUpgrade) else ConnectionState.LOST
             since = heard_at if was_connected else self.status.since
-            self._set_status(MachineStatus(state, since, error.message, self._daemon.version))
+            self._set_connection_status(MachineStatus(state, since, error.message, self._daemon.version))
             failures = 0 if was_connected and clock.monotonic() - began > STABLE_SECS else failures + 1
             is_hopeless = isinstance(error, MachineNeedsUpgrade | LoginFailed)
             pause = RECONNECT_PAUSES[min(max(0, failures - 1), len(RECONNECT_PAUSES) - 1)]
@@ -194,7 +194,9 @@ class RemoteEngineClient:
         try:
             await self._handshake_and_subscribe(connection, host)
             self._connection = connection
-            self._set_status(MachineStatus(ConnectionState.CONNECTED, self._home.clock.now(), "", self._daemon.version))
+            self._set_connection_status(
+                MachineStatus(ConnectionState.CONNECTED, self._home.clock.now(), "", self._daemon.version)
+            )
             await connection.lost.wait()
         except MachineUnreachable as error:
             connection.abort(error)
@@ -208,19 +210,19 @@ class RemoteEngineClient:
 
     async def _handshake_and_subscribe(self, connection: SshDaemonConnection, own_host: str) -> None:
         """Send the handshake, subscribe to the agents' state and wait for its first copy. Raises MachineUnreachable."""
-        is_user = not self._readonly and not await self._pool.run(self._find_read_only_reason)
+        is_user = not self._readonly and not await self._pool.run(self._explain_why_read_only)
         welcome = connection.send_request("hello", handshake.build_hello(own_host, is_dashboard=True))
         if is_user:
             connection.send_request("tui.window", {})  # the user counts as present there
         following = connection.send_request("tui.follow", {})
         self._daemon = handshake.parse_welcome(self.machine, await welcome)
-        if error := wire.DaemonResponse(await following).error:
+        if error := wire.DaemonResponse(await following).error_message:
             raise MachineUnreachable(sanitize_line(error, 200))
         await wait_for_any_event(self._has_fleet, connection.lost)
         if connection.lost.is_set():
             raise connection.error
 
-    def _set_status(self, status: MachineStatus) -> None:
+    def _set_connection_status(self, status: MachineStatus) -> None:
         self._first_attempt_ended.set()
         if status.is_connected:
             self._connected.set()
@@ -228,7 +230,7 @@ class RemoteEngineClient:
             self.status = status
             self._publish_fleet(notify=True)
 
-    def _describe_status(self) -> str:
+    def _explain_why_not_connected(self) -> str:
         if self.status.state is ConnectionState.CONNECTING:
             return f"{self.machine.name} is not connected yet"
         return f"{self.machine.name} is not connected ({self.status.reason or 'the connection was lost'})"
@@ -238,7 +240,7 @@ class RemoteEngineClient:
     async def _handle_event(self, op: str, payload: dict[str, Any]) -> None:
         if op == "tui.terminal":
             if terminal := self._terminals.get(payload.get("channel", 0)):
-                terminal.receive(payload)
+                terminal.handle_daemon_event(payload)
         elif op == "tui.delta":
             await self._receive_fleet_delta_part(payload)
 
@@ -253,7 +255,7 @@ class RemoteEngineClient:
             return
         self._clock_offset = json_values.decode_value(float, now, lenient=True) - self._home.clock.now()
         text, self._delta_parts = "".join(self._delta_parts), []
-        before, decode = self._received, partial(decoding.apply_untrusted_delta, self._received, text)
+        before, decode = self._received, partial(decoding.apply_remote_fleet_delta, self._received, text)
         self._received = decode() if len(text) < _INLINE_CHARS else await self._pool.run(decode)
         self._has_fleet.set()
         if self.status.is_connected:
@@ -263,7 +265,7 @@ class RemoteEngineClient:
         """Update the agents' state (`fleet`). Revisions are numbered locally, to keep rising if the daemon restarts."""
         fleet = self._received
         if not self.status.is_connected:
-            fleet = self.fleet._replace(stance=EngineRole.VIEWER, stance_why=self._describe_status())
+            fleet = self.fleet._replace(stance=EngineRole.VIEWER, stance_why=self._explain_why_not_connected())
         elif self._readonly:
             fleet = fleet._replace(stance=EngineRole.READ_ONLY, stance_why=_READ_ONLY)
         self.fleet = fleet._replace(revision=self.fleet.revision + notify)
@@ -277,17 +279,17 @@ class RemoteEngineClient:
         """Run a command on the other machine, at most once, and return its result."""
         writes = command.needs_write_access()
         if writes and self._connection is not None:
-            check = partial(self._find_read_only_reason, user_only=command.is_user_only())
+            check = partial(self._explain_why_read_only, user_only=command.is_user_only())
             if refusal := _READ_ONLY if self._readonly else await self._pool.run(check):
                 return command.build_refusal(refusal)
         if (connection := self._connection) is None:
-            return command.build_refusal(self._describe_status())
+            return command.build_refusal(self._explain_why_not_connected())
         sent = _CommandWithLostReply(command, secrets.token_hex(12), self._home.clock.now(), self._daemon.session)
         fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         request = {"command": command.spec.name, "json": fields, **({"once": sent.id} if writes else {})}
         try:
             self._log_command(command, "sent")
-            reply = await connection.request("tui.do", request)
+            reply = await connection.request_and_collect_reply("tui.do", request)
             self._log_command(command, "it replied")
             return await self._decode_result(command, reply)
         except RequestNotSent as error:
@@ -296,9 +298,9 @@ class RemoteEngineClient:
         except MachineUnreachable:
             if not writes:
                 return command.build_failure(f"the connection to {self.machine.name} was lost")
-            return cast("T", await self._wait_briefly_for_lost_result(sent))
+            return cast("T", await self._await_result_after_lost_reply(sent))
 
-    def _find_read_only_reason(self, *, user_only: bool = False) -> str | None:
+    def _explain_why_read_only(self, *, user_only: bool = False) -> str | None:
         """Return why this process may not change anything on another machine, if there is a reason.
 
         The check runs locally, because the remote daemon cannot tell whether the user or an agent started this process.
@@ -317,11 +319,11 @@ class RemoteEngineClient:
             write = partial(command_log.log_command, self._home, self._environ, self.machine, command.spec.name)
             self._start_task(self._log_thread.run(partial(write, outcome)))
 
-    async def _decode_result(self, command: Command[T], reply: RemoteReply) -> T:
+    async def _decode_result(self, command: Command[T], reply: RemoteDaemonResponse) -> T:
         if reply.response.error_code in versions.UNKNOWN_COMMAND_CODES:
             return command.build_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
-        if reply.response.error:
-            return command.build_failure(f"{self.machine.name}: {sanitize_line(reply.response.error)}")
+        if reply.response.error_message:
+            return command.build_failure(f"{self.machine.name}: {sanitize_line(reply.response.error_message)}")
 
         def decode_reply_json() -> T:
             data = untrusted.parse_untrusted_json(reply.text)
@@ -333,12 +335,12 @@ class RemoteEngineClient:
             source = f"{self.machine.name} (sot-tui {self._daemon.version})"
             return command.build_failure(f"the reply of {source} is not understood: {sanitize_line(str(error), 200)}")
 
-    async def _wait_briefly_for_lost_result(self, sent: _CommandWithLostReply) -> object:
+    async def _await_result_after_lost_reply(self, sent: _CommandWithLostReply) -> object:
         """After a command's reply was lost, wait briefly for a reconnect and return the command's real result.
 
         If reconnecting takes longer, the outcome is reported later in a notice.
         """
-        asking = self._start_task(self._fetch_lost_result(sent))
+        asking = self._start_task(self._fetch_result_after_lost_reply(sent))
         try:
             await asyncio.wait([asking], timeout=FATE_WAIT_SECS)
         finally:
@@ -350,13 +352,13 @@ class RemoteEngineClient:
             f"the connection to {self.machine.name} was lost before it replied; {FATE_FOLLOWS}"
         )
 
-    async def _fetch_lost_result(self, sent: _CommandWithLostReply) -> tuple[bool | None, object]:
+    async def _fetch_result_after_lost_reply(self, sent: _CommandWithLostReply) -> tuple[bool | None, object]:
         """Wait for a reconnect, then ask the other machine about a command whose reply was lost.
 
         Return (whether the command ran, its result). The first item is None if that is unknown.
         """
         name, command = self.machine.name, sent.command
-        reply = await self._request_command_receipt(sent)
+        reply = await self._ask_daemon_whether_command_ran(sent)
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None
         self._log_command(command, command_log.describe_lost_command_outcome(fate))
         if fate == "ran":
@@ -367,13 +369,13 @@ class RemoteEngineClient:
             f"the background service on {name} has restarted, so check whether this arrived"
         )
 
-    async def _request_command_receipt(self, sent: _CommandWithLostReply) -> RemoteReply:
+    async def _ask_daemon_whether_command_ran(self, sent: _CommandWithLostReply) -> RemoteDaemonResponse:
         while True:
             await self._connected.wait()
             with suppress(MachineUnreachable):
                 if self._connection is not None:
                     age = self._home.clock.now() - sent.sent_at
-                    return await self._connection.request("tui.fate", {"once": sent.id, "age": age})
+                    return await self._connection.request_and_collect_reply("tui.fate", {"once": sent.id, "age": age})
             await asyncio.sleep(RECONNECT_PAUSES[0])
 
     def _notify_user_of_late_result(
@@ -404,15 +406,15 @@ class RemoteEngineClient:
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent's terminal on the other machine."""
-        refusal = _READ_ONLY if self._readonly else await self._pool.run(self._find_read_only_reason)
+        refusal = _READ_ONLY if self._readonly else await self._pool.run(self._explain_why_read_only)
         if (connection := self._connection) is None:
-            return TerminalUnavailable(self._describe_status())
+            return TerminalUnavailable(self._explain_why_not_connected())
         channel = self._last_channel = self._last_channel + 1
         terminal = self._terminals[channel] = RemoteTerminal(connection, channel, refusal)
         terminal.on_closed(partial(self._forget_terminal, channel))
         # Shielded, so that a channel that is opened after the caller has given up can still be closed.
         request = {"row": row, "channel": channel, "data": OPENING_REQUESTS}
-        opening = self._start_task(connection.request("tui.terminal", request))
+        opening = self._start_task(connection.request_and_collect_reply("tui.terminal", request))
         try:
             reply = await asyncio.shield(opening)
         except MachineUnreachable:

@@ -15,20 +15,20 @@ from sot_tui.wire.machines import untrusted
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.engine.machines.ssh_connection import RemoteReply
+    from sot_tui.engine.machines.ssh_connection import RemoteDaemonResponse
     from sot_tui.fleet.values import Fleet
 
 ENTRIES_LIMIT = 5000
 """The most agents, terminals, requests and so on that are accepted from one machine, each."""
 
 
-def apply_untrusted_delta(before: Fleet, text: str) -> Fleet:
+def apply_remote_fleet_delta(before: Fleet, text: str) -> Fleet:
     """Apply a state change that another machine sent, and return the new state. Raises ValueError.
 
     Sessions' tmux panes and attach commands are dropped, because they would be opened or run on this machine.
     """
     try:
-        fleet = fleet_deltas.apply_delta(before, untrusted.parse_untrusted_json(text))
+        fleet = fleet_deltas.apply_fleet_delta(before, untrusted.parse_untrusted_json(text))
     except json_values.JsonDecodingError as error:
         raise ValueError(str(error)) from error
     if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
@@ -40,13 +40,13 @@ def apply_untrusted_delta(before: Fleet, text: str) -> Fleet:
     return fleet._replace(sessions=MappingProxyType(sessions))
 
 
-def decode_stopped_terminal(reply: RemoteReply) -> TerminalUnavailable:
+def decode_stopped_terminal(reply: RemoteDaemonResponse) -> TerminalUnavailable:
     """Decode a remote daemon's reply about a terminal that could not be opened: the reason and its last screen.
 
     A malformed screen is left out.
     """
     payload = reply.response.payload
-    reason = sanitize_line(reply.response.error or str(payload.get("reason")), 300)
+    reason = sanitize_line(reply.response.error_message or str(payload.get("reason")), 300)
     try:
         ended = json_values.decode_value(
             float | None, untrusted.sanitize_json_value(payload.get("ended")), lenient=True

@@ -45,18 +45,18 @@ class _ChannelWriter:
         self._connection, self._channel = connection, channel
         self.transport = self
 
-    def send(self, **fields: object) -> None:
+    def send_channel_event(self, **fields: object) -> None:
         with suppress(MachineUnreachable):  # the owner of the connection closes every channel when it is lost
             self._connection.send_event("tui.terminal", {"channel": self._channel, **fields})
 
     def write(self, data: bytes) -> None:
-        self.send(data=data.decode())
+        self.send_channel_event(data=data.decode())
 
     def get_write_buffer_size(self) -> int:
         return 0
 
     def close(self) -> None:
-        self.send(closed=True)
+        self.send_channel_event(closed=True)
 
     async def wait_closed(self) -> None:
         """Return at once: nothing is buffered here."""
@@ -78,7 +78,7 @@ class RemoteTerminal(CapsuleClient):
         self._late_error = ""
         self.on_closed(self._has_screen.set)
 
-    def receive(self, event: dict[str, Any]) -> None:
+    def handle_daemon_event(self, event: dict[str, Any]) -> None:
         """Handle an event that the remote daemon sent for this terminal."""
         if self.closed.is_set() or self._reader.at_eof():
             return
@@ -91,13 +91,13 @@ class RemoteTerminal(CapsuleClient):
         """Close the view because the connection to its machine is gone."""
         self._abort_connection(reason)
 
-    async def snapshot(self) -> TerminalSnapshot:
+    async def fetch_screen_snapshot(self) -> TerminalSnapshot:
         """Return the newest screen that the daemon has pushed. Only the first call waits."""
         await self._has_screen.wait()
         if self._newest is None or self.closed.is_set():
             raise CapsuleUnreachable(f"the terminal is gone: {self.close_reason}")
         if self._unacknowledged >= UNACKNOWLEDGED_SCREENS // 4:
-            self._channel_writer.send(shown=self._unacknowledged)
+            self._channel_writer.send_channel_event(shown=self._unacknowledged)
             self._unacknowledged = 0
         return self._newest
 
@@ -121,17 +121,17 @@ class RemoteTerminal(CapsuleClient):
             return [{"error": self._input_refusal}]
         return await super()._send_request(op, **fields)
 
-    def _dispatch_message(self, message: dict[str, Any]) -> None:
+    def _sanitize_and_handle_message(self, message: dict[str, Any]) -> None:
         try:
-            self._handle_untrusted_message(untrusted.sanitize_json_value(message))
+            self._handle_sanitized_daemon_message(untrusted.sanitize_json_value(message))
         except (SotError, ArithmeticError, AttributeError) as error:
             raise ValueError(str(error)) from error
 
-    def _handle_untrusted_message(self, message: dict[str, Any]) -> None:
+    def _handle_sanitized_daemon_message(self, message: dict[str, Any]) -> None:
         number = message.get("id")
         decoding.remove_file_links(message)
         if number == PUSHED_SCREEN_ID:
-            self._collect_screen_part(message)
+            self._buffer_and_assemble_screen_parts(message)
         elif number == _SETUP_ID and "error" in message:
             raise ValueError(sanitize_line(str(message["error"]), 200))
         elif number in self._unawaited:
@@ -140,9 +140,9 @@ class RemoteTerminal(CapsuleClient):
         elif number in self._pending and len(self._pending[number].parts) > _MAX_PARTS:
             raise ValueError("a response is too long")
         elif message.get("event") != "signs":
-            super()._dispatch_message(message)
+            super()._sanitize_and_handle_message(message)
 
-    def _collect_screen_part(self, message: dict[str, Any]) -> None:
+    def _buffer_and_assemble_screen_parts(self, message: dict[str, Any]) -> None:
         self._screen_parts.append(message)
         if len(self._screen_parts) > _MAX_PARTS or self._unacknowledged >= UNACKNOWLEDGED_SCREENS:
             raise ValueError("it sends more than was asked for")

@@ -41,7 +41,7 @@ class RequestNotSent(MachineUnreachable):
     """A request never left this machine, so it certainly did not run."""
 
 
-class RemoteReply(NamedTuple):
+class RemoteDaemonResponse(NamedTuple):
     """A remote daemon's response. `text` is the JSON text that came with it, joined if it was sent in parts."""
 
     response: wire.DaemonResponse
@@ -116,7 +116,7 @@ class SshDaemonConnection:
         """Send a frame that gets no response. Raises RequestNotSent."""
         self._write_frame(0, "evt", op, payload)
 
-    async def request(self, op: str, payload: Mapping[str, Any]) -> RemoteReply:
+    async def request_and_collect_reply(self, op: str, payload: Mapping[str, Any]) -> RemoteDaemonResponse:
         """Send a request and collect all parts of its reply. Raises MachineUnreachable or its subclass RequestNotSent.
 
         There is no timeout, because a merge may take minutes. `_ping_and_abort_on_timeout` detects a dead connection
@@ -136,7 +136,7 @@ class SshDaemonConnection:
                 part = await self.send_request("tui.more", {"ticket": part["more"]})
             except RequestNotSent:
                 raise self.error from None  # the request itself was sent
-        return RemoteReply(wire.DaemonResponse(first), "".join(texts))
+        return RemoteDaemonResponse(wire.DaemonResponse(first), "".join(texts))
 
     def abort(self, reason: str | MachineUnreachable) -> MachineUnreachable:
         """End the connection, fail every pending request, and return the error that they get."""

@@ -43,16 +43,16 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
         page = replace(
             page, letters=tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
         )
-    return await _flag_messages_agent_was_told_of(context, page)
+    return await _flag_announced_messages(context, page)
 
 
-async def _flag_messages_agent_was_told_of(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
+async def _flag_announced_messages(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
     """Flag the unread messages that the agent has already been notified of, for example by a hook."""
     agent = context.core.fleet.agents.get(page.handle)
     if agent is None or (session := rules.find_session(context.core.fleet, agent)) is None:
         return page
     mark = await context.core.run_in_thread(
-        "inbox", lambda: scratch.read(context.home, announced_mail.notice_file_name(session.id))[:18]
+        "inbox", lambda: scratch.read_file(context.home, announced_mail.mail_notice_record_file_name(session.id))[:18]
     )
     last = int(mark) if mark.isdecimal() and int(mark) <= page.total else 0
     messages = (
@@ -76,14 +76,14 @@ async def _search_mail(context: CommandContext, command: mail.SearchMail) -> mai
     )
 
 
-@command_handler(mail.AdvanceInboxCursor, log=EventTopic.MAIL)
-async def _advance_inbox_cursor(context: CommandContext, command: mail.AdvanceInboxCursor) -> CommandOutcome:
-    return await context.core.run_in_thread("inbox", lambda: context.mailroom.advance_cursor(command.batch))
+@command_handler(mail.MarkMessageBatchRead, log=EventTopic.MAIL)
+async def _advance_inbox_cursor(context: CommandContext, command: mail.MarkMessageBatchRead) -> CommandOutcome:
+    return await context.core.run_in_thread("inbox", lambda: context.mailroom.mark_message_batch_read(command.batch))
 
 
 @command_handler(mail.MarkMessageOpened)
 async def _mark_message_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
-    return await _write_window_state(context, lambda: context.store.mark_message_opened(command.letter))
+    return await _run_mail_state_write_in_thread(context, lambda: context.store.mark_message_opened(command.letter))
 
 
 @command_handler(mail.LoadDrafts, rescan=False)
@@ -93,16 +93,16 @@ async def _load_drafts(context: CommandContext, _command: mail.LoadDrafts) -> ma
 
 @command_handler(mail.SaveDraft, rescan=False)
 async def _save_draft(context: CommandContext, command: mail.SaveDraft) -> CommandOutcome:
-    return await _write_window_state(context, lambda: context.store.save_draft(command.draft))
+    return await _run_mail_state_write_in_thread(context, lambda: context.store.save_draft(command.draft))
 
 
 @command_handler(mail.DeleteDraft, rescan=False)
 async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> CommandOutcome:
-    return await _write_window_state(context, lambda: context.store.delete_draft(command.slot))
+    return await _run_mail_state_write_in_thread(context, lambda: context.store.delete_draft(command.slot))
 
 
-@command_handler(mail.CreateEditorFile, rescan=False)
-async def _write_editor_file(context: CommandContext, command: mail.CreateEditorFile) -> mail.EditorFile:
+@command_handler(mail.CreateTempFileForEditor, rescan=False)
+async def _write_editor_file(context: CommandContext, command: mail.CreateTempFileForEditor) -> mail.EditorTempFile:
     if (message := command.letter) is not None:
         return await context.core.run_in_thread("desk", lambda: context.mailroom.write_editor_file(message))
     return await context.core.run_in_thread(
@@ -110,11 +110,13 @@ async def _write_editor_file(context: CommandContext, command: mail.CreateEditor
     )
 
 
-@command_handler(mail.CollectEditorFile, rescan=False)
-async def _read_editor_file(context: CommandContext, command: mail.CollectEditorFile) -> mail.MessageBody:
+@command_handler(mail.ReadAndDeleteEditorFile, rescan=False)
+async def _read_and_remove_editor_file(
+    context: CommandContext, command: mail.ReadAndDeleteEditorFile
+) -> mail.MessageBody:
     return await context.core.run_in_thread("desk", lambda: context.store.read_and_remove_editor_file(command.sheet))
 
 
-async def _write_window_state(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:
+async def _run_mail_state_write_in_thread(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:
     error = await context.core.run_in_thread("desk", write)
     return CommandOutcome(not error, error)

@@ -24,7 +24,7 @@ from sot_tui.base.errors import UsageError
 from sot_tui.comm import frames, inbox, inbox_lock, mounts, names, registry
 from sot_tui.wire import client as wire, endpoints, topology
 from sot_tui.wire.links import FORWARD_GRACE_SECS, NOT_HERE
-from sot_tui.wire.topology import NoRoute
+from sot_tui.wire.topology import NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -86,21 +86,21 @@ class _RecipientNotInRegistry:
 
 
 @dataclass(frozen=True, slots=True)
-class _ForwardToHub:
+class _ForwardToHubRoute:
     """Routing result: the message must be forwarded to the hub, the machine that relays mail."""
 
     wait_s: float
 
 
 @dataclass(frozen=True, slots=True)
-class _AppendLocally:
+class _LocalAppendRoute:
     """Routing result: this daemon appends the message to the inbox itself, using the given kind of file lock."""
 
     manager: str
     wait_s: float
 
 
-_Outcome = InboxDeliverySuccess | InboxDeliveryFailure | _RecipientNotInRegistry | _ForwardToHub
+_Outcome = InboxDeliverySuccess | InboxDeliveryFailure | _RecipientNotInRegistry | _ForwardToHubRoute
 
 
 class _PendingInboxDelivery(NamedTuple):
@@ -136,8 +136,8 @@ class InboxDeliverer:
         if not names.is_file_safe_handle(request.to):
             return InboxDeliveryFailure("bad_handle", names.format_invalid_handle_error(request.to))
         started_at = self._home.clock.monotonic()
-        outcome = await self._submit_to_batch(request, started_at)
-        if isinstance(outcome, _ForwardToHub):
+        outcome = await self._add_message_to_delivery_batch(request, started_at)
+        if isinstance(outcome, _ForwardToHubRoute):
             outcome = await self._in_thread(partial(self._forward_to_hub, request, started_at, outcome.wait_s))
         if isinstance(outcome, _RecipientNotInRegistry):
             if not outcome.may_offer or request.forwarded:
@@ -149,7 +149,7 @@ class InboxDeliverer:
             self._log(f"mail to @{request.to} was not filed: {outcome.sentence}", False)
         return outcome
 
-    async def _submit_to_batch(self, request: DeliveryRequest, started_at: float) -> _Outcome:
+    async def _add_message_to_delivery_batch(self, request: DeliveryRequest, started_at: float) -> _Outcome:
         """Add a message to the next batch for its destination, and await the result.
 
         The batch starts at once unless another one for that destination is still being written.
@@ -190,8 +190,8 @@ class InboxDeliverer:
 
         If this daemon cannot append them itself, the outcome is a refusal or says where to forward them.
         """
-        route = self._choose_route(waiting[0].request)
-        if not isinstance(route, _AppendLocally):
+        route = self._decide_append_forward_or_refuse(waiting[0].request)
+        if not isinstance(route, _LocalAppendRoute):
             return [route] * len(waiting)
         timeout_s = FORWARD_DEADLINE_SECS if waiting[0].request.forwarded else APPEND_DEADLINE_SECS
         late = [self._fail_if_sender_timed_out(timeout_s, pending.started_at) for pending in waiting]
@@ -199,19 +199,19 @@ class InboxDeliverer:
         outcome = self._append_messages(in_time, route, notes) if in_time else InboxDeliverySuccess()
         return [refused or outcome for refused in late]
 
-    def _choose_route(
+    def _decide_append_forward_or_refuse(
         self, request: DeliveryRequest
-    ) -> InboxDeliveryFailure | _RecipientNotInRegistry | _ForwardToHub | _AppendLocally:
+    ) -> InboxDeliveryFailure | _RecipientNotInRegistry | _ForwardToHubRoute | _LocalAppendRoute:
         """Decide whether to append a message locally, forward it or refuse it (docs/reference/socket.md, Filing)."""
         home = self._home
         unroutable = self._refuse_if_unroutable(request)
         if unroutable is not None:
             return unroutable
         try:
-            wait_s = inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ)
+            wait_s = inbox_lock.read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ)
         except UsageError as error:
             return _build_delivery_failure(error.message)
-        own_manager = mounts.identify_lock_manager(home)
+        own_manager = mounts.identify_file_locking_system(home)
         is_hub = topology.is_hub(self._environ, self._host, home.disk) or mounts.is_on_local_disk(home)
         try:
             record = mounts.read_lock_manager_record(home)
@@ -223,12 +223,12 @@ class InboxDeliverer:
             return (
                 _build_delivery_failure(mounts.format_lock_manager_mismatch(home, record, own_manager))
                 if is_hub
-                else _ForwardToHub(wait_s)
+                else _ForwardToHubRoute(wait_s)
             )
         refused = self._check_recipient(request.to)
         if refused == _UNLISTED:
             return _RecipientNotInRegistry(may_offer=is_hub)
-        return refused if isinstance(refused, InboxDeliveryFailure) else _AppendLocally(own_manager, wait_s)
+        return refused if isinstance(refused, InboxDeliveryFailure) else _LocalAppendRoute(own_manager, wait_s)
 
     def _refuse_if_unroutable(self, request: DeliveryRequest) -> InboxDeliveryFailure | None:
         """Return a failure if this machine cannot deliver the message, else None.
@@ -272,7 +272,7 @@ class InboxDeliverer:
         return ""
 
     def _append_messages(
-        self, requests: Sequence[DeliveryRequest], route: _AppendLocally, notes: list[str]
+        self, requests: Sequence[DeliveryRequest], route: _LocalAppendRoute, notes: list[str]
     ) -> InboxDeliverySuccess | InboxDeliveryFailure:
         """Append messages to one inbox, either all of them or none."""
         home, to = self._home, requests[0].to
@@ -303,7 +303,7 @@ class InboxDeliverer:
                 f"a forwarded frame reached a daemon that is not its folder's hub ({self._host})"
             )
         endpoint = endpoints.read_route_to_hub(self._home, self._environ, self._host)
-        if isinstance(endpoint, NoRoute):
+        if isinstance(endpoint, NoRouteToMachine):
             return _build_delivery_failure(
                 f"this box's hosts.toml cannot be read, so it names no hub: {endpoint.reason}"
             )
@@ -320,8 +320,8 @@ class InboxDeliverer:
         )
         if isinstance(answer, wire.NoResponse):
             return _build_delivery_failure(answer.reason)
-        if answer.error:
-            return InboxDeliveryFailure(answer.error_code or "file_failed", answer.error)
+        if answer.error_message:
+            return InboxDeliveryFailure(answer.error_code or "file_failed", answer.error_message)
         if answer.payload.get("ok") is not True:
             return _build_delivery_failure(
                 f"the hub answered neither ok nor a refusal: {wire.format_payload_for_error(answer.payload)}"

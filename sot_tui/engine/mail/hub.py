@@ -16,7 +16,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm import inbox_lock
 from sot_tui.engine.mail.filer import InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.wire import client as wire, links, topology
-from sot_tui.wire.links import DeliveredOverLink, LinkRefusal, LinkTimeout
+from sot_tui.wire.links import LinkDeliveryRefused, LinkDeliveryTimedOut, MessageDeliveredOverLink
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -35,7 +35,7 @@ _MAX_REQUEST_ID = (1 << 53) - 1
 
 
 @dataclass(eq=False, slots=True)
-class _LinkedMachine:
+class _ConnectedMachine:
     """Another machine that is connected to this one in order to receive relayed mail."""
 
     connection: PeerConnection
@@ -50,8 +50,8 @@ class _LinkedMachine:
 class _MessageAwaitingMachine:
     """A message offered to one linked machine that has not responded yet."""
 
-    link: _LinkedMachine
-    answer: asyncio.Future[DeliveredOverLink | LinkRefusal | None]
+    link: _ConnectedMachine
+    answer: asyncio.Future[MessageDeliveredOverLink | LinkDeliveryRefused | None]
     """Resolves to None if the link disconnects."""
 
 
@@ -72,7 +72,7 @@ class MailHub:
         """`host` is this machine's configured name. `log` takes a log line and whether it reports a success."""
         self._home, self._environ, self._host = home, environ, host
         self._in_thread, self._log = in_thread, log
-        self._links: dict[str, _LinkedMachine] = {}
+        self._links: dict[str, _ConnectedMachine] = {}
         self._pending_offers: dict[int, _MessageAwaitingMachine] = {}
         self._numbers = count(1)
 
@@ -80,12 +80,12 @@ class MailHub:
 
     def add_link(self, connection: PeerConnection) -> None:
         """Register a machine's connection. An older connection from the same machine is closed."""
-        link = _LinkedMachine(connection)
+        link = _ConnectedMachine(connection)
         older, self._links[link.host.lower()] = self._links.get(link.host.lower()), link
         if older is not None:
             self._cancel_pending_deliveries(older)
-            older.connection.drop("a newer link of its box took its place")
-        self._log(f"{_describe_machine(link)} is linked", True)
+            older.connection.abort_connection("a newer link of its box took its place")
+        self._log(f"{_format_machine_name_for_error(link)} is linked", True)
 
     def remove_link(self, connection: PeerConnection) -> None:
         """Unregister a machine's connection and stop waiting for its responses."""
@@ -95,14 +95,14 @@ class MailHub:
             return
         del self._links[host]
         self._cancel_pending_deliveries(link)
-        self._log(f"{_describe_machine(link)} is not linked any more", False)
+        self._log(f"{_format_machine_name_for_error(link)} is not linked any more", False)
 
-    def _cancel_pending_deliveries(self, link: _LinkedMachine) -> None:
+    def _cancel_pending_deliveries(self, link: _ConnectedMachine) -> None:
         for offer in self._pending_offers.values():
             if offer.link is link and not offer.answer.done():
                 offer.answer.set_result(None)
 
-    def linked_hosts(self) -> tuple[str, ...]:
+    def list_connected_host_names(self) -> tuple[str, ...]:
         """Return the host names of the linked machines, oldest link first."""
         return tuple(link.host for link in self._links.values())
 
@@ -119,7 +119,8 @@ class MailHub:
         Return as soon as one succeeds. If none does, return one failure that sums up their answers.
         """
         seconds = (
-            inbox_lock.timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ) + links.FORWARD_GRACE_SECS
+            inbox_lock.read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, self._environ)
+            + links.FORWARD_GRACE_SECS
         )
         payload = request.to_forwarding_payload()
         size = len(wire.encode_frame(_MAX_REQUEST_ID, "req", OP, payload)) - 1 if self._links else 0
@@ -129,14 +130,14 @@ class MailHub:
             asyncio.create_task(self._offer_message_to_machine(link, payload, seconds), name="sot-offer")
             for link in self._links.values()
         ]
-        answers: list[DeliveredOverLink | LinkRefusal | LinkTimeout] = []
+        answers: list[MessageDeliveredOverLink | LinkDeliveryRefused | LinkDeliveryTimedOut] = []
         responded: list[str] = []
         try:
             for completed in asyncio.as_completed(tasks):
                 host, answer = await completed
                 if answer is None:
                     continue
-                if isinstance(answer, DeliveredOverLink):
+                if isinstance(answer, MessageDeliveredOverLink):
                     return InboxDeliverySuccess()
                 answers.append(answer)
                 responded.append(host)
@@ -146,13 +147,13 @@ class MailHub:
         result = links.combine_link_responses(request.to, answers, seconds, await self.list_unlinked_hosts(responded))
         return (
             InboxDeliverySuccess()
-            if isinstance(result, DeliveredOverLink)
+            if isinstance(result, MessageDeliveredOverLink)
             else InboxDeliveryFailure(result.code, result.sentence)
         )
 
     async def _offer_message_to_machine(
-        self, link: _LinkedMachine, payload: Mapping[str, object], seconds: float
-    ) -> tuple[str, DeliveredOverLink | LinkRefusal | LinkTimeout | None]:
+        self, link: _ConnectedMachine, payload: Mapping[str, object], seconds: float
+    ) -> tuple[str, MessageDeliveredOverLink | LinkDeliveryRefused | LinkDeliveryTimedOut | None]:
         """Ask one machine to deliver a message.
 
         Return its host and response, or None if it disconnected before the send.
@@ -168,15 +169,17 @@ class MailHub:
             async with asyncio.timeout(seconds), link.offer_slots:
                 if not offer.answer.done():
                     sent = link.connection.send(wire.encode_frame(number, "req", OP, payload))
-                answer: DeliveredOverLink | LinkRefusal | LinkTimeout | None = await offer.answer
+                answer: (
+                    MessageDeliveredOverLink | LinkDeliveryRefused | LinkDeliveryTimedOut | None
+                ) = await offer.answer
         except TimeoutError:
-            return link.host, LinkTimeout(link.host)
+            return link.host, LinkDeliveryTimedOut(link.host)
         finally:
             del self._pending_offers[number]
             if sent is not None:
-                unsent = not sent.result() if sent.done() else link.connection.cancel_send(sent)
+                unsent = not sent.result() if sent.done() else link.connection.cancel_queued_frame(sent)
         if answer is None and not unsent:
-            answer = LinkTimeout(link.host)
+            answer = LinkDeliveryTimedOut(link.host)
         return link.host, answer
 
     def handle_response(self, connection: PeerConnection, frame: DaemonFrame) -> None:
@@ -192,5 +195,5 @@ class MailHub:
             offer.answer.set_result(answer)
 
 
-def _describe_machine(link: _LinkedMachine) -> str:
+def _format_machine_name_for_error(link: _ConnectedMachine) -> str:
     return f"the box {sanitize_line(link.host, links.MAX_REASON_CHARS)}"

@@ -93,14 +93,14 @@ class HubLink:
             reason = await self._run_ssh_connection(mark_healthy)
             lasted = self._home.clock.monotonic() - self._since if self._up else 0.0
             pause = links.next_reconnect_delay(pause, lasted)
-            self._record_disconnect(reason, pause)
+            self._mark_link_disconnected(reason, pause)
             await asyncio.sleep(pause)
 
     def close(self) -> None:
         """Shut down the thread pool once its current work is done."""
         self._pool.close()
 
-    def _record_disconnect(self, reason: str, pause: float) -> None:
+    def _mark_link_disconnected(self, reason: str, pause: float) -> None:
         now = self._home.clock.monotonic()
         if self._up or not self._failure_reason:
             self._since = now
@@ -109,7 +109,7 @@ class HubLink:
         hub = self._hub.target if self._hub is not None else ""
         self._on_failure(f"the link to {hub} failed: {self._failure_reason}")
 
-    def _record_connect(self, mark_healthy: Callable[[], None]) -> None:
+    def _mark_link_connected(self, mark_healthy: Callable[[], None]) -> None:
         self._up, self._failure_reason = True, ""
         self._since = self._home.clock.monotonic()
         hub = self._hub.target if self._hub is not None else ""
@@ -172,7 +172,7 @@ class HubLink:
             raise
         finally:
             await cancel_and_wait(serving, pinging, writing)
-            connection.drop("")
+            connection.abort_connection("")
 
     async def _finish_pending_deliveries(self, connection: PeerConnection) -> None:
         """At shutdown, wait briefly until the messages received from the hub are in their inboxes and acknowledged."""
@@ -198,7 +198,7 @@ class HubLink:
                 refused = await _await_hello_response(connection)
             if refused is not None:
                 return refused
-            self._record_connect(mark_healthy)
+            self._mark_link_connected(mark_healthy)
             pings.start()
             while (frame := await connection.read_frame()) is not None:
                 await connection.skip_frame_blob(frame.blob_size)
@@ -221,12 +221,12 @@ class HubLink:
 
     async def _respond_to_request(self, connection: PeerConnection, frame: DaemonFrame) -> None:
         try:
-            payload = await self._build_response(frame)
+            payload = await self._execute_hub_request(frame)
             await connection.send(wire.encode_frame(frame.number, "res", frame.op, payload))
         finally:
             self._request_slots.release()
 
-    async def _build_response(self, frame: DaemonFrame) -> Mapping[str, object]:
+    async def _execute_hub_request(self, frame: DaemonFrame) -> Mapping[str, object]:
         if frame.op == "ping":
             return {"ok": True}
         if frame.op != "comm.file":
@@ -256,7 +256,7 @@ async def _await_hello_response(connection: PeerConnection) -> str | None:
             continue
         if not isinstance(frame.payload, dict):
             return "the hub's answer to the hello is no object"
-        error = wire.DaemonResponse(frame.payload).error
+        error = wire.DaemonResponse(frame.payload).error_message
         return f"hello refused: {error}" if error else None
 
 
@@ -293,9 +293,9 @@ class _StderrTail:
 
     def __init__(self, stream: asyncio.StreamReader | None) -> None:
         self._tail = b""
-        self._reading = asyncio.create_task(self._read(stream), name="sot-link-words")
+        self._reading = asyncio.create_task(self._read_stream_into_tail(stream), name="sot-link-words")
 
-    async def _read(self, stream: asyncio.StreamReader | None) -> None:
+    async def _read_stream_into_tail(self, stream: asyncio.StreamReader | None) -> None:
         while stream is not None and (part := await stream.read(STDERR_BYTES)):
             self._tail = (self._tail + part)[-STDERR_BYTES:]
 

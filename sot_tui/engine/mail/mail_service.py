@@ -15,14 +15,14 @@ from sot_tui.engine.client import (
     BODY_CHARS,
     BroadcastResult,
     CommandOutcome,
-    EditorFile,
+    EditorTempFile,
     MessageBody,
     MessagePage,
     ReadInbox,
 )
 from sot_tui.engine.mail.messages import extract_message_text, format_for_editor, parse_message
 from sot_tui.fleet import scan, unopened_mail
-from sot_tui.fleet.values import Mail, MailCountStatus
+from sot_tui.fleet.values import InboxSummary, MailCountStatus
 from sot_tui.session import identity, routes
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class MailService:
 
     def count_mail_in_changed_inboxes(
         self, handles: Collection[str], due: Collection[str], user_handle: str = ""
-    ) -> dict[str, Mail]:
+    ) -> dict[str, InboxSummary]:
         """Return the message counts of the inboxes whose contents or read position changed since the last call.
 
         To save disk reads, only these are checked: the user's inbox, the addresses in `due`, inboxes without a reliable
@@ -65,7 +65,7 @@ class MailService:
         """
         from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
 
-        counts: dict[str, Mail] = {}
+        counts: dict[str, InboxSummary] = {}
         everyone, previous_unopened, self._unopened = (
             set(handles),
             self._unopened,
@@ -80,11 +80,11 @@ class MailService:
                 fingerprint += (open_questions.read_answer_log_revision(self._home, user_handle), everyone)
             if self._fingerprints.get(handle) == fingerprint:
                 continue
-            counts[handle] = unopened_mail.add_unopened_count(
+            counts[handle] = unopened_mail.with_unopened_message_count(
                 scan.count_unread_mail(self._home, handle, locked=not self.read_only), unopened
             )
             if handle == user_handle:
-                counts[handle] = open_questions.add_open_questions(
+                counts[handle] = open_questions.with_unanswered_mail_questions(
                     self._home, user_handle, counts[handle], unopened, handles
                 )
             self._fingerprints.pop(handle, None)
@@ -110,7 +110,7 @@ class MailService:
         if isinstance(sender, str) or isinstance(sender.registry_snapshot, registry.RegistryReadFailed):
             return BroadcastResult(good=False, sentence=str(sender), left=command.only)
         recipients = command.only or tuple(
-            sorted(handle for handle in sender.registry_snapshot.agents if handle != sender.name)
+            sorted(handle for handle in sender.registry_snapshot.entries_by_handle if handle != sender.name)
         )
         failed: dict[str, str] = {}
         for handle in recipients:
@@ -138,7 +138,7 @@ class MailService:
         if self.user is None:
             return f"FAILED -> {target}: you are not joined; nothing was sent"
         sender = operator.verify_user_address(self._home, self._environ, self.user)
-        error = identity.send_refusal_reason(sender)
+        error = identity.explain_why_cannot_send(sender)
         return f"FAILED -> {target}: {error}" if error else sender
 
     def read_inbox_page(self, command: ReadInbox) -> MessagePage:
@@ -147,18 +147,22 @@ class MailService:
         With `command.poll`, read the user's own inbox so that its new messages can be marked as read afterwards.
         Without it, any inbox can be read, and its messages stay unread.
         """
-        return self._read_own_inbox(command) if command.poll else self._peek_inbox(command)
+        return self._read_user_inbox(command) if command.poll else self._read_inbox_without_marking_read(command)
 
-    def _peek_inbox(self, command: ReadInbox) -> MessagePage:
+    def _read_inbox_without_marking_read(self, command: ReadInbox) -> MessagePage:
         if not names.is_file_safe_handle(command.handle):
             return MessagePage(command.handle, fault=names.format_invalid_handle_error(command.handle))
-        peeked = inbox_pages.peek_inbox(self._home, command.handle, command.newest, command.before)
+        peeked = inbox_pages.read_inbox_page_without_marking_read(
+            self._home, command.handle, command.newest, command.before
+        )
         if isinstance(peeked, inbox.InboxReadFailed):
             return MessagePage(command.handle, fault=f"the inbox of @{command.handle} could not be read: {peeked.why}")
         messages = self._parse_messages(command.handle, peeked)
-        return MessagePage(command.handle, messages, peeked.total, waiting=self._unopened_line_numbers(command.handle))
+        return MessagePage(
+            command.handle, messages, peeked.total, waiting=self._list_unopened_line_numbers(command.handle)
+        )
 
-    def _unopened_line_numbers(self, handle: str) -> tuple[int, ...]:
+    def _list_unopened_line_numbers(self, handle: str) -> tuple[int, ...]:
         return tuple(entry.line for entry in self._store.get_unopened_messages(handle))
 
     def _parse_messages(self, handle: str, peeked: inbox_pages.InboxPage) -> tuple[InboxMessage, ...]:
@@ -166,7 +170,7 @@ class MailService:
             parse_message(self._store, handle, line.number, line.line, read=line.read) for line in peeked.lines
         )
 
-    def _read_own_inbox(self, command: ReadInbox) -> MessagePage:
+    def _read_user_inbox(self, command: ReadInbox) -> MessagePage:
         """Read the user's own inbox: the new messages, preceded by already read ones."""
         handle = command.handle
         error = self._check_user_owns_inbox(handle)
@@ -185,7 +189,9 @@ class MailService:
         ]
         old: tuple[InboxMessage, ...] = ()
         if batch.start and len(newest) < command.newest:
-            before = inbox_pages.peek_inbox(self._home, handle, command.newest - len(newest), batch.start + 1)
+            before = inbox_pages.read_inbox_page_without_marking_read(
+                self._home, handle, command.newest - len(newest), batch.start + 1
+            )
             old = () if isinstance(before, inbox.InboxReadFailed) else self._parse_messages(handle, before)
         number = 0
         if batch.lines:
@@ -196,7 +202,7 @@ class MailService:
         if stale:
             self._store.remove_unopened_messages(handle, stale)
         return MessagePage(
-            handle, (*old, *fresh), batch.total, number, notes, waiting=self._unopened_line_numbers(handle)
+            handle, (*old, *fresh), batch.total, number, notes, waiting=self._list_unopened_line_numbers(handle)
         )
 
     def _check_user_owns_inbox(self, handle: str) -> str:
@@ -209,7 +215,7 @@ class MailService:
             return "FAILED: the registry could not be read; nothing was read"
         return "" if sender.name == handle else f"@{handle} is not yours here; nothing was read"
 
-    def advance_cursor(self, batch: int) -> CommandOutcome:
+    def mark_message_batch_read(self, batch: int) -> CommandOutcome:
         """Move the inbox's read position past a batch of messages that is now on screen, once per batch.
 
         Messages addressed to the user are first recorded as unopened, so that they stay flagged until the user opens
@@ -235,16 +241,16 @@ class MailService:
         text = self._read_full_text(message)
         return MessageBody(text[:BODY_CHARS], len(text)) if isinstance(text, str) else text
 
-    def write_editor_file(self, message: InboxMessage) -> EditorFile:
+    def write_editor_file(self, message: InboxMessage) -> EditorTempFile:
         """Write the full message to a file for the user's editor."""
         text = self._read_full_text(message)
         if isinstance(text, MessageBody):
-            return EditorFile(fault=text.fault)
+            return EditorTempFile(fault=text.fault)
         return self._store.create_editor_file(format_for_editor(message, text).encode("utf-8", "replace"))
 
     def _read_full_text(self, message: InboxMessage) -> str | MessageBody:
         """Return a message's full text, or a `MessageBody` with the error if it cannot be read."""
-        peeked = inbox_pages.peek_inbox(self._home, message.inbox, 1, message.line + 1)
+        peeked = inbox_pages.read_inbox_page_without_marking_read(self._home, message.inbox, 1, message.line + 1)
         if isinstance(peeked, inbox.InboxReadFailed):
             return MessageBody(fault=f"the inbox of @{message.inbox} could not be read: {peeked.why}")
         if not peeked.lines or cursor.compute_line_checksum(peeked.lines[0].line) != message.mark:

@@ -14,7 +14,7 @@ from sot_tui.comm import cursor, frames
 from sot_tui.engine.client import HEAD_CHARS, InboxMessage, MessageKind
 
 if TYPE_CHECKING:
-    from sot_tui.comm.frames import MessageFrame
+    from sot_tui.comm.frames import ParsedInboxMessage
     from sot_tui.engine.window_state_store import WindowStateStore
 
 
@@ -40,7 +40,7 @@ def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes,
     )
 
 
-def classify_message(frame: MessageFrame, inbox: str) -> MessageKind:
+def classify_message(frame: ParsedInboxMessage, inbox: str) -> MessageKind:
     """Classify a message as a broadcast, as addressed to the inbox's owner, or as neither."""
     if frame.to == "":
         return MessageKind.BROADCAST

@@ -85,7 +85,7 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
     """Return a predicate that tests whether an inbox line matches the search."""
     words = [word.lower() for word in command.words]
     sender = command.sender or (command.owner if command.owner != inbox else "")
-    needles = [word.encode() for word in words if _is_never_json_escaped(word)]
+    needles = [word.encode() for word in words if _appears_literally_in_json(word)]
 
     def line_matches_query(line: bytes) -> bool:
         # Reject most lines without parsing them. Lines with a \u escape or a NUL byte may match only after parsing, so
@@ -105,7 +105,7 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
     return line_matches_query
 
 
-def _matches_search_term(word: str, frame: frames.MessageFrame, inbox: str, text: str) -> bool:
+def _matches_search_term(word: str, frame: frames.ParsedInboxMessage, inbox: str, text: str) -> bool:
     if word.startswith("from:"):
         return word[5:].removeprefix("@") in frame.sender.lower()
     if word.startswith("to:"):
@@ -113,7 +113,7 @@ def _matches_search_term(word: str, frame: frames.MessageFrame, inbox: str, text
     return word in text
 
 
-def _is_never_json_escaped(word: str) -> bool:
+def _appears_literally_in_json(word: str) -> bool:
     """Return whether a word has only ASCII letters and digits, so that raw JSON can be searched for it."""
     return word.isalnum() and word.isascii()
 

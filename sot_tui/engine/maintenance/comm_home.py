@@ -55,7 +55,7 @@ class CommHomeInitializer:
             )
         return events
 
-    async def keep_initialized(self, mark_healthy: Callable[[], None]) -> None:
+    async def keep_comm_home_initialized(self, mark_healthy: Callable[[], None]) -> None:
         """Set up the mail folder, and do so again whenever the folder is replaced.
 
         Setup includes writing the file that says how inboxes are locked, without which mail cannot be delivered. This
@@ -70,12 +70,12 @@ class CommHomeInitializer:
             if error:
                 raise UnreadableError(error)
             mark_healthy()
-            initial = current = await self._core.run_in_thread("look", self._folder_fingerprint)
+            initial = current = await self._core.run_in_thread("look", self._read_comm_home_fingerprint)
             while current is None or current == initial:
                 await wait_for_next_poll(self._tick_s)
-                current = await self._core.run_in_thread("look", self._folder_fingerprint)
+                current = await self._core.run_in_thread("look", self._read_comm_home_fingerprint)
 
-    def _folder_fingerprint(self) -> tuple[int, int, bool] | None:
+    def _read_comm_home_fingerprint(self) -> tuple[int, int, bool] | None:
         """Return a value that changes when the mail folder is replaced, or None if the folder is missing.
 
         The value is (device, inode, whether the file that says how inboxes are locked exists). The inode alone is not
@@ -83,7 +83,7 @@ class CommHomeInitializer:
         """
         disk = self._home.disk
         try:
-            info = disk.target_stat(self._home.path)
+            info = disk.stat_following_links(self._home.path)
         except OSError:
             return None
         try:
@@ -98,4 +98,4 @@ class CommHomeInitializer:
         except OSError as error:
             raise UnreadableError(f"the message folder {self._home.path} cannot be used: {error.strerror}") from error
         named_hub = topology.is_hub(self._environ, self._core.fleet.host)
-        return mounts.record_lock_manager(self._home, named_hub=named_hub).error
+        return mounts.write_lock_manager_file_if_hub(self._home, named_hub=named_hub).error

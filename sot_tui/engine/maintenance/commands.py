@@ -7,26 +7,28 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine import operator
-from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, ReadEvents, RemoveStaleHandle
+from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, ReadEventLog, RemoveStaleAddress
 from sot_tui.engine.command_types import locks
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.fleet_events import LockInspected
+from sot_tui.engine.fleet_events import RegistryLockInspected
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import LockState
+    from sot_tui.fleet.values import RegistryLockState
 
 
 @command_handler(locks.InspectRegistryLock)
-async def _inspect_registry_lock(context: CommandContext, _command: locks.InspectRegistryLock) -> LockState:
+async def _inspect_registry_lock(context: CommandContext, _command: locks.InspectRegistryLock) -> RegistryLockState:
     context.core.apply_event(await context.core.run_in_thread("look", context.observer.inspect_registry_lock))
     return context.core.fleet.lock
 
 
 @command_handler(locks.InspectAllLocks)
-async def _inspect_locks(context: CommandContext, _command: locks.InspectAllLocks) -> locks.AllLockStates:
+async def _inspect_registry_and_inbox_locks(
+    context: CommandContext, _command: locks.InspectAllLocks
+) -> locks.RegistryAndInboxLockStates:
     state = await context.core.run_in_thread("look", context.observer.inspect_all_locks)
-    context.core.apply_event(LockInspected(state.registry, context.home.clock.monotonic()))
+    context.core.apply_event(RegistryLockInspected(state.registry, context.home.clock.monotonic()))
     return replace(state, registry=context.core.fleet.lock)
 
 
@@ -36,23 +38,27 @@ async def _pause_registry_writes(context: CommandContext, command: locks.PauseRe
     return CommandOutcome(good=True)
 
 
-@command_handler(locks.RecoverLock, log=EventTopic.LOCK)
-async def _recover_lock(context: CommandContext, command: locks.RecoverLock) -> locks.LockRecoveryResult:
-    return await context.core.run_in_thread("registry", lambda: context.observer.recover_lock(command.record))
+@command_handler(locks.ClearStaleRegistryLock, log=EventTopic.LOCK)
+async def _recover_registry_lock(
+    context: CommandContext, command: locks.ClearStaleRegistryLock
+) -> locks.LockRecoveryResult:
+    return await context.core.run_in_thread(
+        "registry", lambda: context.observer.clear_lock_of_dead_holder(command.record)
+    )
 
 
-@command_handler(RemoveStaleHandle, log=EventTopic.REGISTRY)
-async def _remove_stale_registry_entry(context: CommandContext, command: RemoveStaleHandle) -> CommandOutcome:
+@command_handler(RemoveStaleAddress, log=EventTopic.REGISTRY)
+async def _remove_stale_registry_entry(context: CommandContext, command: RemoveStaleAddress) -> CommandOutcome:
     await context.core.wait_for_user_registration()
     if (user := context.mailroom.user) is None:
         return CommandOutcome.failure("you are not joined; nothing was removed")
-    return await context.core.write_registry(
+    return await context.core.run_registry_write(
         "our own write (leave)",
         lambda: operator.remove_offline_address(context.home, context.environ, user, command.handle),
     )
 
 
-@command_handler(ReadEvents, rescan=False)
-async def _read_event_log(context: CommandContext, command: ReadEvents) -> EventLogPage:
+@command_handler(ReadEventLog, rescan=False)
+async def _read_event_log(context: CommandContext, command: ReadEventLog) -> EventLogPage:
     file = paths.events_log_path(context.environ) if context.core.fleet.stance is EngineRole.HOST else ""
     return EventLogPage(context.core.event_buffer.get_lines_after(command.after), file)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.engine import liveness, operator
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogEvent, ServiceFailed
+from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet import from_registry, notice_policy, scan
 from sot_tui.fleet.values import RegistryReadStatus
@@ -33,7 +33,7 @@ _READ_SECS = 2.0
 """How long to wait for a readable registry before reporting that the user is not joined."""
 
 
-class RegistryHeartbeats:
+class RegistryHeartbeatSender:
     """Two services that refresh registry timestamps: one for the user and one for the agents."""
 
     def __init__(
@@ -50,22 +50,24 @@ class RegistryHeartbeats:
         self._reachable = asyncio.Event()
         self._readable, self._unlisted = asyncio.Event(), asyncio.Event()
 
-    def set_window_open(self, is_open: bool) -> None:
+    def set_dashboard_open(self, is_open: bool) -> None:
         self._window = is_open
-        self.set_phone_enabled(self._phone)
+        self.set_phone_answers_enabled(self._phone)
 
-    def set_phone_enabled(self, enabled: bool) -> None:
+    def set_phone_answers_enabled(self, enabled: bool) -> None:
         """Record whether the user can answer from their phone, in which case they count as online (decision 0051)."""
         self._phone = enabled
         (self._reachable.set if self._window or enabled else self._reachable.clear)()
 
-    def publish_unregistered_user_address(self) -> None:
+    def publish_configured_user_address(self) -> None:
         """Tell dashboards the user's configured mail address, without adding it to the registry.
 
         Used while the user is absent.
         """
         self._core.update_fleet(
-            operator=from_registry.operator_handle(self._core.fleet.host, self._config) if self._core.fleet.host else ""
+            operator=from_registry.get_user_mail_address(self._core.fleet.host, self._config)
+            if self._core.fleet.host
+            else ""
         )
 
     def on_registry_scanned(self) -> None:
@@ -80,34 +82,34 @@ class RegistryHeartbeats:
     async def send_user_heartbeats(self, mark_healthy: Callable[[], None]) -> None:
         """Register the user's mail address and refresh its timestamp each minute. Re-register it if removed."""
         await self._home_initialized.wait()
-        await _mark_healthy_while_waiting(self._reachable, mark_healthy)
+        await _mark_healthy_and_wait_for_event(self._reachable, mark_healthy)
         user = operator.get_user_identity(self._home, self._environ, self._config.get_str("operator"))
         while True:
-            await _mark_healthy_while_waiting(self._reachable, mark_healthy)
+            await _mark_healthy_and_wait_for_event(self._reachable, mark_healthy)
             await self._wait_until_registry_readable()
             await self._core.may_write.wait()
             join = partial(operator.register_user_address, self._home, self._environ, user)
             async with self._core.joining:
-                handle = await self._core.write_registry("our own write (join)", join)
+                handle = await self._core.run_registry_write("our own write (join)", join)
                 self._mailroom.user = user
             self._unlisted.clear()
             self._core.update_fleet(operator=handle)
-            self._core.apply_event(LogEvent(EventTopic.OPERATOR, f"joined as @{handle}"))
+            self._core.apply_event(LogOnlyEvent(EventTopic.OPERATOR, f"joined as @{handle}"))
             self._core.rescan_requested.set()
             mark_healthy()
             while not await wait_for_event(self._unlisted, self._interval_s):
                 if not self._reachable.is_set():
                     self._mailroom.user = None
-                    self.publish_unregistered_user_address()
+                    self.publish_configured_user_address()
                     break
                 if await self._should_skip_heartbeat((user.handle,), self._interval_s):
                     continue
                 await self._core.may_write.wait()
                 touch = partial(registry.update_last_seen, self._home, user.handle)
-                result = await self._core.write_registry("our own write (your stamp)", touch)
+                result = await self._core.run_registry_write("our own write (your stamp)", touch)
                 if isinstance(result, registry.RegistryWriteFailed):
                     self._core.apply_event(
-                        LogEvent(EventTopic.OPERATOR, f"your stamp was missed: {result.message}", good=False)
+                        LogOnlyEvent(EventTopic.OPERATOR, f"your stamp was missed: {result.message}", good=False)
                     )
                 mark_healthy()
 
@@ -121,22 +123,24 @@ class RegistryHeartbeats:
         while True:
             outside = (
                 name
-                for name, target in notice_policy.find_notifiable_sessions(self._core.fleet).items()
+                for name, target in notice_policy.find_sessions_notifiable_without_typing(self._core.fleet).items()
                 if not target.row
             )
             handles = (
                 *await rows.read_running_agent_handles(),
                 *outside,
-                *liveness.find_sessions_awaiting_answer(self._core.fleet),
+                *liveness.find_agents_awaiting_user_answer(self._core.fleet),
             )
             if passes.is_due(handles) and not await self._should_skip_heartbeat(handles, liveness.TICK_SECS):
                 await self._core.may_write.wait()
                 host = self._core.fleet.host
-                write_heartbeats = partial(liveness.update_last_seen, self._home, handles, host)
-                warning = await self._core.write_registry("our own write (the stamps of the rows)", write_heartbeats)
+                write_heartbeats = partial(liveness.update_agents_last_seen, self._home, handles, host)
+                warning = await self._core.run_registry_write(
+                    "our own write (the stamps of the rows)", write_heartbeats
+                )
                 passes.record_heartbeat_round(handles)
                 if warning:
-                    self._core.apply_event(LogEvent(EventTopic.ROW, warning, good=False))
+                    self._core.apply_event(LogOnlyEvent(EventTopic.ROW, warning, good=False))
             mark_healthy()
             await wait_for_next_poll(liveness.TICK_SECS)
 
@@ -148,7 +152,7 @@ class RegistryHeartbeats:
         """
         if not self._window or self._config.get_str("clear_dead_locks") == "auto":
             return False
-        current_lock = await self._core.run_in_thread("look", partial(scan.read_registry_lock, self._home))
+        current_lock = await self._core.run_in_thread("look", partial(scan.read_registry_lock_state, self._home))
         clock, known_lock = self._home.clock, self._core.fleet.lock
         waited = clock.monotonic() - known_lock.first_mono if known_lock.record == current_lock.record else 0.0
         if not current_lock.dead or waited + next_s > DEAD_LOCK_SECS:
@@ -172,7 +176,7 @@ class RegistryHeartbeats:
             await self._readable.wait()
 
 
-async def _mark_healthy_while_waiting(event: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
+async def _mark_healthy_and_wait_for_event(event: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
     """Wait for `event`. If it is not set yet, first call `mark_healthy` to report that the service works."""
     if not event.is_set():
         mark_healthy()

@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING
 
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogEvent, UnreadCountsUpdated
+from sot_tui.engine.fleet_events import LogOnlyEvent, UnreadCountsUpdated
 from sot_tui.engine.home_watch import MailboxChangeTracker, watch_comm_home
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
-from sot_tui.fleet.values import EngineRole, LockPhase
+from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.mail.mail_service import MailService
-    from sot_tui.engine.registry_observer import RegistryObserver
+    from sot_tui.engine.registry_observer import RegistryAndLockReader
 
 HELD_TICK_SECS = 0.5
 """The polling interval while the registry lock is held, so that the banner appears promptly."""
@@ -36,7 +36,7 @@ class MessageFolderScanner:
     def __init__(
         self,
         core: EngineCore,
-        observer: RegistryObserver,
+        observer: RegistryAndLockReader,
         mailroom: MailService,
         home_ready: asyncio.Event,
         tick_s: float,
@@ -58,7 +58,7 @@ class MessageFolderScanner:
     async def poll_registry(self, mark_healthy: Callable[[], None]) -> None:
         """Reread the agent registry and inspect its lock, at a regular interval and after every file change."""
         await self._home_ready.wait()
-        self._core.update_fleet(live_secs=registry.liveness_timeout())
+        self._core.update_fleet(live_secs=registry.read_agent_liveness_timeout())
         while True:
             self._core.rescan_requested.clear()
             self._core.apply_event(await self._core.run_in_thread("look", self._observer.read_registry))
@@ -70,7 +70,7 @@ class MessageFolderScanner:
             await self._after_scan()
             self._mail_hint.set()
             mark_healthy()
-            free = self._core.fleet.lock.phase is LockPhase.FREE
+            free = self._core.fleet.lock.phase is RegistryLockPhase.FREE
             await wait_for_next_poll(self._tick_s if free else HELD_TICK_SECS, self._core.rescan_requested)
 
     async def count_unread_mail(self, mark_healthy: Callable[[], None]) -> None:
@@ -105,7 +105,7 @@ class MessageFolderScanner:
                 self._mailboxes,
             )
             self._core.apply_event(
-                LogEvent(EventTopic.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
+                LogOnlyEvent(EventTopic.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
             )
 
     async def _wait_for_comm_home(self, mark_healthy: Callable[[], None]) -> None:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.install_targets import InstallTarget
-    from sot_tui.setup.other_terminals import SetupPlan
+    from sot_tui.setup.other_terminals import AgentSetupPlan
 
 _CHANGE_SUMMARIES = {
     SetupComponent.HOOKS: ("Hooks", "You can answer agents from here."),
@@ -42,25 +42,25 @@ _SETTINGS_CHANGED = "The agents' settings have changed since you were asked, so 
 
 
 @command_handler(PreviewHookSetup, rescan=False)
-async def _handle_hook_preview(context: CommandContext, command: PreviewHookSetup) -> HookSetupPreview:
+async def _handle_preview_hook_setup(context: CommandContext, command: PreviewHookSetup) -> HookSetupPreview:
     environ = await context.callers.get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_preview_hook_setup, context.home, environ))
 
 
 @command_handler(ApplyHookSetup, rescan=False)
-async def _handle_hook_setup(context: CommandContext, command: ApplyHookSetup) -> CommandOutcome:
+async def _handle_apply_hook_setup_command(context: CommandContext, command: ApplyHookSetup) -> CommandOutcome:
     environ = await context.callers.get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_apply_hook_setup, context.home, environ, command))
 
 
 @command_handler(PreviewPushSetup, rescan=False)
-async def _handle_push_preview(context: CommandContext, command: PreviewPushSetup) -> PushSetupPreview:
+async def _handle_preview_push_setup(context: CommandContext, command: PreviewPushSetup) -> PushSetupPreview:
     environ = await context.callers.get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_preview_push_setup, context.home, environ))
 
 
 @command_handler(ApplyPushSetup, rescan=False)
-async def _handle_push_setup(context: CommandContext, command: ApplyPushSetup) -> CommandOutcome:
+async def _handle_apply_push_setup_command(context: CommandContext, command: ApplyPushSetup) -> CommandOutcome:
     environ = await context.callers.get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_save_topic_and_send_test_push, context.home, environ, command))
 
@@ -72,7 +72,7 @@ def _format_agent_names(targets: list[InstallTarget]) -> str:
 # -- hooks -------------------------------------------------------------------------------------------------------------
 
 
-def _plan_hook_setup(home: CommHome, environ: Mapping[str, str]) -> SetupPlan:
+def _plan_hook_setup(home: CommHome, environ: Mapping[str, str]) -> AgentSetupPlan:
     return other_terminals.plan_setup(home, environ, notify=settings.read_push_target(home, environ) is not None)
 
 
@@ -84,7 +84,7 @@ def _preview_hook_setup(home: CommHome, environ: Mapping[str, str]) -> HookSetup
     return HookSetupPreview((), has_agents, plan.notes, ". ".join(plan.problems))
 
 
-def _summarize_setup_plan(plan: SetupPlan, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def _summarize_setup_plan(plan: AgentSetupPlan, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Return a summary of the planned setup changes as (label, text) lines, for the confirmation dialog.
 
     The summary is kept short: for four agents it fits in 50 columns by 20 lines.
@@ -106,7 +106,7 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
     if _summarize_setup_plan(plan, environ) != command.confirmed:
         raise RefusedError(_SETTINGS_CHANGED)
     try:
-        result = other_terminals.apply_plan(home, environ, plan)
+        result = other_terminals.apply_setup_plan(home, environ, plan)
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
     names = _format_agent_names([change.target for change in result.done])
@@ -119,18 +119,18 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
 # -- pushes ------------------------------------------------------------------------------------------------------------
 
 
-def _find_targets_without_push_hooks(home: CommHome, environ: Mapping[str, str]) -> list[InstallTarget]:
+def _find_accounts_without_push_hooks(home: CommHome, environ: Mapping[str, str]) -> list[InstallTarget]:
     targets = missing_steps.find_accounts_without_hooks(home, environ, notify=True)
     return [target for target in targets if target.table.push_hooks]
 
 
 def _preview_push_setup(home: CommHome, environ: Mapping[str, str]) -> PushSetupPreview:
-    if reason := missing_steps.explain_unavailable_push_setup(environ):
+    if reason := missing_steps.explain_why_push_setup_has_no_effect(environ):
         return PushSetupPreview(unavailable=reason)
     return PushSetupPreview(
         settings.read_saved_topic(home, environ),
-        paths.abbreviate_home(paths.ntfy_url_file(environ), paths.home_folder(environ)),
-        _format_agent_names(_find_targets_without_push_hooks(home, environ)),
+        paths.abbreviate_home(paths.ntfy_url_file_path(environ), paths.home_folder(environ)),
+        _format_agent_names(_find_accounts_without_push_hooks(home, environ)),
     )
 
 
@@ -139,17 +139,17 @@ def _save_topic_and_send_test_push(
 ) -> CommandOutcome:
     from sot_tui.notify import sample_push  # noqa: PLC0415  (most users do not use push notifications)
 
-    if reason := missing_steps.explain_unavailable_push_setup(environ):
+    if reason := missing_steps.explain_why_push_setup_has_no_effect(environ):
         raise RefusedError(reason)
     if not missing_steps.is_ntfy_topic_url(command.address):
         raise RefusedError("That is not an address like https://server/topic")
-    lacking = _find_targets_without_push_hooks(home, environ)
+    lacking = _find_accounts_without_push_hooks(home, environ)
     if _format_agent_names(lacking) != command.confirmed_agents:
         raise RefusedError(_SETTINGS_CHANGED)
     try:
         settings.save_topic(home, environ, command.address)
     except OSError as error:
-        raise RefusedError(f"Could not save {paths.ntfy_url_file(environ)}: {error.strerror}") from error
+        raise RefusedError(f"Could not save {paths.ntfy_url_file_path(environ)}: {error.strerror}") from error
     hooks_outcome = _install_push_hooks(home, lacking)
     sent, _, _ = sample_push.send_test_push(
         home, environ, settings.read_push_target(home, environ) or settings.PushTarget(command.address, "")

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry_json import Registry
 
 
-def apply_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new: str = "") -> str:
+def rewrite_paths_after_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new: str = "") -> str:
     """Update the stored paths after the folder `old` has moved to `new`, which defaults to the home folder.
 
     Return a message for the user. Raises RefusedError and OSError.
@@ -39,26 +39,26 @@ def apply_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new:
         raise RefusedError(f"{new} is not a folder; nothing was changed")
     if old == new or (os.path.exists(old) and os.path.realpath(old) != new):
         raise RefusedError(f"{old} still exists, so it has not moved; nothing was changed")
-    held = daemon_lock.try_acquire(home, environ)
+    held = daemon_lock.try_acquire_daemon_lock(home, environ)
     if isinstance(held, daemon_lock.DaemonLockUnavailable):
         raise RefusedError(held.reason)
     if isinstance(held, daemon_lock.DaemonLockHolder):
         first = "run `sotd stop`" if held.process_kind == "daemon" else "close the dashboard (q)"
         raise RefusedError(f"{first} first, then run this again; agents keep running")
     try:
-        move = _FolderMove(home, environ, old, new)
+        move = _MovedFolderPathRewriter(home, environ, old, new)
         move.update_registry()
         move.update_identity_files()
         move.update_terminal_records()
         move.symlink_old_drafts_to_new_home()
     finally:
-        daemon_lock.release(home, held)
+        daemon_lock.release_daemon_lock(home, held)
     if not move.found:
         return f"no project is recorded in {old}"
     return f"the projects from {old} are now in {new}; restart any agent that was running during the move"
 
 
-class _FolderMove:
+class _MovedFolderPathRewriter:
     """Rewrites the paths under a moved folder, with one method per kind of file."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], old: str, new: str) -> None:
@@ -80,12 +80,12 @@ class _FolderMove:
 
     def update_registry(self) -> None:
         def update_moved_project_roots(current: Registry) -> bool:
-            for handle in current.agents:
+            for handle in current.entries_by_handle:
                 entry = current.entry(handle) or {}
                 if registry.entry_belongs_to_host(entry, self._host) and (
                     root := self._path_after_move(get_str(entry, "root"))
                 ):
-                    current.agents[handle] = {**entry, "root": root}
+                    current.entries_by_handle[handle] = {**entry, "root": root}
             return self.found
 
         if self._home.disk.exists(self._home.registry_path):
@@ -95,11 +95,11 @@ class _FolderMove:
 
     def update_identity_files(self) -> None:
         home, state = self._home, paths.tui_state_folder(self._environ)
-        for folder, start in ((home.identity_folder, f"{self._host}__"), (f"{state}/threads", "")):
+        for folder, start in ((home.session_identity_files_folder, f"{self._host}__"), (f"{state}/threads", "")):
             for path in (f"{folder}/{name}" for name in self._list_files(folder, ".txt") if name.startswith(start)):
-                claim = self_files.parse_self_file(home.disk.read_up_to(path, self_files.MAX_SELF_FILE_BYTES))
+                claim = self_files.parse_self_file(home.disk.read_with_size_limit(path, self_files.MAX_SELF_FILE_BYTES))
                 if root := self._path_after_move(claim.root):
-                    identity.write_self_file(home, path, claim.handle, identity.make_project(root))
+                    identity.write_self_file(home, path, claim.handle, identity.build_project_for_folder(root))
         for handle in (name.removesuffix(".root") for name in self._list_files(f"{state}/owners", ".root")):
             if root := self._path_after_move(self_files.read_owning_project(home, self._environ, handle)):
                 self_files.record_owning_project(home, self._environ, handle, root)
@@ -117,7 +117,7 @@ class _FolderMove:
         """
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):
-            link = former_names.moved_home_symlink_path(
+            link = former_names.get_mail_folder_redirect_path(
                 paths.tui_state_folder(self._environ), self._old + comm.removeprefix(self._new)
             )
             paths.make_tui_state_folder(self._home.disk, self._environ)

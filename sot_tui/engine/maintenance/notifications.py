@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.core import SHUTDOWN_SECS
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 
 if TYPE_CHECKING:
@@ -70,8 +70,8 @@ class NotificationServices:
                 push_target,
                 what=engine_kind,
                 fleet=lambda: self._core.fleet,
-                log_push=lambda message, good: self._core.apply_event(LogEvent(EventTopic.PUSH, message, good)),
-                log_status=lambda message: self._core.apply_event(LogEvent(EventTopic.ENGINE, message)),
+                log_push=lambda message, good: self._core.apply_event(LogOnlyEvent(EventTopic.PUSH, message, good)),
+                log_status=lambda message: self._core.apply_event(LogOnlyEvent(EventTopic.ENGINE, message)),
             )
         self._pusher_ready.set()
         return self._pusher
@@ -94,7 +94,7 @@ class NotificationServices:
                     now = self._home.clock.now()
                     at = None if decision.at is None or decision.at > now else decision.at
                     self._core.apply_event(
-                        LogEvent(
+                        LogOnlyEvent(
                             EventTopic.PUSH if decision.pushed else EventTopic.UNPUSHED,
                             decision.message,
                             decision.good,
@@ -124,11 +124,11 @@ class NotificationServices:
             mark_healthy()
             await pusher.switched.wait()
 
-    async def push_engine_events(self, mark_healthy: Callable[[], None]) -> None:
+    async def send_pushes_for_engine_events(self, mark_healthy: Callable[[], None]) -> None:
         """Send push notifications for the events that concern the user and that no agent hook reports."""
         pusher, changed = await self._wait_for_push_service(), asyncio.Event()
         stop_listening = self._core.subscribe_to_changes(changed.set)
         try:
-            await pusher.push_engine_events(changed, mark_healthy)
+            await pusher.send_pushes_for_engine_events(changed, mark_healthy)
         finally:
             stop_listening()

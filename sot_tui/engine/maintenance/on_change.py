@@ -20,12 +20,12 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import labels, state as rules, state_changes
 from sot_tui.fleet.evidence import SESSION_ENDED
-from sot_tui.fleet.status.display import display_status
-from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.user_marks import UserPreferencesFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -63,7 +63,9 @@ async def run_state_change_commands(
             stopping,
         )
         error = await pool.run(work) if has_room else f"was skipped: {MAX_WAITING} commands are waiting"
-        core.apply_event(LogEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error))
+        core.apply_event(
+            LogOnlyEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error)
+        )
 
     stop_listening = core.subscribe_to_changes(changed.set)
     try:
@@ -72,7 +74,7 @@ async def run_state_change_commands(
             fleet = core.fleet
             for change in changes.detect_changes(fleet, clock.now()):
                 if settings.config.values.get(key := f"on_{change.state.value}"):
-                    marks = await core.run_in_thread("desk", MarksFile(core.home, core.environ).read)
+                    marks = await core.run_in_thread("desk", UserPreferencesFile(core.home, core.environ).read)
                     variables = _build_command_environment(change.fleet or fleet, marks, change, clock.now())
                     running.add(
                         task := asyncio.create_task(
@@ -91,7 +93,7 @@ async def run_state_change_commands(
 
 
 def _build_command_environment(
-    fleet: Fleet, marks: UserMarks, change: state_changes.StateChange, now: float
+    fleet: Fleet, marks: UserMarks, change: state_changes.AgentStateChange, now: float
 ) -> dict[str, str]:
     agent = change.agent
     row, session, verdict = (
@@ -99,17 +101,17 @@ def _build_command_environment(
         rules.find_session(fleet, agent),
         rules.get_state_with_source(fleet, agent, now),
     )
-    label = labels.build_label(fleet, agent, marks)
+    label = labels.build_agent_label(fleet, agent, marks)
     variables = {
         "STATE": change.state.value,
         "PREVIOUS_STATE": change.previous.value if change.previous else "",
-        "SUMMARY": SESSION_ENDED if change.fleet else display_status(fleet, agent, now).summary,
+        "SUMMARY": SESSION_ENDED if change.fleet else build_display_status(fleet, agent, now).summary,
         "SINCE": format_timestamp(now if change.fleet else verdict.since or now),
         "UNTIL": format_timestamp(verdict.until) if verdict.until else "",
         "NAME": label.name,
         "TITLE": label.title,
         "HANDLE": "" if agent.label else agent.handle,
-        "AGENT": session.agent if session else rules.program_name(row),
+        "AGENT": session.agent if session else rules.get_terminal_program_name(row),
         "FOLDER": session.folder if session else agent.root,
         "ROW": row.id if row else "",
         "SESSION_ID": session.id if session else "",

@@ -70,7 +70,7 @@ def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
         home, lambda: _socket_listener_pid(home, environ) is not None, _QUERY_SECS
     ):
         return  # one was starting
-    login = environment_origin.resolve_environment(home, environ, 0)
+    login = environment_origin.resolve_agent_environment(home, environ, 0)
     daemon = start_daemon(
         home, {name: login[name] for name in login.keys() - _SSH_VARIABLES}, _find_daemon_command(), ()
     )
@@ -136,7 +136,7 @@ def upgrade_daemon(home: CommHome, environ: Mapping[str, str]) -> str | None:
 
     Return a message for the user, or None if no upgrade was attempted.
     """
-    if not versions.is_upgrade_due(home, environ) or user_check.explain_why_caller_is_not_user(
+    if not versions.is_engine_outdated_or_upgrading(home, environ) or user_check.explain_why_caller_is_not_user(
         home, environ, os.getpid()
     ):
         return None
@@ -160,7 +160,7 @@ def upgrade_daemon(home: CommHome, environ: Mapping[str, str]) -> str | None:
             f"{error.message if isinstance(error, SotError) else describe_error(error)}"
         )
     if not versions.is_engine_older_than_client(new):
-        return f"Upgraded the background service to {about.version()}. Your agents keep running"
+        return f"Upgraded the background service to {about.get_package_version()}. Your agents keep running"
     return f"An older version is still running: {versions.format_upgrade_advice(home, environ)}"
 
 
@@ -175,7 +175,7 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
         raise RefusedError(
             "it is this container's main process, so your agents would end with it; restart the container"
         )
-    requests = _count_open_requests(home, environ)
+    requests = _count_unanswered_agent_requests(home, environ)
     if manager_command := _find_service_restart_command(old):
         service = services.build_service_file(environ, command)
         text = services.inspect_service_file(home.disk, service).text
@@ -197,11 +197,11 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
     new = _wait_for_new_engine(home, environ, old, daemon)
     # The user's command may concern a pending request, and those reappear only once their hooks have reconnected.
     home.clock.sleep(_RECONNECT_SECS)
-    _wait_until(home, lambda: _count_open_requests(home, environ) >= requests, _REQUESTS_SECS)
+    _wait_until(home, lambda: _count_unanswered_agent_requests(home, environ) >= requests, _REQUESTS_SECS)
     return new
 
 
-def _count_open_requests(home: CommHome, environ: Mapping[str, str]) -> int:
+def _count_unanswered_agent_requests(home: CommHome, environ: Mapping[str, str]) -> int:
     """Count the agents' questions that wait to be answered through a hook or an agent's server.
 
     Return 0 if the daemon cannot be queried.
@@ -240,7 +240,7 @@ def _wait_for_new_engine(
 
 
 def _find_daemon_command() -> str:
-    if command := services.find_daemon_command():
+    if command := services.find_sotd_executable():
         return command
     raise RefusedError("there is no `sotd` beside this program or on the search path; nothing was stopped")
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import notice_policy, scan
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.base.config import SettingsFile
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.hosting import EngineWriteLock
-    from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeats
+    from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeatSender
     from sot_tui.engine.maintenance.home_scan import MessageFolderScanner
     from sot_tui.engine.row_evidence import TerminalStateTracker
     from sot_tui.engine.rows.row_manager import RowManager
@@ -40,7 +40,7 @@ class TerminalServices:
         self,
         core: EngineCore,
         scanner: MessageFolderScanner,
-        stamps: RegistryHeartbeats,
+        stamps: RegistryHeartbeatSender,
         hosting: EngineWriteLock,
         on_loaded: Callable[[RowManager], None],
     ) -> None:
@@ -88,13 +88,13 @@ class TerminalServices:
             launch.make_engine_paths(self._home.path, self._core.fleet.host, self._hosting.path),
             blocking=self.pool.run,
             starting=self._start_pool.run,
-            log=lambda message, good: self._core.apply_event(LogEvent(EventTopic.ROW, message, good)),
+            log=lambda message, good: self._core.apply_event(LogOnlyEvent(EventTopic.ROW, message, good)),
         )
         taken_over = bool(self._core.fleet.rows)
 
         def publish_terminal_states(*_: object) -> None:
             # Until every row has been checked, "stopped" may only mean unchecked, so keep the previous engine's states.
-            if rows.has_started or not taken_over:
+            if rows.has_finished_startup_checks or not taken_over:
                 self._publish_terminal_states(evidence.get_terminal_states())
 
         rows.subscribe_to_changes(publish_terminal_states)
@@ -103,7 +103,7 @@ class TerminalServices:
         )
         try:
             await evidence.turns.load()
-            await rows.load()
+            await rows.load_saved_terminals()
             self.rows = rows
             self.loaded.set()
             self._on_loaded(rows)
@@ -118,11 +118,11 @@ class TerminalServices:
 
     async def poll_daemon_terminals(self, tick_s: float, mark_healthy: Callable[[], None]) -> None:
         """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
-        while not self._is_host():
+        while not self._is_main_engine():
             rows = await self.pool.run(
                 lambda: scan.fetch_terminals_from_daemon(self._home, self._environ, self._core.fleet.host)
             )
-            if rows is not None and not self._is_host() and rows != tuple(self._core.fleet.rows.values()):
+            if rows is not None and not self._is_main_engine() and rows != tuple(self._core.fleet.rows.values()):
                 self._publish_terminal_states(rows)
             mark_healthy()
             await wait_for_next_poll(tick_s)
@@ -138,9 +138,9 @@ class TerminalServices:
             self._environ,
             rows,
             blocking=self.wake_pool.run,
-            log=lambda message, good: self._core.apply_event(LogEvent(EventTopic.WAKE, message, good)),
+            log=lambda message, good: self._core.apply_event(LogOnlyEvent(EventTopic.WAKE, message, good)),
             on_reasons=lambda unwoken: self._core.update_fleet(unwoken=unwoken),
-            get_notifiable=lambda: notice_policy.find_notifiable_sessions(self._core.fleet),
+            get_notifiable=lambda: notice_policy.find_sessions_notifiable_without_typing(self._core.fleet),
         )
         try:
             await self.wakes.run(self._scanner.mail_changed, mark_healthy)
@@ -171,11 +171,11 @@ class TerminalServices:
 
     def forget_interrupted_turn(self, row: str) -> None:
         if self._evidence is not None:
-            self._evidence.turns.forget_interrupted_turn(self.rows.find(row) if self.rows else None)
+            self._evidence.turns.forget_interrupted_turn(self.rows.find_terminal(row) if self.rows else None)
             self._publish_terminal_states(self._evidence.get_terminal_states())
 
     def _publish_terminal_states(self, rows: tuple[RowSnapshot, ...]) -> None:
         self._core.update_fleet(rows={row.id: row for row in rows})
 
-    def _is_host(self) -> bool:
+    def _is_main_engine(self) -> bool:
         return self._core.fleet.stance is EngineRole.HOST

@@ -17,7 +17,7 @@ JUST_ENDED_SECS = 15.0
 """For a turn that ended longer ago, the current focus does not show whether the user saw it."""
 
 
-class FocusedTurnMarker:
+class FocusedPaneTurnTracker:
     """Marks just-finished turns as seen if their tmux pane has focus. It queries tmux once per turn."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
@@ -25,7 +25,7 @@ class FocusedTurnMarker:
         self._checked: set[tuple[str, float]] = set()
         self._has_stored = False
 
-    def mark_seen(self, sessions: list[Session], *, away: bool) -> list[Session]:
+    def mark_focused_turns_seen(self, sessions: list[Session], *, away: bool) -> list[Session]:
         """Mark the turns that ended in a focused pane as seen, and return their sessions."""
         unseen = {
             (session.id, session.finished): session for session in sessions if session.unseen and session.tmux_socket

@@ -9,14 +9,14 @@ from sot_tui.engine import event_log
 from sot_tui.engine.client import (
     CancelMerges,
     CommandOutcome,
-    DismissMerge,
+    DismissFinishedMerge,
     EventTopic,
-    MergeOutput,
+    MergeOutputTail,
     MergePreview,
     MergePreviews,
     MergeUndoPreview,
-    PlanMerges,
     PlanMergeUndo,
+    PreviewMerges,
     QueueMerges,
     ReadMergeOutput,
     UndoMerge,
@@ -35,13 +35,13 @@ if TYPE_CHECKING:
 async def _run_task_in_worker(context: CommandContext, caller_pid: int, **task: object) -> Any:
     environ, handlers = (
         await context.merges.resolve_caller_environment(caller_pid),
-        {"occupants": context.merges.list_folder_occupants},
+        {"occupants": context.merges.list_agents_with_folders},
     )
     return await run_worker(context.in_thread, environ, {"home": context.home.path, **task}, handlers)
 
 
-@command_handler(PlanMerges, rescan=False)
-async def _plan_merges(context: CommandContext, command: PlanMerges) -> MergePreviews:
+@command_handler(PreviewMerges, rescan=False)
+async def _plan_merges(context: CommandContext, command: PreviewMerges) -> MergePreviews:
     agents = [_get_agent_key_name_and_folder(context.core.fleet, key) for key in command.agents]
     previews = await _run_task_in_worker(context, command.asker, task="plan", agents=agents, into=command.into)
     return MergePreviews(json_values.decode_value(tuple[MergePreview, ...], previews))
@@ -64,29 +64,29 @@ async def _queue_merges(context: CommandContext, command: QueueMerges) -> Comman
     if not command.batch or not command.requests:
         raise RefusedError("Name a batch and at least one merge")
     asked_by = f"the user {event_log.describe_command_origin(context.origin)}"
-    await context.merges.add(command.batch, command.requests, asked_by, command.asker)
+    await context.merges.enqueue_merges(command.batch, command.requests, asked_by, command.asker)
     merges = ", ".join(f"{item.shown.branch} at {item.shown.head[:12]}" for item in command.requests)
     return CommandOutcome(good=True, sentence=f"Queued for merging: {merges}")
 
 
 @command_handler(CancelMerges, log=EventTopic.MERGE, rescan=False)
 async def _cancel_merges(context: CommandContext, command: CancelMerges) -> CommandOutcome:
-    if not (cancelled := await context.merges.cancel(command.ids)):
+    if not (cancelled := await context.merges.cancel_merges(command.ids)):
         raise RefusedError("Too late to cancel: that merge has finished")
     verb = "Stopping" if any(merge.state is MergeState.RUNNING for merge in cancelled) else "Cancelled"
     return CommandOutcome(good=True, sentence=f"{verb} the merge of {', '.join(merge.branch for merge in cancelled)}")
 
 
-@command_handler(DismissMerge, rescan=False)
-async def _dismiss_merge(context: CommandContext, command: DismissMerge) -> CommandOutcome:
-    await context.merges.dismiss(command.id, handed_back=command.handed_back)
+@command_handler(DismissFinishedMerge, rescan=False)
+async def _dismiss_merge(context: CommandContext, command: DismissFinishedMerge) -> CommandOutcome:
+    await context.merges.dismiss_finished_merge(command.id, handed_back=command.handed_back)
     return CommandOutcome(good=True)
 
 
 @command_handler(ReadMergeOutput, rescan=False)
-async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) -> MergeOutput:
+async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) -> MergeOutputTail:
     job = context.merges.get_job(command.id)
-    return MergeOutput(job.output, job.fix_prompt)
+    return MergeOutputTail(job.output, job.fix_prompt)
 
 
 @command_handler(PlanMergeUndo, rescan=False)
@@ -103,5 +103,5 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
     if queue.has_pending_merge(command.repository):
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
     message = await _run_task_in_worker(context, command.asker, task="undo", command=command)
-    await queue.record_undo(command.commit, message)
+    await queue.mark_merge_undone(command.commit, message)
     return CommandOutcome(good=True, sentence=message)

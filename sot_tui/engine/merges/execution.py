@@ -12,10 +12,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.engine.merges.previews import extract_details_to_confirm
+from sot_tui.engine.merges.previews import build_merge_confirmation_details
 from sot_tui.work import git
 from sot_tui.work.merge import locking, plan as plans, records, steps, uncommitted, undo, wording
-from sot_tui.work.merge.context import MergeFailure, MergeResult, MergeStoppedError
+from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStoppedError
 from sot_tui.work.worktrees import Worktree
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ MAX_ATTEMPTS = 3
 _PAST_TENSE = {plans.SQUASH: "Squashed", plans.REBASE: "Rebased"}
 
 
-class ConfirmedMerge:
+class MergeAttempt:
     """One attempt at a queued merge.
 
     `store_leftovers_tree` is called with the id of a git tree that includes the agent's uncommitted files. It must save
@@ -48,12 +48,12 @@ class ConfirmedMerge:
         if self._job.has_started and (earlier_result := self._finish_interrupted_merge()):
             return earlier_result
         for _ in range(MAX_ATTEMPTS - 1):
-            result = steps.execute_plan(self._context, *self._replan_and_verify_unchanged())
-            if result.failure is not MergeFailure.TARGET_MOVED:
+            result = steps.execute_merge_plan(self._context, *self._replan_and_verify_unchanged())
+            if result.failure is not MergeFailureReason.TARGET_MOVED:
                 return result
-        return steps.execute_plan(self._context, *self._replan_and_verify_unchanged())
+        return steps.execute_merge_plan(self._context, *self._replan_and_verify_unchanged())
 
-    def _plan_with_confirmed_cleanup(self) -> MergePlan:
+    def _replan_within_confirmed_choices(self) -> MergePlan:
         """Plan the merge again, against the current state of the target branch.
 
         The new plan stops an agent or removes the worktree only if the plan that the user confirmed did too.
@@ -72,8 +72,8 @@ class ConfirmedMerge:
     def _replan_and_verify_unchanged(self) -> tuple[MergePlan, plans.MergeOptions]:
         shown, choices = self._shown, self._choices
         own_commit = self._find_commit_from_earlier_attempt()
-        plan = self._plan_with_confirmed_cleanup()
-        current = extract_details_to_confirm(plan, shown.agent, shown.name)
+        plan = self._replan_within_confirmed_choices()
+        current = build_merge_confirmation_details(plan, shown.agent, shown.name)
         commit_message = "" if own_commit else choices.commit_message
         if (current.branch, current.head) != (shown.branch, own_commit or shown.head):
             raise RefusedError(f"{shown.branch} has changed since you looked. Look again")
@@ -131,7 +131,7 @@ class ConfirmedMerge:
     def _refuse_if_merge_was_undone(self, common: str) -> None:
         shown = self._shown
         if commits := {
-            item.new for item in records.read_records(self._context.home, common) if item.id == self._job.id
+            item.new for item in records.read_merge_records(self._context.home, common) if item.id == self._job.id
         }:
             reflog = git.read_output(
                 shown.repository, "rev-list", "--walk-reflogs", git.to_full_ref_name(shown.target), "--"
@@ -145,20 +145,22 @@ class ConfirmedMerge:
             has_branch = plans.read_branch_tip(shown.repository, shown.branch)
             return "Removed its worktree; the branch stays" if has_branch else "Removed its worktree and branch"
         try:
-            plan = self._plan_with_confirmed_cleanup()
+            plan = self._replan_within_confirmed_choices()
         except SotError as error:
             return f"Its folder stays: {error.message}"
         if plan.commit_subjects or plan.source.head != record.tip:
             return f"Its folder stays: {shown.branch} has changed since"
         options = plans.MergeOptions(record.method)
-        result = steps.execute_plan(self._context._replace(is_cancelled=lambda: False), plan, options)
+        result = steps.execute_merge_plan(self._context._replace(is_cancelled=lambda: False), plan, options)
         if not result.ok:
             return f"Its folder stays: {plan.keep_reason or result.message}"
         return result.message.removeprefix(f"{wording.format_merge_title(plan, options)}. ")
 
 
 def _hash_tree_with_uncommitted_files(worktree: Worktree) -> str:
-    return git.read_output(worktree.path, "rev-parse", f"{uncommitted.preview_commit(worktree, 'Leftovers')}^{{tree}}")
+    return git.read_output(
+        worktree.path, "rev-parse", f"{uncommitted.create_preview_commit(worktree, 'Leftovers')}^{{tree}}"
+    )
 
 
 def undo_confirmed_merge(context: MergeContext, command: UndoMerge) -> str:

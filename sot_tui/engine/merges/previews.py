@@ -9,16 +9,21 @@ from itertools import product
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.engine.command_types.merges import ConfirmedMergeDetails, MergeDescription, MergePreview, MergeUndoPreview
+from sot_tui.engine.command_types.merges import (
+    MergePreview,
+    MergeUndoPreview,
+    MergeVariantPreview,
+    UserConfirmedMergePlan,
+)
 from sot_tui.work import changes, gh, git
 from sot_tui.work.merge import dry_run, messages, plan as plans, undo, wording
 from sot_tui.work.review.store import ReviewStore
-from sot_tui.work.worktrees import join_truncated
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
     from sot_tui.work.merge.plan import MergePlan
 
@@ -26,7 +31,7 @@ _PLANNING_THREADS = 4
 _TRIAL_IDENTITY = ("-c", "user.name=sot-tui", "-c", "user.email=sot-tui@localhost")
 
 
-class AgentFolder(NamedTuple):
+class AgentToMerge(NamedTuple):
     """An agent to plan a merge for. Its folder is empty if it has none on this machine."""
 
     key: str
@@ -35,14 +40,14 @@ class AgentFolder(NamedTuple):
 
 
 def preview_merges(
-    home: CommHome, agents: Sequence[AgentFolder], occupants: Sequence[FolderOccupant], into: str
+    home: CommHome, agents: Sequence[AgentToMerge], occupants: Sequence[AgentOrShellInFolder], into: str
 ) -> list[MergePreview]:
     """Plan each agent's merge, and return the plans in merge order.
 
     That is the order given, except that a branch based on another listed branch comes after it.
     """
 
-    def get_plan_or_error(agent: AgentFolder) -> MergePlan | str:
+    def get_plan_or_error(agent: AgentToMerge) -> MergePlan | str:
         try:
             if agent.folder:
                 return plans.plan_merge(home, agent.folder, occupants, into)
@@ -50,7 +55,7 @@ def preview_merges(
             return error.message
         return "That agent has no folder on this machine"
 
-    planned: dict[AgentFolder, MergePlan] = {}
+    planned: dict[AgentToMerge, MergePlan] = {}
     unplanned: list[MergePreview] = []
     with ThreadPoolExecutor(_PLANNING_THREADS) as pool:
         for agent, plan in zip(agents, pool.map(get_plan_or_error, agents), strict=True):
@@ -61,19 +66,19 @@ def preview_merges(
             else:
                 planned[agent] = plan
         planned = planned if into else _order_stacked_branches(planned)
-        previews = pool.map(_build_preview, planned, planned.values())
-        return [*_add_queue_warnings(previews, planned), *unplanned]
+        previews = pool.map(_build_merge_preview, planned, planned.values())
+        return [*_add_conflict_warnings(previews, planned), *unplanned]
 
 
-def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[AgentFolder, MergePlan]:
+def _order_stacked_branches(planned: dict[AgentToMerge, MergePlan]) -> dict[AgentToMerge, MergePlan]:
     """Order merge plans so that a branch that is based on another listed branch comes after that base.
 
     The dependent branch is also retargeted, to merge into the same branch as its base.
     """
     owners = {(plan.common, plan.source.branch): agent for agent, plan in planned.items()}
-    ordered: dict[AgentFolder, MergePlan] = {}
+    ordered: dict[AgentToMerge, MergePlan] = {}
 
-    def add_after_base_branch(agent: AgentFolder, descendants: frozenset[AgentFolder]) -> MergePlan:
+    def add_after_base_branch(agent: AgentToMerge, descendants: frozenset[AgentToMerge]) -> MergePlan:
         if agent not in ordered:
             plan = planned[agent]
             if (owner := owners.get((plan.common, plan.target))) and owner not in descendants:
@@ -89,7 +94,9 @@ def _order_stacked_branches(planned: dict[AgentFolder, MergePlan]) -> dict[Agent
     return ordered
 
 
-def _add_queue_warnings(previews: Iterable[MergePreview], planned: dict[AgentFolder, MergePlan]) -> list[MergePreview]:
+def _add_conflict_warnings(
+    previews: Iterable[MergePreview], planned: dict[AgentToMerge, MergePlan]
+) -> list[MergePreview]:
     """Add a warning to each preview whose branch would conflict with an earlier merge in the list.
 
     Conflicts are predicted twice: without the agents' uncommitted files, and as if those were committed.
@@ -105,7 +112,7 @@ def _add_queue_warnings(previews: Iterable[MergePreview], planned: dict[AgentFol
     ]
 
 
-def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commits_first: bool) -> dict[str, str]:
+def _predict_conflicts_in_queue(planned: dict[AgentToMerge, MergePlan], *, commits_first: bool) -> dict[str, str]:
     """Simulate merging the branches in order, without changing any ref.
 
     Return a warning for each branch that conflicts, or that could not be tested against all the earlier branches.
@@ -126,9 +133,9 @@ def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commit
             result = dry_run.compute_trial_merge(plan.checkout, onto, head, list(plan.commits.earlier_tips))
             if not result.tree:
                 names = (changed_by.get((plan.common, path), "the others") for path in result.conflicts)
-                culprits = join_truncated(list(dict.fromkeys(names)), 3) or "the others"
+                culprits = join_names_with_limit(list(dict.fromkeys(names)), 3) or "the others"
                 cause = f"after {culprits}" if target in tips else f"with {plan.target}"
-                warnings[agent.key] = f"Will conflict {cause}: {join_truncated(result.conflicts, 3)}"
+                warnings[agent.key] = f"Will conflict {cause}: {join_names_with_limit(result.conflicts, 3)}"
                 continue
             commit = ("commit-tree", "-m", "Trial merge", "-p", onto, "-p", head, result.tree)
             tips[target] = git.read_output(plan.checkout, *_TRIAL_IDENTITY, *commit)
@@ -143,17 +150,17 @@ def _predict_conflicts_in_queue(planned: dict[AgentFolder, MergePlan], *, commit
 
 def _make_trial_commit(plan: MergePlan) -> str:
     """Return a new commit of a worktree's files, without moving any branch. Raises SotError if a file is unreadable."""
-    snapshot = changes.read_changes(plan.source.path, store=f"{plan.common}/objects")
+    snapshot = changes.read_git_snapshot(plan.source.path, store=f"{plan.common}/objects")
     if not snapshot.tree or snapshot.omitted:
         raise UnreadableError("some of its uncommitted files are too large or cannot be read")
     commit = ("commit-tree", "-m", "Trial commit", "-p", plan.source.head, snapshot.tree)
     return git.read_output(plan.checkout, *_TRIAL_IDENTITY, *commit)
 
 
-def extract_details_to_confirm(plan: MergePlan, agent: str, name: str) -> ConfirmedMergeDetails:
+def build_merge_confirmation_details(plan: MergePlan, agent: str, name: str) -> UserConfirmedMergePlan:
     """Return the details of a merge plan that the user confirms, and that must be unchanged when the merge runs."""
     source, settings = plan.source, plan.settings
-    return ConfirmedMergeDetails(
+    return UserConfirmedMergePlan(
         agent, name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
         commit_count=len(plan.commit_subjects), check=settings.check, setup=settings.setup,
         uncommitted=plan.uncommitted_fingerprint if plan.uncommitted_files else "",
@@ -161,7 +168,7 @@ def extract_details_to_confirm(plan: MergePlan, agent: str, name: str) -> Confir
     )  # fmt: skip
 
 
-def _build_preview(agent: AgentFolder, plan: MergePlan) -> MergePreview:
+def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
     commit_message = messages.suggest_commit_message(plan) if plan.uncommitted_files else ""
     all_options = (
         plans.MergeOptions(method, clean, commit_message=message)
@@ -172,19 +179,19 @@ def _build_preview(agent: AgentFolder, plan: MergePlan) -> MergePreview:
     try:
         return MergePreview(
             *agent,
-            shown=extract_details_to_confirm(plan, agent.key, agent.name),
-            descriptions=tuple(_describe_merge(plan, options) for options in all_options),
+            shown=build_merge_confirmation_details(plan, agent.key, agent.name),
+            descriptions=tuple(_build_merge_description(plan, options) for options in all_options),
             default_method=plan.default_method,
             commit_message=commit_message,
             branches=tuple(plans.list_target_branches(plan)),
-            can_open_pull_request=gh.is_installed() and bool(git.read_output_or_empty(plan.source.path, "remote")),
+            can_open_pull_request=gh.is_gh_installed() and bool(git.read_output_or_empty(plan.source.path, "remote")),
             unsent_comments=ReviewStore(os.environ, agent.folder).count_unsent_comments(),
         )
     except SotError as error:
         return MergePreview(*agent, error=error.message)
 
 
-def _build_error_preview(agent: AgentFolder, error: str) -> MergePreview:
+def _build_error_preview(agent: AgentToMerge, error: str) -> MergePreview:
     """Build a merge preview that carries `error` instead of a plan.
 
     It lists the repository's branches, so that the user can try another target branch.
@@ -194,13 +201,13 @@ def _build_error_preview(agent: AgentFolder, error: str) -> MergePreview:
     return MergePreview(*agent, error=error, branches=tuple(branches) if branches[1:] else ())
 
 
-def _describe_merge(plan: MergePlan, options: plans.MergeOptions) -> MergeDescription:
-    return MergeDescription(
+def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> MergeVariantPreview:
+    return MergeVariantPreview(
         options.method,
         options.clean,
         plan.will_commit_uncommitted_files(options),
         wording.format_merge_title(plan, options),
-        tuple(wording.describe_plan(plan, options)),
+        tuple(wording.list_merge_plan_details(plan, options)),
         has_commits=wording.has_work_to_merge(plan, options),
         removes_worktree=wording.will_remove_worktree(plan, options),
         blocker=wording.describe_merge_blocker(plan, options),
@@ -209,7 +216,7 @@ def _describe_merge(plan: MergePlan, options: plans.MergeOptions) -> MergeDescri
     )
 
 
-def preview_undo(home: CommHome, folder: str, occupants: Sequence[FolderOccupant]) -> MergeUndoPreview:
+def preview_undo(home: CommHome, folder: str, occupants: Sequence[AgentOrShellInFolder]) -> MergeUndoPreview:
     """Describe undoing the last merge in a folder's repository. Raises SotError if there is none."""
     plan = undo.plan_undo(home, folder, occupants)
     title, facts = f"{undo.format_undo_title(plan)}?", tuple(undo.describe_undo(plan))

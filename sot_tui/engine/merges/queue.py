@@ -12,22 +12,22 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.engine.client import EndRow, EventTopic, MarkTurnSeen
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.client import EventTopic, MarkTurnSeen, StopAgentTerminal
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.merges.worker_process import WorkerDiedError, run_worker
 from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet import labels, occupants, state as rules
-from sot_tui.fleet.merges import MergeProgress, MergeState
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.status.attention import has_unseen_result
 from sot_tui.fleet.values import RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
-    from sot_tui.agents.occupant import FolderOccupant
-    from sot_tui.engine.client import Command, MergeToQueue
+    from sot_tui.agents.occupant import AgentOrShellInFolder
+    from sot_tui.engine.client import Command, ConfirmedMergeRequest
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
 
@@ -52,7 +52,9 @@ class MergeQueue:
 
     # -- commands ------------------------------------------------------------------------------------------------------
 
-    async def add(self, batch: str, requests: Sequence[MergeToQueue], asked_by: str, caller_pid: int) -> None:
+    async def enqueue_merges(
+        self, batch: str, requests: Sequence[ConfirmedMergeRequest], asked_by: str, caller_pid: int
+    ) -> None:
         """Store merges at the end of the queue, all or none. Raises SotError."""
         await self._load_jobs_once()
         environ, now = await self.resolve_caller_environment(caller_pid), self._core.home.clock.now()
@@ -68,7 +70,7 @@ class MergeQueue:
                     if job.progress.state not in {MergeState.MERGED, MergeState.UNDONE}:
                         del jobs[job.id]  # the new attempt replaces an unsuccessful one
                 names = (shown.agent, shown.name, shown.branch, shown.target, shown.repository)
-                progress = MergeProgress(f"{batch}-{number}", *names, batch, since=now)
+                progress = MergeQueueEntry(f"{batch}-{number}", *names, batch, since=now)
                 jobs[progress.id] = MergeJob(progress, request, asked_by, now)
             settled = [key for key, job in jobs.items() if not job.progress.is_unresolved]
             for key in settled[:-MAX_FINISHED_MERGES]:
@@ -80,7 +82,7 @@ class MergeQueue:
         self._publish_progress()
         self._has_work.set()
 
-    async def cancel(self, ids: Iterable[str]) -> list[MergeProgress]:
+    async def cancel_merges(self, ids: Iterable[str]) -> list[MergeQueueEntry]:
         """Cancel these merges, skipping finished ones, and return those cancelled.
 
         A running merge stops within moments.
@@ -90,11 +92,11 @@ class MergeQueue:
         for job in jobs:
             self._update_job(job.id, cancel_requested=True)
             if job.progress.state is MergeState.WAITING and not job.has_started:
-                self._set_state(job.id, MergeState.CANCELLED, CANCELLED)
+                self._set_job_state(job.id, MergeState.CANCELLED, CANCELLED)
         await self._save_jobs()
         return [job.progress for job in jobs]
 
-    async def dismiss(self, job_id: str, *, handed_back: bool) -> None:
+    async def dismiss_finished_merge(self, job_id: str, *, handed_back: bool) -> None:
         """Remove a finished merge from the list.
 
         With `handed_back`, keep it instead; a failed merge is then marked as given to its agent to fix.
@@ -106,10 +108,10 @@ class MergeQueue:
             del self._jobs[job_id]
             self._publish_progress()
         elif progress.state is MergeState.FAILED:
-            self._set_state(job_id, MergeState.HANDED_BACK, progress.text)
+            self._set_job_state(job_id, MergeState.HANDED_BACK, progress.text)
         await self._save_jobs()
 
-    async def record_undo(self, commit: str, message: str) -> None:
+    async def mark_merge_undone(self, commit: str, message: str) -> None:
         """Mark the merge that created `commit` as undone.
 
         Later merges into the same branch that failed are labelled "Try again", since the undone merge may have been the
@@ -117,11 +119,11 @@ class MergeQueue:
         """
         for job in list(self._jobs.values()):
             if job.progress.commit == commit and job.progress.state is MergeState.MERGED:
-                self._set_state(job.id, MergeState.UNDONE, message)
-                self._mark_failures_outdated_by_undo(job.progress)
+                self._set_job_state(job.id, MergeState.UNDONE, message)
+                self._mark_retryable_after_undo(job.progress)
                 await self._save_jobs()
 
-    def _mark_failures_outdated_by_undo(self, undone: MergeProgress) -> None:
+    def _mark_retryable_after_undo(self, undone: MergeQueueEntry) -> None:
         """After a merge is undone, label the later failed merges into the same target branch "Try again".
 
         The undone merge may have caused those failures, so the prompts that would ask their agents for a fix are
@@ -133,7 +135,7 @@ class MergeQueue:
             has_same_target = (merge.repository, merge.target) == (undone.repository, undone.target)
             if merge.state is MergeState.FAILED and has_same_target and merge.since >= undone.since:
                 self._update_job(job.id, progress=merge._replace(has_fix_prompt=False), fix_prompt="")
-                self._set_state(job.id, MergeState.FAILED, text)
+                self._set_job_state(job.id, MergeState.FAILED, text)
 
     def get_job(self, job_id: str) -> MergeJob:
         """Return the queued, running or finished merge with this id. Raises RefusedError if there is none."""
@@ -142,32 +144,32 @@ class MergeQueue:
         return self._jobs[job_id]
 
     def has_pending_merge(self, repository: str) -> bool:
-        return self._next_job(repository) is not None
+        return self._find_next_pending_job(repository) is not None
 
     async def resolve_caller_environment(self, caller_pid: int) -> Mapping[str, str]:
         """Return the environment for git and the project's commands, taken from the requesting dashboard."""
         core = self._core
         return await self._in_thread(
-            partial(environment_origin.resolve_environment, core.home, core.environ, caller_pid)
+            partial(environment_origin.resolve_agent_environment, core.home, core.environ, caller_pid)
         )
 
-    async def list_folder_occupants(self, _: object = None) -> list[FolderOccupant]:
+    async def list_agents_with_folders(self, _: object = None) -> list[AgentOrShellInFolder]:
         """Return the agents and the folders they work in. Raises RefusedError if the registry is unreadable."""
         fleet = self._core.fleet
         if fleet.registry.reading is not RegistryReadStatus.PRESENT:
             raise RefusedError("The address book could not be read, so it is not known who is working")
         return occupants.list_agent_folders_and_activity(
-            fleet, self._core.home.clock.now(), labels.display_names(fleet)
+            fleet, self._core.home.clock.now(), labels.get_display_names_by_key(fleet)
         )
 
     # -- the service ---------------------------------------------------------------------------------------------------
 
-    async def load(self) -> None:
+    async def load_and_requeue_interrupted(self) -> None:
         """Load and publish the stored queue, resetting running merges to waiting. Raises RefusedError."""
         await self._load_jobs_once()
         for job in list(self._jobs.values()):
             if job.progress.state is MergeState.RUNNING:
-                self._set_state(job.id, MergeState.WAITING, "")
+                self._set_job_state(job.id, MergeState.WAITING, "")
         self._publish_progress()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
@@ -180,16 +182,16 @@ class MergeQueue:
                     tasks.pop(repository).result()
                 for job in self._jobs.values():
                     if job.progress.is_pending and (repository := job.progress.repository) not in tasks:
-                        tasks[repository] = asyncio.create_task(self._merge_all_in_repository(repository))
+                        tasks[repository] = asyncio.create_task(self._run_queued_merges_for_repository(repository))
                         tasks[repository].add_done_callback(lambda _: self._has_work.set())
                 mark_healthy()
                 await self._has_work.wait()
         finally:
             await cancel_and_wait(*tasks.values())
 
-    async def _merge_all_in_repository(self, repository: str) -> None:
-        while job := self._next_job(repository):
-            self._set_state(job.id, MergeState.RUNNING, "Starting")
+    async def _run_queued_merges_for_repository(self, repository: str) -> None:
+        while job := self._find_next_pending_job(repository):
+            self._set_job_state(job.id, MergeState.RUNNING, "Starting")
             try:
                 try:
                     result = await self._run_job_in_worker(job.id)
@@ -197,11 +199,11 @@ class MergeQueue:
                     result = await self._run_job_in_worker(job.id)
             except SotError as error:
                 result = {"ok": False, "message": error.message, "fix_prompt": "", "commit": ""}
-            await self._record_result(self._jobs[job.id], **result)
+            await self._record_merge_result(self._jobs[job.id], **result)
         pending = {job.progress.batch for job in self._jobs.values() if job.progress.is_pending}
         self._environments = {batch: environ for batch, environ in self._environments.items() if batch in pending}
 
-    def _next_job(self, repository: str) -> MergeJob | None:
+    def _find_next_pending_job(self, repository: str) -> MergeJob | None:
         pending = (job for job in self._jobs.values() if job.progress.is_pending)
         return next((job for job in pending if job.progress.repository == repository), None)
 
@@ -210,12 +212,12 @@ class MergeQueue:
             if report["output"] is not None:
                 self._update_job(job_id, output=tuple(report["output"]))
             if report["step"] != self._jobs[job_id].progress.text:
-                self._set_state(job_id, MergeState.RUNNING, report["step"])
+                self._set_job_state(job_id, MergeState.RUNNING, report["step"])
             if self._jobs[job_id].cancel_requested:
                 raise RefusedError(CANCELLED)
 
         async def stop_and_remove_agent(row: str) -> None:
-            if not (outcome := await self._run_command(EndRow(row, remove=True))).good:
+            if not (outcome := await self._run_command(StopAgentTerminal(row, remove=True))).good:
                 raise RefusedError(outcome.sentence)
 
         async def save_uncommitted_tree_hash(tree: str) -> None:
@@ -233,20 +235,22 @@ class MergeQueue:
                 "progress": show_progress,
                 "leftovers": save_uncommitted_tree_hash,
                 "end": stop_and_remove_agent,
-                "occupants": self.list_folder_occupants,
+                "occupants": self.list_agents_with_folders,
             },
         )
 
-    async def _record_result(self, job: MergeJob, *, ok: bool, message: str, fix_prompt: str, commit: str) -> None:
+    async def _record_merge_result(
+        self, job: MergeJob, *, ok: bool, message: str, fix_prompt: str, commit: str
+    ) -> None:
         state = MergeState.MERGED if ok else MergeState.CANCELLED if job.cancel_requested else MergeState.FAILED
         fix_prompt = fix_prompt if state is MergeState.FAILED else ""
         progress = job.progress._replace(has_fix_prompt=bool(fix_prompt), commit=commit)
         summary = message if ok else f"{progress.branch} was not merged into {progress.target}: {message}"
         moved = f" ({progress.target} is at {commit[:12]})" if commit else ""
         line = f"asked by {job.asked_by}, in {progress.repository}: {summary}{moved}"
-        self._core.apply_event(LogEvent(EventTopic.MERGE, line, ok))
+        self._core.apply_event(LogOnlyEvent(EventTopic.MERGE, line, ok))
         self._update_job(job.id, progress=progress, fix_prompt=fix_prompt)
-        self._set_state(job.id, state, CANCELLED if state is MergeState.CANCELLED else message)
+        self._set_job_state(job.id, state, CANCELLED if state is MergeState.CANCELLED else message)
         await self._save_jobs()
         if ok:
             await self._mark_turn_seen(job)
@@ -271,7 +275,7 @@ class MergeQueue:
     def _update_job(self, job_id: str, **fields: Any) -> None:
         self._jobs[job_id] = self._jobs[job_id]._replace(**fields)
 
-    def _set_state(self, job_id: str, state: MergeState, text: str) -> None:
+    def _set_job_state(self, job_id: str, state: MergeState, text: str) -> None:
         progress = self._jobs[job_id].progress
         self._update_job(job_id, progress=progress._replace(state=state, text=text, since=self._core.home.clock.now()))
         self._publish_progress()

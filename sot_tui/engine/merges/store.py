@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.json_file import JsonFile
-from sot_tui.engine.command_types.merges import MergeToQueue  # noqa: TC001  (decoding uses the annotations)
+from sot_tui.engine.command_types.merges import ConfirmedMergeRequest  # noqa: TC001  (decoding uses the annotations)
 from sot_tui.engine.ops import json_values
-from sot_tui.fleet.merges import MergeProgress  # noqa: TC001  (as above)
+from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -24,8 +24,8 @@ _MAX_FILE_BYTES = 1 << 26
 class MergeJob(NamedTuple):
     """One merge in the queue, with everything that is needed to continue it after a restart."""
 
-    progress: MergeProgress
-    request: MergeToQueue
+    progress: MergeQueueEntry
+    request: ConfirmedMergeRequest
     asked_by: str
     """Who confirmed it and where, for the event log."""
     queued_at: float = 0.0
@@ -50,12 +50,14 @@ class MergeJobFile:
 
     def load(self) -> tuple[MergeJob, ...]:
         with _convert_disk_errors_to_refusals():
-            return self._file.load(_parse_jobs, ())
+            return self._file.read_or_default_only_if_missing(_parse_jobs, ())
 
     def save(self, jobs: Iterable[MergeJob]) -> None:
         # Each entry is ASCII JSON text, because a path or branch name that is not UTF-8 has no form in strict JSON.
         with _convert_disk_errors_to_refusals():
-            self._file.save({"merges": [json.dumps(json_values.encode_value(job)) for job in jobs]})
+            self._file.write_or_raise_user_error(
+                {"merges": [json.dumps(json_values.encode_value(job)) for job in jobs]}
+            )
 
 
 @contextmanager

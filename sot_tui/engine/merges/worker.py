@@ -16,7 +16,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents.occupant import FolderOccupant
+from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.merges import UndoMerge
@@ -53,15 +53,17 @@ class MergeWorkerConnection:
         except (OSError, ValueError) as error:
             raise RefusedError("the engine has stopped") from error
 
-    def call(self, name: str, value: object = None) -> Any:
+    def call_engine_function(self, name: str, value: object = None) -> Any:
         self.send({"call": name, "value": value})
         reply = self.receive()
         if "error" in reply:
             raise RefusedError(reply["error"])
         return reply["value"]
 
-    def list_folder_occupants(self) -> tuple[FolderOccupant, ...]:
-        return tuple(decode_value(FolderOccupant, item, lenient=True) for item in self.call("occupants"))
+    def list_agents_with_folders(self) -> tuple[AgentOrShellInFolder, ...]:
+        return tuple(
+            decode_value(AgentOrShellInFolder, item, lenient=True) for item in self.call_engine_function("occupants")
+        )
 
     def disconnect(self, *_: object) -> None:
         """Disconnect from the engine, so that the worker reacts as it does when the engine exits."""
@@ -84,18 +86,18 @@ class ProgressReporter:
 
     def set_stage(self, stage: MergeStage) -> None:
         self._step = stage.value.capitalize()
-        self.report()
+        self.send_progress_to_engine()
 
     def is_cancelled(self) -> bool:
         if time.monotonic() - self._reported_at >= _REPORT_SECS:
-            self.report()
+            self.send_progress_to_engine()
         return self._is_cancelled
 
-    def report(self) -> None:
+    def send_progress_to_engine(self) -> None:
         lines = project.split_output_into_lines(self._output)[-OUTPUT_LINES:] if self._is_output_new else None
         self._is_output_new, self._reported_at = False, time.monotonic()
         try:
-            self._engine.call("progress", {"step": self._step, "output": lines})
+            self._engine.call_engine_function("progress", {"step": self._step, "output": lines})
         except RefusedError:
             self._is_cancelled = True
 
@@ -104,14 +106,18 @@ def _run_merge_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> obje
     home = CommHome(task["home"])
     # The engine logs the result, with who asked for it.
     context = MergeContext(
-        home, engine.list_folder_occupants, partial(engine.call, "end"), lambda _: None, log=lambda *_: None
+        home,
+        engine.list_agents_with_folders,
+        partial(engine.call_engine_function, "end"),
+        lambda _: None,
+        log=lambda *_: None,
     )
     match task["task"]:
         case "plan":
-            agents = [previews.AgentFolder(*agent) for agent in task["agents"]]
-            return previews.preview_merges(home, agents, engine.list_folder_occupants(), task["into"])
+            agents = [previews.AgentToMerge(*agent) for agent in task["agents"]]
+            return previews.preview_merges(home, agents, engine.list_agents_with_folders(), task["into"])
         case "plan undo":
-            return previews.preview_undo(home, task["folder"], engine.list_folder_occupants())
+            return previews.preview_undo(home, task["folder"], engine.list_agents_with_folders())
         case "undo":
             return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
     job, reporter = decode_value(MergeJob, task["job"], lenient=True), ProgressReporter(engine)
@@ -121,12 +127,12 @@ def _run_merge_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> obje
         is_cancelled=reporter.is_cancelled,
         requester=job.asked_by,
     )
-    result = execution.ConfirmedMerge(context, job, partial(engine.call, "leftovers")).run()
-    reporter.report()
+    result = execution.MergeAttempt(context, job, partial(engine.call_engine_function, "leftovers")).run()
+    reporter.send_progress_to_engine()
     return {"ok": result.ok, "message": result.message, "fix_prompt": result.fix_prompt, "commit": result.commit}
 
 
-def serve_one_task(run_task: Callable[[MergeWorkerConnection, dict[str, Any]], object]) -> None:
+def receive_and_run_one_task(run_task: Callable[[MergeWorkerConnection, dict[str, Any]], object]) -> None:
     """Receive a task from the engine on standard input, run it, and send back its result or error."""
     engine = MergeWorkerConnection(socket.socket(fileno=os.dup(0)))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # git and the check must not inherit the socket
@@ -139,4 +145,4 @@ def serve_one_task(run_task: Callable[[MergeWorkerConnection, dict[str, Any]], o
 
 
 if __name__ == "__main__":
-    serve_one_task(_run_merge_task)
+    receive_and_run_one_task(_run_merge_task)

@@ -32,7 +32,7 @@ async def handle_ping(_context: OpContext, _request: OpRequest) -> OpReply:
     return OpReply({"ok": True})
 
 
-async def describe_daemon(context: OpContext, _request: OpRequest) -> OpReply:
+async def get_daemon_info(context: OpContext, _request: OpRequest) -> OpReply:
     """Return the daemon's version and uptime, its connected clients, and its links to other machines."""
     now = context.home.clock.monotonic()
     about = {
@@ -54,14 +54,14 @@ async def describe_daemon(context: OpContext, _request: OpRequest) -> OpReply:
     return OpReply(
         {
             "daemon": about,
-            "clients": [_describe_client(peer) for peer in context.roster.list_clients()],
+            "clients": [_serialize_client_info(peer) for peer in context.roster.list_clients()],
             "disconnected": disconnected,
             "links": (await context.roster.get_hub_link_status())._asdict(),
         }
     )
 
 
-def _describe_client(peer: ConnectedClient) -> dict[str, object]:
+def _serialize_client_info(peer: ConnectedClient) -> dict[str, object]:
     hello = peer.hello
     return {
         "client_id": hello.client_id,
@@ -79,24 +79,26 @@ def _describe_client(peer: ConnectedClient) -> dict[str, object]:
 def hash_hosts_file(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the SHA-256 of hosts.toml, or "" if it is missing or unreadable."""
     try:
-        return hashlib.sha256(home.disk.read_up_to(paths.hosts_file_path(environ), TOPOLOGY_BYTES)).hexdigest()
+        return hashlib.sha256(
+            home.disk.read_with_size_limit(paths.hosts_file_path(environ), TOPOLOGY_BYTES)
+        ).hexdigest()
     except OSError:
         return ""
 
 
 async def list_accounts(context: OpContext, _request: OpRequest) -> OpReply:
     """List the Claude Code accounts on this machine, the default one first."""
-    return OpReply({"accounts": await context.in_thread(lambda: _describe_accounts(context.environ))})
+    return OpReply({"accounts": await context.in_thread(lambda: _list_accounts_with_login_status(context.environ))})
 
 
-def _describe_accounts(environ: Mapping[str, str]) -> list[dict[str, object]]:
+def _list_accounts_with_login_status(environ: Mapping[str, str]) -> list[dict[str, object]]:
     return [
         {"name": name, "kinds": ["claude"], "logged_in": {"claude": os.path.isfile(f"{folder}/{_CREDENTIALS_FILE}")}}
         for name, folder in launch.list_accounts(environ)
     ]
 
 
-async def send_frontend_command(context: OpContext, request: OpRequest) -> OpReply:
+async def broadcast_command_to_frontends(context: OpContext, request: OpRequest) -> OpReply:
     """Broadcast a command to the connected UIs (frontends). Reply with how many match the request's `target` name."""
     payload = request.as_dict()
     target = request.get_string("target", "")

@@ -23,36 +23,38 @@ class CommandRunStatus(StrEnum):
     UNKNOWN = "unknown"
 
 
-class CommandReceipt(NamedTuple):
+class RemoteCommandOutcome(NamedTuple):
     """Whether a command ran and, if it did, its result as JSON text."""
 
     fate: CommandRunStatus
     result: str = ""
 
 
-class CommandReceipts:
+class RemoteCommandResultCache:
     """Remembers whether recent commands from other machines ran, and their results (receipts). In memory only."""
 
     def __init__(self) -> None:
-        self._receipts: dict[str, tuple[float, asyncio.Future[CommandReceipt]]] = {}
+        self._receipts: dict[str, tuple[float, asyncio.Future[RemoteCommandOutcome]]] = {}
         self._forgotten_until = float("-inf")
 
-    def reserve_command_id(self, command_id: str, now: float) -> asyncio.Future[CommandReceipt] | None:
+    def reserve_command_id(self, command_id: str, now: float) -> asyncio.Future[RemoteCommandOutcome] | None:
         """Reserve a command id and return a future for its outcome, or None if that id already ran or was cancelled."""
         if command_id in self._receipts:
             return None
-        receipt: asyncio.Future[CommandReceipt] = asyncio.get_running_loop().create_future()
+        receipt: asyncio.Future[RemoteCommandOutcome] = asyncio.get_running_loop().create_future()
         self._receipts[command_id] = (now, receipt)
         if len(self._receipts) > RECEIPTS_LIMIT:
             self._forgotten_until, _ = self._receipts.pop(next(iter(self._receipts)))
         return receipt
 
-    async def look_up_or_cancel(self, command_id: str, sent_at: float, now: float) -> CommandReceipt:
+    async def get_result_or_cancel_command(self, command_id: str, sent_at: float, now: float) -> RemoteCommandOutcome:
         """Return whether a command ran and its result, waiting if it is still running.
 
         An id that has not arrived yet is cancelled, so that the command cannot run later.
         """
         is_certain = sent_at > self._forgotten_until
         if cancelled := self.reserve_command_id(command_id, now):
-            cancelled.set_result(CommandReceipt(CommandRunStatus.NOT_RUN if is_certain else CommandRunStatus.UNKNOWN))
+            cancelled.set_result(
+                RemoteCommandOutcome(CommandRunStatus.NOT_RUN if is_certain else CommandRunStatus.UNKNOWN)
+            )
         return await asyncio.shield(self._receipts[command_id][1])

@@ -1,8 +1,8 @@
 """Differences between two snapshots of all agents (fleets), sent to windows in other processes.
 
 A fleet of a thousand agents takes half a megabyte, and most changes affect one agent. So a window gets the difference
-from the last fleet that it received, at first from an empty one. `apply_delta(old, compute_delta(old, new)) == new`
-holds, including the order of every mapping. Unknown fields are skipped.
+from the last fleet that it received, at first from an empty one. `apply_fleet_delta(old, compute_fleet_delta(old, new))
+== new` holds, including the order of every mapping. Unknown fields are skipped.
 
 To save bandwidth over ssh, only the changed fields of a record are sent to other machines, under the key `patch`.
 """
@@ -18,7 +18,7 @@ from sot_tui.engine.ops.json_values import JsonDecodingError
 from sot_tui.fleet.values import Fleet
 
 
-def compute_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> dict[str, Any]:
+def compute_fleet_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> dict[str, Any]:
     """Return the difference between two snapshots of all agents (fleets); empty if they are equal.
 
     With `by_field`, a changed record is reduced to its changed fields, under the key `patch`.
@@ -30,7 +30,7 @@ def compute_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> dict[s
                 result[name] = change
         elif _values_differ(before, after):
             if by_field and _is_named_tuple(before) and _is_named_tuple(after):
-                result.setdefault("patch", {})[name] = _compute_record_patch(before, after)
+                result.setdefault("patch", {})[name] = _encode_changed_fields(before, after)
             else:
                 result[name] = json_values.encode_value(after)
     return result
@@ -40,7 +40,7 @@ def _is_named_tuple(value: object) -> bool:
     return isinstance(value, tuple) and hasattr(value, "_fields")
 
 
-def _compute_record_patch(before: Any, after: Any) -> dict[str, Any]:
+def _encode_changed_fields(before: Any, after: Any) -> dict[str, Any]:
     pairs = zip(after._fields, before, after, strict=True)
     return {name: json_values.encode_value(new) for name, old, new in pairs if _values_differ(old, new)}
 
@@ -54,7 +54,7 @@ def _apply_record_patch(before: Any, patch: Any) -> Any:
     return before._replace(**{name: json_values.decode_value(kinds[name], patch[name], lenient=True) for name in known})
 
 
-def _get_patches(delta: dict[str, Any]) -> dict[str, Any]:
+def _get_record_patches(delta: dict[str, Any]) -> dict[str, Any]:
     patches = delta.get("patch", {})
     if not isinstance(patches, dict):
         raise JsonDecodingError("its patch is no object")
@@ -68,7 +68,7 @@ def _compute_mapping_delta(before: Mapping[str, Any], after: Mapping[str, Any], 
     gone = [key for key in before if key not in after]
     delta: dict[str, Any] = {}
     if by_field and (patched := [key for key, value in put.items() if key in before and _is_named_tuple(value)]):
-        delta["patch"] = {key: _compute_record_patch(before[key], put.pop(key)) for key in patched}
+        delta["patch"] = {key: _encode_changed_fields(before[key], put.pop(key)) for key in patched}
     if put:
         delta["put"] = {key: json_values.encode_value(value) for key, value in put.items()}
     if gone:
@@ -83,7 +83,7 @@ def _values_differ(value: object, other: object) -> bool:
     return value is not other and value != other
 
 
-def apply_delta(old: Fleet, delta: Any) -> Fleet:
+def apply_fleet_delta(old: Fleet, delta: Any) -> Fleet:
     """Return the state of all agents (the fleet) with a delta applied.
 
     Raises JsonDecodingError if the delta is malformed.
@@ -100,7 +100,7 @@ def apply_delta(old: Fleet, delta: Any) -> Fleet:
             new[name] = _apply_mapping_delta(field_types[name], before, change)
         else:
             new[name] = json_values.decode_value(field_types[name], change, lenient=True)
-    for name, patch in _get_patches(delta).items():
+    for name, patch in _get_record_patches(delta).items():
         if name in field_types:
             new[name] = _apply_record_patch(getattr(old, name), patch)
     return old._replace(**new)
@@ -112,7 +112,9 @@ def _apply_mapping_delta(mapping_type: Any, before: Mapping[str, Any], delta: An
     gone = frozenset(json_values.decode_value(tuple[str, ...], delta.get("gone", [])))
     result = {key: value for key, value in before.items() if key not in gone}
     result.update(json_values.decode_value(mapping_type, delta.get("put", {}), lenient=True))
-    result.update({key: _apply_record_patch(before.get(key), patch) for key, patch in _get_patches(delta).items()})
+    result.update(
+        {key: _apply_record_patch(before.get(key), patch) for key, patch in _get_record_patches(delta).items()}
+    )
     if "order" in delta:
         order = json_values.decode_value(tuple[str, ...], delta["order"])
         if result.keys() != set(order) or len(result) != len(order):

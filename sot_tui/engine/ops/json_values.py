@@ -14,10 +14,14 @@ from enum import Enum
 from functools import cache
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
-from sot_tui.comm.lock_inspection import ReclaimMarkers
-from sot_tui.fleet.proc_locks import InboxLocks
+from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
+from sot_tui.fleet.proc_locks import InboxLockScan
 
-_ANNOTATION_NAMES = {"Mapping": Mapping, "InboxLocks": InboxLocks, "ReclaimMarkers": ReclaimMarkers}
+_ANNOTATION_NAMES = {
+    "Mapping": Mapping,
+    "InboxLockScan": InboxLockScan,
+    "RegistryLockReclaimMarkers": RegistryLockReclaimMarkers,
+}
 """Names in field annotations that their modules import only for type checkers."""
 
 
@@ -115,7 +119,7 @@ def get_field_types(kind: Any) -> dict[str, Any]:
 
 
 @cache
-def _required_fields(kind: Any) -> dict[str, bool]:
+def _map_fields_to_is_required(kind: Any) -> dict[str, bool]:
     """Map each field name of a dataclass or named tuple to whether it is required, that is, has no default."""
     if is_dataclass(kind):
         return {item.name: item.default is MISSING and item.default_factory is MISSING for item in fields(kind)}
@@ -125,7 +129,7 @@ def _required_fields(kind: Any) -> dict[str, bool]:
 def _decode_record(kind: Any, data: Any, *, lenient: bool) -> Any:
     if not isinstance(data, dict):
         raise JsonDecodingError("it is not an object")
-    known, field_types = _required_fields(kind), get_field_types(kind)
+    known, field_types = _map_fields_to_is_required(kind), get_field_types(kind)
     unknown = data.keys() - known
     if unknown and not lenient:
         raise JsonDecodingError(f"unknown field {min(unknown)!r}")

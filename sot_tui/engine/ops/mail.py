@@ -20,7 +20,7 @@ from sot_tui.engine.ops.request import (
     get_bool_field,
     get_string_field,
 )
-from sot_tui.engine.ops.window_ops import build_command_origin
+from sot_tui.engine.ops.window_ops import identify_command_sender
 from sot_tui.session import operators
 
 if TYPE_CHECKING:
@@ -46,9 +46,9 @@ async def refuse_impersonation(context: OpContext, request: OpRequest, name: str
     resembles_operator = handle.startswith(operators.PREFIX) or handle == context.client.fleet.operator.lower()
     if not (handle and resembles_operator) or pid in {0, context.home.procs.pid()}:
         return None
-    reason = await context.in_thread(lambda: operators.explain_operator_handle_refusal(context.home, handle, pid))
+    reason = await context.in_thread(lambda: operators.explain_why_user_address_is_refused(context.home, handle, pid))
     if reason:
-        context.client.log_refusal(f"acting as @{handle}", build_command_origin(request.peer), reason)
+        context.client.log_refused_caller(f"acting as @{handle}", identify_command_sender(request.peer), reason)
     return build_error_reply("not_a_person", reason) if reason else None
 
 

@@ -14,14 +14,14 @@ from sot_tui.engine.ops.request import OpReply, build_error_reply
 from sot_tui.engine.rows import start_checks
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.queries import agent_names, turn_progress
-from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.session import identity, spawning, start_defaults
 
 if TYPE_CHECKING:
     from sot_tui.engine.ops.request import OpContext, OpRequest
 
 
-async def describe_agent(context: OpContext, request: OpRequest) -> OpReply:
+async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpReply:
     """Reply with an agent's status, including whether its current turn has finished.
 
     The request identifies the agent by `name`, or by the `key` that an earlier reply returned.
@@ -32,7 +32,7 @@ async def describe_agent(context: OpContext, request: OpRequest) -> OpReply:
         if agent is None:
             return OpReply({"key": key, "status": "ended", "outcome": "ended", "text": "it is not in the list"})
     else:
-        marks = await context.in_thread(MarksFile(context.home, context.environ).read)
+        marks = await context.in_thread(UserPreferencesFile(context.home, context.environ).read)
         fleet = context.client.fleet
         try:
             agent = agent_names.resolve_agent(fleet, marks, request.get_string("name"))
@@ -47,12 +47,12 @@ async def describe_agent(context: OpContext, request: OpRequest) -> OpReply:
     return OpReply({"key": labels.stable_agent_key(fleet, agent), "handle": handle, **progress._asdict()})
 
 
-async def describe_project(context: OpContext, request: OpRequest) -> OpReply:
+async def get_project_and_saved_arguments(context: OpContext, request: OpRequest) -> OpReply:
     """Return the project that a folder belongs to, and the agent command-line arguments saved for that project."""
-    return await context.in_thread(partial(_read_project, context, request.get_string("folder")))
+    return await context.in_thread(partial(_build_project_info_reply, context, request.get_string("folder")))
 
 
-def _read_project(context: OpContext, typed: str) -> OpReply:
+def _build_project_info_reply(context: OpContext, typed: str) -> OpReply:
     folder = expand_home(typed, context.environ)
     if refusal := start_checks.check_folder_path_valid(folder):
         return build_error_reply(refusal.code, f"{context.host}: {refusal.sentence}")
@@ -61,8 +61,10 @@ def _read_project(context: OpContext, typed: str) -> OpReply:
         {
             "root": project.root,
             "repo": project.repo,
-            "subfolder": spawning.resolve_folder_unless_project_root(project, folder),
+            "subfolder": spawning.resolve_project_subfolder(project, folder),
             "comm_home": context.home.path,
-            "arguments": dict(start_defaults.read_defaults(context.home, context.environ, project.root).arguments),
+            "arguments": dict(
+                start_defaults.read_start_defaults(context.home, context.environ, project.root).arguments
+            ),
         }
     )

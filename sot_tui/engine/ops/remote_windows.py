@@ -42,8 +42,14 @@ async def get_command_run_status(context: OpContext, request: OpRequest) -> OpRe
     age, now = request.as_dict().get("age"), context.client.now()
     if not isinstance(age, int | float):
         raise InvalidRequestPayload("`age` is not a number")
-    receipt = await context.receipts.look_up_or_cancel(window_ops.get_command_id(request), now - age - _DELAY_SECS, now)
-    result = window_ops.split_long_reply(request.peer, receipt.result) if receipt.fate is CommandRunStatus.RAN else {}
+    receipt = await context.receipts.get_result_or_cancel_command(
+        window_ops.get_command_id(request), now - age - _DELAY_SECS, now
+    )
+    result = (
+        window_ops.take_first_part_of_reply(request.peer, receipt.result)
+        if receipt.fate is CommandRunStatus.RAN
+        else {}
+    )
     return OpReply({"fate": receipt.fate.value, **result})
 
 
@@ -54,7 +60,7 @@ async def _push_fleet_changes(context: OpContext, peer: ConnectedClient) -> None
         while True:
             changed.clear()
             newest = context.client.fleet
-            text = await context.in_thread(partial(_encode_delta, sent, newest))
+            text = await context.in_thread(partial(_encode_fleet_delta, sent, newest))
             for start in range(0, len(text), window_ops.PART_CHARS):
                 end = start + window_ops.PART_CHARS
                 last = {"now": round(context.client.now(), 3)} if end >= len(text) else {}
@@ -66,5 +72,5 @@ async def _push_fleet_changes(context: OpContext, peer: ConnectedClient) -> None
         unsubscribe()
 
 
-def _encode_delta(sent: Fleet, newest: Fleet) -> str:
-    return json.dumps(fleet_deltas.compute_delta(sent, newest, by_field=True), separators=(",", ":"))
+def _encode_fleet_delta(sent: Fleet, newest: Fleet) -> str:
+    return json.dumps(fleet_deltas.compute_fleet_delta(sent, newest, by_field=True), separators=(",", ":"))

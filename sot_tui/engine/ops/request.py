@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from sot_tui.engine.ops.command_receipts import CommandReceipts
+from sot_tui.engine.ops.command_receipts import RemoteCommandResultCache
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
@@ -44,7 +44,7 @@ def build_error_reply(code: str, message: str, **extra: object) -> OpReply:
     return OpReply({"error": message, "code": code, **extra})
 
 
-def build_row_error_reply(error: TerminalRequestRefused) -> OpReply:
+def build_terminal_refusal_reply(error: TerminalRequestRefused) -> OpReply:
     """Convert a refusal from the supervisor of agent terminals (rows) to an error reply."""
     return build_error_reply(error.code, error.sentence, **dict(error.extra))
 
@@ -65,34 +65,34 @@ class RowOperations(Protocol):
     """The operations on agent terminals (rows) that control socket request handlers can use."""
 
     @property
-    def has_started(self) -> bool:
+    def has_finished_startup_checks(self) -> bool:
         """Return whether every agent terminal (row) has been checked once since startup."""
 
     def list_rows(self) -> tuple[Row, ...]:
         """Return every agent terminal (row), sorted by its short name (slug)."""
 
-    def find(self, key: str) -> Row | None:
+    def find_terminal(self, key: str) -> Row | None:
         """Return the agent terminal (row) with this id or short name (slug)."""
 
-    def row_handle(self, row: Row) -> str:
+    def get_mail_address(self, row: Row) -> str:
         """Return the address (handle) of an agent terminal (docs/reference/socket.md)."""
 
     def find_row_id_by_handle(self, handle: str) -> str:
         """Return the id of the agent terminal that has this address (handle), or "" if none does."""
 
-    async def create(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
+    async def create_terminal(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
         """Create a terminal (row) and start an agent in it."""
 
-    async def destroy(self, key: str) -> object | TerminalRequestRefused:
+    async def stop_and_remove_terminal(self, key: str) -> object | TerminalRequestRefused:
         """Stop an agent terminal's process and remove the terminal."""
 
-    async def declare_handle(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
+    async def assign_mail_address(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
         """Assign an address (handle) to an agent terminal, taking it from any other terminal."""
 
-    async def mark_viewed(self, key: str) -> str:
+    async def mark_turn_seen(self, key: str) -> str:
         """Mark an agent's finished turn as seen. Return its terminal's id, or "" if there is no such terminal."""
 
-    async def resume(self, key: str) -> Row | TerminalRequestRefused:
+    async def restart_agent(self, key: str) -> Row | TerminalRequestRefused:
         """Restart the agent in a terminal (row)."""
 
     async def type_input(self, key: str, data: bytes, *, enter: bool) -> TypedInputResult | TerminalRequestRefused:
@@ -108,13 +108,13 @@ class RowOperations(Protocol):
         """
 
 
-class OpenTerminalChannel(Protocol):
+class RemoteTerminalChannel(Protocol):
     """An agent's terminal that is being relayed to a dashboard on another machine."""
 
     def forward_input(self, text: str) -> None:
         """Forward complete lines of the terminal protocol from the remote dashboard to the agent's terminal."""
 
-    def acknowledge_screens(self, count: int) -> None:
+    def acknowledge_screen_updates(self, count: int) -> None:
         """Record that the remote dashboard has displayed `count` more screen updates, so that more can be sent."""
 
     def close(self) -> None:
@@ -141,7 +141,7 @@ class ConnectedClient(Protocol):
     """The remaining text of multi-part replies, by ticket."""
     write_pauses: int
     """How many lock recovery dialogs the client has open. Each pauses the engine's own registry writes."""
-    terminals: dict[int, OpenTerminalChannel]
+    terminals: dict[int, RemoteTerminalChannel]
     """The terminals that are relayed to the client, by channel."""
 
     def send(self, data: bytes) -> Awaitable[bool]:
@@ -173,7 +173,7 @@ class ConnectedClientRegistry(Protocol):
     def notify_fleet_changed(self) -> None:
         """Notify subscribed clients that the agents' state has changed."""
 
-    def report_window_count(self) -> None:
+    def report_connected_dashboard_count(self) -> None:
         """Report the current number of connected windows to the engine."""
 
     def broadcast_event(self, op: str, payload: Mapping[str, object]) -> None:
@@ -207,7 +207,7 @@ class OpContext:
     """Shows a notice in every window, including this daemon's own."""
     log: Callable[[str, bool], None]
     """Logs a line; the second argument is False for a failure."""
-    receipts: CommandReceipts = field(default_factory=CommandReceipts)
+    receipts: RemoteCommandResultCache = field(default_factory=RemoteCommandResultCache)
 
 
 class OpRequest(NamedTuple):

@@ -25,9 +25,9 @@ from sot_tui.engine.ops.request import (
     OpReply,
     OpRequest,
     build_error_reply,
-    build_row_error_reply,
+    build_terminal_refusal_reply,
 )
-from sot_tui.engine.ops.window_ops import build_command_origin, refuse_unless_user
+from sot_tui.engine.ops.window_ops import identify_command_sender, refuse_unless_peer_is_user
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import prompts
 from sot_tui.session import start_defaults, user_check
@@ -52,21 +52,21 @@ async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpR
     if row:
         if denied := await refuse_impersonation(context, request, handle):
             return denied
-        previous_holder = context.rows.find(context.rows.find_row_id_by_handle(handle))
-        error = await context.rows.declare_handle(row, handle)
+        previous_holder = context.rows.find_terminal(context.rows.find_row_id_by_handle(handle))
+        error = await context.rows.assign_mail_address(row, handle)
         if error is None and previous_holder and previous_holder.id != row:
-            _log_session_action(
-                context, await _describe_calling_session(context, request), f"took @{handle} from", previous_holder
+            _log_action_on_agent(
+                context, await _describe_caller_for_log(context, request), f"took @{handle} from", previous_holder
             )
-        new_holder = context.rows.find(row) if error is None else None
+        new_holder = context.rows.find_terminal(row) if error is None else None
         if (
             new_holder
             and await context.in_thread(lambda: processes.find_row_id_of_process(request.peer.pid)) != new_holder.id
         ):
-            _log_session_action(
-                context, await _describe_calling_session(context, request), f"gave @{handle} to", new_holder
+            _log_action_on_agent(
+                context, await _describe_caller_for_log(context, request), f"gave @{handle} to", new_holder
             )
-        return build_row_error_reply(error) if error is not None else OpReply({"ok": True})
+        return build_terminal_refusal_reply(error) if error is not None else OpReply({"ok": True})
     if not names.is_file_safe_handle(handle):
         return build_error_reply("bad_handle", f'invalid handle: "{handle}"')
     holder = context.rows.find_row_id_by_handle(handle)
@@ -80,7 +80,11 @@ async def list_rows(context: OpContext, _request: OpRequest) -> OpReply:
     read_result = await context.in_thread(lambda: registry.read_registry(context.home))
     parsed = None if isinstance(read_result, registry.RegistryReadFailed) else read_result
     return OpReply(
-        {"workspaces": [_describe_terminal(context, row, parsed) for row in context.rows.list_rows() if not row.beside]}
+        {
+            "workspaces": [
+                _serialize_terminal(context, row, parsed) for row in context.rows.list_rows() if not row.beside
+            ]
+        }
     )
 
 
@@ -103,19 +107,19 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
     )
     if denied := await refuse_impersonation(context, request, wanted.agent_name):
         return denied
-    author = await _describe_calling_session(context, request)
+    author = await _describe_caller_for_log(context, request)
     from_user = bool(wanted.asker) and not author
     table = catalog.get_agent_definition(wanted.agent or catalog.DEFAULT.key)
-    if problem := arguments.find_argument_error(table, wanted.arguments, from_user=from_user):
+    if problem := arguments.find_agent_start_argument_error(table, wanted.arguments, from_user=from_user):
         return build_error_reply("bad_arguments", problem)
-    row = await context.rows.create(wanted)
+    row = await context.rows.create_terminal(wanted)
     if isinstance(row, TerminalRequestRefused):
-        return build_row_error_reply(row)
-    _log_session_action(context, author, "started", row)
+        return build_terminal_refusal_reply(row)
+    _log_action_on_agent(context, author, "started", row)
     if from_user:
         choice = (row.root, row.agent, row.arguments if "arguments" in request.as_dict() else None)
         try:
-            await context.in_thread(lambda: start_defaults.save_defaults(context.home, context.environ, *choice))
+            await context.in_thread(lambda: start_defaults.save_start_defaults(context.home, context.environ, *choice))
         except SotError as error:
             context.log(error.message, False)
     created = {"workspace_id": row.id, "slug": row.slug, "label": row.label, "project_root": row.root}
@@ -132,37 +136,37 @@ def _parse_agent_arguments(request: OpRequest) -> tuple[str, ...]:
 async def destroy_row(context: OpContext, request: OpRequest) -> OpReply:
     """Stop a terminal's process, verify that it has ended, and remove the terminal (docs/reference/socket.md)."""
     key = request.get_string("workspace_id")
-    row = context.rows.find(key)
+    row = context.rows.find_terminal(key)
     if row is None:
         return _build_unknown_terminal_reply(key)
-    author = await _describe_calling_session(context, request)
-    result = await context.rows.destroy(row.id)
-    _log_session_action(
+    author = await _describe_caller_for_log(context, request)
+    result = await context.rows.stop_and_remove_terminal(row.id)
+    _log_action_on_agent(
         context, author, "tried to remove" if isinstance(result, TerminalRequestRefused) else "removed", row
     )
     if isinstance(result, TerminalRequestRefused):
-        return build_row_error_reply(result)
+        return build_terminal_refusal_reply(result)
     removed = {"workspace_id": row.id, "slug": row.slug, "label": row.label}
     return OpReply({**removed, "tmux_killed": False, "toml_removed": True}, context.roster.revision)
 
 
-async def record_row_viewed(context: OpContext, request: OpRequest) -> OpReply:
+async def record_terminal_viewed(context: OpContext, request: OpRequest) -> OpReply:
     """Record that the user is viewing an agent's terminal.
 
     Its finished turn is marked as seen (`done` is cleared) only if the request sets `read`. See
     docs/reference/socket.md.
     """
     key, read = request.get_string("workspace_id", ""), request.get_bool("read")
-    row = context.rows.find(key) if key else None
+    row = context.rows.find_terminal(key) if key else None
     if row is None:
         return OpReply({})
     if read:
-        await context.rows.mark_viewed(row.id)  # first, so that no later request overtakes it
-        _log_session_action(context, await _describe_calling_session(context, request), "marked as viewed", row)
+        await context.rows.mark_turn_seen(row.id)  # first, so that no later request overtakes it
+        _log_action_on_agent(context, await _describe_caller_for_log(context, request), "marked as viewed", row)
     return OpReply({"workspace_id": row.id})
 
 
-class TypeIntoTerminalOp:
+class TerminalTypingHandler:
     """Handles requests to type into an agent terminal (row). A lock per terminal keeps inputs from interleaving."""
 
     def __init__(self) -> None:
@@ -171,7 +175,7 @@ class TypeIntoTerminalOp:
     async def __call__(self, context: OpContext, request: OpRequest) -> OpReply:
         """Type bytes into an agent terminal, followed by Enter if requested (docs/reference/socket.md)."""
         key, enter = request.get_string("workspace_id"), request.get_bool("enter")
-        row = context.rows.find(key)
+        row = context.rows.find_terminal(key)
         if row is None:
             return _build_unknown_terminal_reply(key)
         try:
@@ -184,17 +188,19 @@ class TypeIntoTerminalOp:
             return OpReply({"ok": True, "runtime": "capsule", "bytes": 0, "enter": "not_sent"})
         lock = self._row_locks.setdefault(row.id, asyncio.Lock())
         async with lock:
-            author = await _describe_calling_session(context, request)
-            reply = await self._type_input(context, request, row, data, by_session=bool(author))
-            _log_session_action(context, author, "typed into" if reply.payload.get("ok") else "tried to type into", row)
+            author = await _describe_caller_for_log(context, request)
+            reply = await self._resume_if_stopped_and_type(context, request, row, data, by_session=bool(author))
+            _log_action_on_agent(
+                context, author, "typed into" if reply.payload.get("ok") else "tried to type into", row
+            )
             return reply
 
     @staticmethod
-    async def _type_input(
+    async def _resume_if_stopped_and_type(
         context: OpContext, request: OpRequest, row: Row, data: bytes, *, by_session: bool
     ) -> OpReply:
         if await _is_terminal_stopped(context, row.id):
-            resumed = await context.rows.resume(row.id)
+            resumed = await context.rows.restart_agent(row.id)
             if isinstance(resumed, TerminalRequestRefused):
                 return build_error_reply("capsule_not_ready", resumed.sentence, phase=row.phase.value)
             await _wait_until_ready(context, row.id)
@@ -208,15 +214,15 @@ class TypeIntoTerminalOp:
             fleet_row.report.is_blocked or fleet_row.screen.is_blocked or prompts.agent_kind_in_terminal(fleet_row)
         )
         if (is_guarded or row.agent != catalog.SHELL.key) and (
-            denied := await refuse_unless_user(context, request.peer)
+            denied := await refuse_unless_peer_is_user(context, request.peer)
         ):
-            context.client.log_refusal(
-                f"typing into '{row.slug}'", build_command_origin(request.peer), str(denied.payload["error"])
+            context.client.log_refused_caller(
+                f"typing into '{row.slug}'", identify_command_sender(request.peer), str(denied.payload["error"])
             )
             return denied
         result = await context.rows.type_input(row.id, data, enter=request.get_bool("enter"))
         if isinstance(result, TerminalRequestRefused):
-            return build_row_error_reply(result)
+            return build_terminal_refusal_reply(result)
         return OpReply({"ok": True, "runtime": "capsule", "bytes": result.count, "enter": result.enter})
 
 
@@ -224,7 +230,7 @@ async def read_row_screen(context: OpContext, request: OpRequest) -> OpReply:
     """Return the text and cursor position of an agent terminal (docs/reference/socket.md)."""
     snapshot = await context.rows.read_screen(request.get_string("workspace_id"))
     if isinstance(snapshot, TerminalRequestRefused):
-        return build_row_error_reply(snapshot)
+        return build_terminal_refusal_reply(snapshot)
     terminal = snapshot.screen
     lines = ["".join(cell.data for cell in row).rstrip(" ") for row in terminal.rows]
     cursor = {"row": terminal.cursor_y, "col": terminal.cursor_x}
@@ -238,7 +244,7 @@ def build_row_changed_event(action: str, row: Row) -> dict[str, object]:
     return {"action": action, "slug": row.slug, "workspace_id": row.id}
 
 
-async def _describe_calling_session(context: OpContext, request: OpRequest) -> str:
+async def _describe_caller_for_log(context: OpContext, request: OpRequest) -> str:
     """Describe the calling agent for the log, by its pid rather than the name it claims. Return "" for the user."""
     pid = request.peer.pid
     row_id, reason = await context.in_thread(
@@ -247,12 +253,12 @@ async def _describe_calling_session(context: OpContext, request: OpRequest) -> s
             user_check.explain_why_caller_is_not_user(context.home, context.environ, pid),
         )
     )
-    if row_id and (row := context.rows.find(row_id)):
+    if row_id and (row := context.rows.find_terminal(row_id)):
         return f"process {pid} of agent '{row.slug}'"
     return f"process {pid} ({reason})" if reason else ""
 
 
-def _log_session_action(context: OpContext, author: str, action: str, row: Row) -> None:
+def _log_action_on_agent(context: OpContext, author: str, action: str, row: Row) -> None:
     if author:
         context.log(f"{author} {action} agent '{row.slug}'", True)
 
@@ -264,10 +270,10 @@ async def _is_terminal_stopped(context: OpContext, row_id: str) -> bool:
     """
     deadline = context.home.clock.monotonic() + READY_SECS
     while True:
-        row = context.rows.find(row_id)
+        row = context.rows.find_terminal(row_id)
         if row is None or row.phase is not TerminalPhase.STOPPED:
             return False
-        if context.rows.has_started:
+        if context.rows.has_finished_startup_checks:
             return True
         if context.home.clock.monotonic() >= deadline:
             return False
@@ -278,7 +284,7 @@ async def _wait_until_ready(context: OpContext, row_id: str) -> None:
     """Wait up to `READY_SECS` for an agent terminal to start. A timeout is not an error here; the caller detects it."""
     deadline = context.home.clock.monotonic() + READY_SECS
     while context.home.clock.monotonic() < deadline:
-        row = context.rows.find(row_id)
+        row = context.rows.find_terminal(row_id)
         if row is None or row.phase is not TerminalPhase.STARTING:
             return
         await asyncio.sleep(READY_POLL_SECS)
@@ -288,8 +294,8 @@ def _build_unknown_terminal_reply(key: str) -> OpReply:
     return build_error_reply("unknown_workspace", f"unknown workspace: {key}")
 
 
-def _describe_terminal(context: OpContext, row: Row, parsed_registry: Registry | None) -> dict[str, object]:
-    handle = context.rows.row_handle(row)
+def _serialize_terminal(context: OpContext, row: Row, parsed_registry: Registry | None) -> dict[str, object]:
+    handle = context.rows.get_mail_address(row)
     entry = (parsed_registry.entry(handle) if parsed_registry is not None and handle else None) or {}
     if not registry.entry_belongs_to_host(entry, context.host):
         entry = {}

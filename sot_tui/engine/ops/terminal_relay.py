@@ -63,7 +63,7 @@ class TerminalRelay:
             self._typed.set()
             self._writer.write(text.encode("utf-8", "replace"))
 
-    def acknowledge_screens(self, count: int) -> None:
+    def acknowledge_screen_updates(self, count: int) -> None:
         self._unacknowledged = max(0, self._unacknowledged - count)
         self._acknowledged.set()
 
@@ -115,9 +115,9 @@ class TerminalRelay:
 async def open_terminal(context: OpContext, request: OpRequest) -> OpReply:
     """Open a channel to an agent's terminal. If it is not running, return the reason and its last screen instead."""
     peer, row, channel = request.peer, request.get_string("row"), _require_whole_number_field(request, "channel")
-    if refusal := await window_ops.refuse_unless_user(context, peer):
-        context.client.log_refusal(
-            "opening a terminal", window_ops.build_command_origin(peer), str(refusal.payload["error"])
+    if refusal := await window_ops.refuse_unless_peer_is_user(context, peer):
+        context.client.log_refused_caller(
+            "opening a terminal", window_ops.identify_command_sender(peer), str(refusal.payload["error"])
         )
         return refusal
     streams = await _connect_to_terminal(context, row)
@@ -144,7 +144,7 @@ def handle_terminal_event(request: OpRequest) -> None:
     if data := request.get_string("data", ""):
         relay.forward_input(data)
     if "shown" in request.as_dict():
-        relay.acknowledge_screens(_require_whole_number_field(request, "shown"))
+        relay.acknowledge_screen_updates(_require_whole_number_field(request, "shown"))
     if request.get_bool("closed"):
         relay.close()
 
@@ -173,7 +173,9 @@ async def _describe_stopped_terminal(context: OpContext, peer: ConnectedClient, 
         await stopped.close()
         stopped = TerminalUnavailable("it is starting")
     screen = await context.in_thread(partial(last_screen.serialize_screen, stopped.screen)) if stopped.screen else ""
-    return OpReply({"reason": stopped.sentence, "ended": stopped.ended, **window_ops.split_long_reply(peer, screen)})
+    return OpReply(
+        {"reason": stopped.sentence, "ended": stopped.ended, **window_ops.take_first_part_of_reply(peer, screen)}
+    )
 
 
 def _require_whole_number_field(request: OpRequest, key: str) -> int:

@@ -20,19 +20,19 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     COMMANDS,
     Command,
-    CommandChannel,
     CommandOrigin,
+    CommandOriginChannel,
     CommandOutcome,
     PauseRegistryWrites,
-    ReadKeyOnlyDialogs,
+    ReadKeyboardOnlyDialogs,
     UsesCallerEnvironment,
 )
 from sot_tui.engine.ops import fleet_deltas, json_values
-from sot_tui.engine.ops.command_receipts import CommandReceipt, CommandRunStatus
+from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandOutcome
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.fleet import as_json, state as rules
 from sot_tui.fleet.needs import list_items_needing_user as listed_needs
-from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
 from sot_tui.session import user_check
@@ -51,23 +51,23 @@ _ID_CHARS = 64
 async def get_fleet(context: OpContext, request: OpRequest) -> OpReply:
     """Return all agents' state as `sot-tui list --json` prints it, and subscribe the caller to the next change."""
     newest = context.client.fleet
-    marks = await context.in_thread(MarksFile(context.home, context.environ).read)
+    marks = await context.in_thread(UserPreferencesFile(context.home, context.environ).read)
     encoded = await context.in_thread(partial(as_json.serialize_fleet, newest, context.client.now(), marks))
     _subscribe_to_fleet(context, request.peer, newest)
     return OpReply({"revision": newest.revision, **encoded})
 
 
-async def get_rows(context: OpContext, _request: OpRequest) -> OpReply:
+async def get_terminals(context: OpContext, _request: OpRequest) -> OpReply:
     """Return the agent terminals (rows), for sot-tui's own command-line commands."""
     return OpReply({"rows": list(context.client.fleet.rows.values())})
 
 
-async def get_pending_requests(context: OpContext, request: OpRequest) -> OpReply:
+async def get_agent_requests_awaiting_user(context: OpContext, request: OpRequest) -> OpReply:
     """Return the agents' requests that wait for the user's answer, as many as fit in one reply.
 
     The caller lists the ids that it already has in the `have` field, and those requests are left out.
     """
-    terminal_dialogs = dict((await context.client.run_command(ReadKeyOnlyDialogs())).requests)
+    terminal_dialogs = dict((await context.client.run_command(ReadKeyboardOnlyDialogs())).requests)
     have, batch, chars_left = list_or_empty(request.as_dict().get("have")), list[object](), PART_CHARS
     for need in listed_needs(context.client.fleet, terminal_dialogs, context.client.now()):
         if need["id"] not in have:
@@ -85,23 +85,25 @@ async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpRe
         lambda: switch.read_phone_answer_settings(home, environ, settings.read_push_target(home, environ))
     )
     is_open = bool(context.own_window) or any(peer.window for peer in context.roster.list_clients())
-    is_live = fleet.operator in fleet.agents and rules.is_live(fleet, fleet.agents[fleet.operator], home.clock.now())
+    is_live = fleet.operator in fleet.agents and rules.has_recent_heartbeat(
+        fleet, fleet.agents[fleet.operator], home.clock.now()
+    )
     works = phone and not any(fault.duty == "answers" for fault in fleet.faults)
     pushes = unhooked_needs.list_sessions_answerable_by_phone(fleet) if works else []
     return OpReply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})
 
 
-def build_command_origin(peer: ConnectedClient) -> CommandOrigin:
+def identify_command_sender(peer: ConnectedClient) -> CommandOrigin:
     """Return who is sending commands on a connection, based on the pid that the kernel reports for it."""
     return CommandOrigin(
-        CommandChannel.WINDOW if peer.window else CommandChannel.SOCKET,
+        CommandOriginChannel.WINDOW if peer.window else CommandOriginChannel.SOCKET,
         peer.pid,
         processes.read_controlling_terminal(peer.pid),
         sanitize_line(peer.hello.host, _ID_CHARS) if peer.hello.remote else "",
     )
 
 
-async def refuse_unless_user(context: OpContext, peer: ConnectedClient) -> OpReply | None:
+async def refuse_unless_peer_is_user(context: OpContext, peer: ConnectedClient) -> OpReply | None:
     """Return an error reply if the client process is not run by the user (an agent, for example); otherwise None."""
     reason = await context.in_thread(
         partial(user_check.explain_why_caller_is_not_user, context.home, context.environ, peer.pid)
@@ -123,15 +125,15 @@ def _subscribe_to_fleet(context: OpContext, peer: ConnectedClient, newest: Fleet
         asyncio.get_running_loop().call_soon(context.roster.notify_fleet_changed)
 
 
-async def register_window(context: OpContext, request: OpRequest) -> OpReply:
+async def register_dashboard_connection(context: OpContext, request: OpRequest) -> OpReply:
     """Mark this connection as an open dashboard window. The user counts as present until it closes."""
     reason = await _explain_why_peer_is_not_user(context, request.peer)
     if reason:
-        context.client.log_refusal("opening a window", build_command_origin(request.peer), reason)
+        context.client.log_refused_caller("opening a window", identify_command_sender(request.peer), reason)
         return build_error_reply("not_a_person", reason)
     if not request.peer.window:
         request.peer.window = True
-        context.roster.report_window_count()
+        context.roster.report_connected_dashboard_count()
     return OpReply({"ok": True})
 
 
@@ -140,10 +142,10 @@ async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
     newest, previous = context.client.fleet, request.peer.last_sent_fleet
     request.peer.last_sent_fleet = newest
     text = await context.in_thread(
-        lambda: json.dumps(fleet_deltas.compute_delta(previous, newest), separators=(",", ":"))
+        lambda: json.dumps(fleet_deltas.compute_fleet_delta(previous, newest), separators=(",", ":"))
     )
     _subscribe_to_fleet(context, request.peer, newest)
-    return OpReply({"revision": newest.revision, **split_long_reply(request.peer, text)})
+    return OpReply({"revision": newest.revision, **take_first_part_of_reply(request.peer, text)})
 
 
 async def run_command(context: OpContext, request: OpRequest) -> OpReply:
@@ -162,20 +164,22 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         )
     except json_values.JsonDecodingError as error:
         return build_error_reply("bad_command", f"{name}: {error}")
-    origin = build_command_origin(request.peer)
-    denied = await refuse_unless_user(context, request.peer) if command.is_user_only() else None
+    origin = identify_command_sender(request.peer)
+    denied = await refuse_unless_peer_is_user(context, request.peer) if command.is_user_only() else None
     denied = denied or await refuse_if_run_by_agent(context, request.peer, name)
     if denied:
-        context.client.log_refusal(name, origin, str(denied.payload["error"]))
+        context.client.log_refused_caller(name, origin, str(denied.payload["error"]))
         return denied
     if isinstance(command, UsesCallerEnvironment):
         command = cast("Any", replace(command, asker=request.peer.pid))
     if "once" in request.as_dict():
-        return await _run_at_most_once(context, request, command, origin)
+        return await _run_command_at_most_once(context, request, command, origin)
     outcome = await _run_command_for_peer(context, request.peer, command, origin)
     if not text:
         return OpReply({"ok": True, "outcome": json_values.encode_value(outcome)})
-    return OpReply({"ok": True, **split_long_reply(request.peer, await _encode_result(context, outcome))})
+    return OpReply(
+        {"ok": True, **take_first_part_of_reply(request.peer, await _encode_command_result_as_json(context, outcome))}
+    )
 
 
 def get_command_id(request: OpRequest) -> str:
@@ -192,34 +196,36 @@ async def refuse_if_run_by_agent(context: OpContext, peer: ConnectedClient, acti
     return build_error_reply("not_a_person", f"{action} is not done for {reason}") if reason else None
 
 
-async def _run_at_most_once(
+async def _run_command_at_most_once(
     context: OpContext, request: OpRequest, command: Command[Any], origin: CommandOrigin
 ) -> OpReply:
     pending = context.receipts.reserve_command_id(get_command_id(request), context.client.now())
     if pending is None:
         return build_error_reply("repeated_command", "a command with this id has already run or been cancelled")
-    receipt = CommandReceipt(CommandRunStatus.UNKNOWN)
+    receipt = RemoteCommandOutcome(CommandRunStatus.UNKNOWN)
     try:
         outcome = await _run_command_for_peer(context, request.peer, command, origin)
-        receipt = CommandReceipt(CommandRunStatus.RAN, await _encode_result(context, outcome))
+        receipt = RemoteCommandOutcome(CommandRunStatus.RAN, await _encode_command_result_as_json(context, outcome))
     finally:
         pending.set_result(receipt)
-    return OpReply({"ok": True, **split_long_reply(request.peer, receipt.result)})
+    return OpReply({"ok": True, **take_first_part_of_reply(request.peer, receipt.result)})
 
 
 async def _run_command_for_peer(
     context: OpContext, peer: ConnectedClient, command: Command[Any], origin: CommandOrigin
 ) -> object:
     if isinstance(command, PauseRegistryWrites):
-        return await _pause_writes(context, peer, command)
+        return await _pause_or_resume_registry_writes(context, peer, command)
     return await context.client.run_command(command, origin)
 
 
-async def _encode_result(context: OpContext, outcome: object) -> str:
+async def _encode_command_result_as_json(context: OpContext, outcome: object) -> str:
     return await context.in_thread(lambda: json.dumps(json_values.encode_value(outcome), separators=(",", ":")))
 
 
-async def _pause_writes(context: OpContext, peer: ConnectedClient, command: PauseRegistryWrites) -> CommandOutcome:
+async def _pause_or_resume_registry_writes(
+    context: OpContext, peer: ConnectedClient, command: PauseRegistryWrites
+) -> CommandOutcome:
     """Pause or resume the engine's registry writes for a dashboard. It cannot end another dashboard's pause."""
     if not command.rest and not peer.write_pauses:
         return CommandOutcome(good=True)
@@ -232,7 +238,7 @@ async def get_next_reply_part(_context: OpContext, request: OpRequest) -> OpRepl
     ticket = request.as_dict().get("ticket")
     if not isinstance(ticket, int) or ticket not in request.peer.parts:
         raise InvalidRequestPayload("there is nothing left of such a ticket")
-    return OpReply(split_long_reply(request.peer, request.peer.parts.pop(ticket), ticket))
+    return OpReply(take_first_part_of_reply(request.peer, request.peer.parts.pop(ticket), ticket))
 
 
 def _parse_command_fields(text: str) -> Any:
@@ -242,7 +248,7 @@ def _parse_command_fields(text: str) -> Any:
         raise json_values.JsonDecodingError(f"its fields are no JSON: {error}") from error
 
 
-def split_long_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
+def take_first_part_of_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
     """Return a reply payload with the first part of `text`.
 
     Any remainder is stored, and the payload's `more` field holds the id with which the client fetches it.

@@ -6,19 +6,21 @@ from sot_tui.engine.client import (
     CommandOutcome,
     EditPrompt,
     EventTopic,
-    MovePrompt,
-    PauseQueue,
-    PromptOutcome,
     RemovePrompt,
+    ReorderQueuedPrompt,
     SendPrompt,
+    SendPromptResult,
+    SetPromptQueuePaused,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.prompts.dispatcher import validate_prompt_text
 
 
 @command_handler(SendPrompt, log=EventTopic.ROW)
-async def _send_prompt(context: CommandContext, command: SendPrompt) -> PromptOutcome:
-    return await (context.first_tasks.send_task if command.first_task else context.running.prompts().send)(command)
+async def _send_prompt(context: CommandContext, command: SendPrompt) -> SendPromptResult:
+    return await (context.first_tasks.send_task if command.first_task else context.running.prompts().send_prompt)(
+        command
+    )
 
 
 @command_handler(EditPrompt, log=EventTopic.ROW)
@@ -28,8 +30,8 @@ async def _edit_prompt(context: CommandContext, command: EditPrompt) -> CommandO
     return CommandOutcome(good=True, sentence="Changed the queued prompt")
 
 
-@command_handler(MovePrompt)
-async def _move_prompt(context: CommandContext, command: MovePrompt) -> CommandOutcome:
+@command_handler(ReorderQueuedPrompt)
+async def _move_prompt(context: CommandContext, command: ReorderQueuedPrompt) -> CommandOutcome:
     async with context.running.prompts().open_queues_for_editing() as queues:
         await queues.edit_prompt(command.id, position=command.position)
     return CommandOutcome(good=True)
@@ -42,8 +44,8 @@ async def _remove_prompt(context: CommandContext, command: RemovePrompt) -> Comm
     return CommandOutcome(good=True, sentence="Removed the queued prompt")
 
 
-@command_handler(PauseQueue, log=EventTopic.ROW)
-async def _pause_queue(context: CommandContext, command: PauseQueue) -> CommandOutcome:
+@command_handler(SetPromptQueuePaused, log=EventTopic.ROW)
+async def _pause_queue(context: CommandContext, command: SetPromptQueuePaused) -> CommandOutcome:
     dispatcher = context.running.prompts()
     async with dispatcher.open_queues_for_editing():
-        return await dispatcher.pause(command.to, paused=command.paused)
+        return await dispatcher.set_queue_paused(command.to, paused=command.paused)

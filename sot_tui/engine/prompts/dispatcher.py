@@ -17,18 +17,18 @@ from sot_tui.engine.client import (
     UNSENT_PROMPT,
     CommandOutcome,
     EventTopic,
-    PromptOutcome,
     SavedDraft,
     SendPrompt,
+    SendPromptResult,
 )
-from sot_tui.engine.fleet_events import LogEvent
-from sot_tui.engine.prompts.plugin_route import PluginConnections
+from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 from sot_tui.engine.prompts.queues import PromptQueueStore
 from sot_tui.engine.prompts.routes import PromptRouter
 from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, PromptQueueWorker
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import labels, prompts, state as rules
-from sot_tui.fleet.queue_file import BY_USER, StoredPrompt, StoredQueue
+from sot_tui.fleet.queue_file import BY_USER, StoredPrompt, StoredPromptQueue
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -49,7 +49,7 @@ SCAN_SECS = 0.05
 
 
 @dataclass(slots=True)
-class _QueueRunner:
+class _QueueWorkerState:
     """The background task that delivers one queue's prompts, with its worker and its synchronization events."""
 
     worker: PromptQueueWorker
@@ -89,8 +89,8 @@ class PromptDispatcher:
         )
         self._queues = PromptQueueStore(core)
         self._changed, self._running = asyncio.Event(), asyncio.Event()
-        self.plugins = PluginConnections(self._changed.set)
-        self._runners: dict[str, _QueueRunner] = {}
+        self.plugins = ClaudePluginConnections(self._changed.set)
+        self._runners: dict[str, _QueueWorkerState] = {}
         self._rows: RowManager
         self._routes: PromptRouter
 
@@ -115,7 +115,7 @@ class PromptDispatcher:
 
     # -- commands ----------------------------------------------------------------------------------------------------
 
-    async def send(self, command: SendPrompt, *, wait: bool = True, first: bool = False) -> PromptOutcome:
+    async def send_prompt(self, command: SendPrompt, *, wait: bool = True, first: bool = False) -> SendPromptResult:
         """Queue a prompt for an agent and, with `wait`, wait briefly for its delivery.
 
         With `first`, it goes ahead of the other prompts and is delivered even if the queue is paused.
@@ -142,7 +142,7 @@ class PromptDispatcher:
         if not await wait_for_event(self._running, START_SECS):
             raise RefusedError("the queues are not available; sot-tui doctor says why")
 
-    async def _enqueue_prompt(self, command: SendPrompt, *, wait: bool, first: bool) -> PromptOutcome:
+    async def _enqueue_prompt(self, command: SendPrompt, *, wait: bool, first: bool) -> SendPromptResult:
         """Queue a prompt and, with `wait`, wait briefly for its delivery. Raises RefusedError if it is refused."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
@@ -151,7 +151,7 @@ class PromptDispatcher:
         if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
         await self._discard_replaced_agent_queue(key, owner)
-        runner, before = self._get_or_create_runner(key), self._queues.queues.get(key, StoredQueue())
+        runner, before = self._get_or_create_queue_runner(key), self._queues.queues.get(key, StoredPromptQueue())
         skips_pause = first or (bool(before.paused) and not await self._is_agent_busy(runner))
         prompt = StoredPrompt(
             command.id or os.urandom(16).hex(), text, self._clock.now(), "", skips_pause, command.first_task
@@ -159,16 +159,16 @@ class PromptDispatcher:
         if wait:
             runner.worker.refusals[prompt.id] = ""
         try:
-            await self._queues.add(key, prompt, name, owner)
+            await self._queues.add_prompt(key, prompt, name, owner)
             self._start_and_wake_workers()
             if wait:
-                await self._await_delivery(key, runner, prompt.id)
+                await self._wait_until_prompt_sent_or_blocked(key, runner, prompt.id)
         finally:
             refusal = runner.worker.refusals.pop(prompt.id, "")
         if refusal:
             raise RefusedError(refusal)
         delivered = self._queues.was_delivered(prompt.id)
-        return PromptOutcome(True, self._format_send_result(key, name, delivered=delivered), prompt.id, delivered)
+        return SendPromptResult(True, self._format_send_result(key, name, delivered=delivered), prompt.id, delivered)
 
     async def _save_as_draft(self, text: str, name: str, reason: str, prompt_id: str, conversation: str) -> str:
         """Save a prompt as a draft, for `conversation` if given. Return an error message, or "" on success."""
@@ -176,12 +176,12 @@ class PromptDispatcher:
         draft = SavedDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", reason, left=recipients)
         return await self._core.run_in_thread("desk", lambda: self._drafts.save_draft(draft))
 
-    async def _is_agent_busy(self, runner: _QueueRunner) -> bool:
+    async def _is_agent_busy(self, runner: _QueueWorkerState) -> bool:
         runner.wake.set()
         await wait_for_event(runner.stepped, REPLY_SECS)
         return runner.worker.readiness.busy
 
-    async def _await_delivery(self, key: str, runner: _QueueRunner, prompt_id: str) -> None:
+    async def _wait_until_prompt_sent_or_blocked(self, key: str, runner: _QueueWorkerState, prompt_id: str) -> None:
         deadline = self._clock.monotonic() + REPLY_SECS
         runner.wake.set()
         while await wait_for_event(runner.stepped, deadline - self._clock.monotonic()):
@@ -199,7 +199,7 @@ class PromptDispatcher:
         reason = queue.waiting or (queue.paused and f"paused: {queue.paused}")
         return f"Queued for {name} ({count} waiting{f'; {reason}' if reason else ''})"
 
-    async def pause(self, to: str, *, paused: bool) -> CommandOutcome:
+    async def set_queue_paused(self, to: str, *, paused: bool) -> CommandOutcome:
         """Pause or resume an agent's prompt queue. Call this inside `open_queues_for_editing`. Raises RefusedError."""
         agent, key = await self._find_agent_and_queue(to)
         name = labels.display_name(self._core.fleet, agent)
@@ -208,14 +208,14 @@ class PromptDispatcher:
         if not paused and rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             raise RefusedError(f"{name} has ended; run it again first")
 
-        def set_queue_paused(queue: StoredQueue) -> StoredQueue:
+        def set_queue_paused(queue: StoredPromptQueue) -> StoredPromptQueue:
             if not paused:
                 return queue._replace(hold="", paused="", acknowledged=None)
             waiting = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
             return queue._replace(prompts=waiting, hold=BY_USER, paused="you paused it")
 
         await self._queues.update_queue(key, set_queue_paused)
-        self._get_or_create_runner(key).wake.set()
+        self._get_or_create_queue_runner(key).wake.set()
         return CommandOutcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 
     async def _find_agent_and_queue(self, to: str) -> tuple[Agent, str]:
@@ -234,10 +234,12 @@ class PromptDispatcher:
 
     # -- workers -----------------------------------------------------------------------------------------------------
 
-    def _get_or_create_runner(self, key: str) -> _QueueRunner:
+    def _get_or_create_queue_runner(self, key: str) -> _QueueWorkerState:
         if key not in self._runners:
-            delivered = partial(self._forget_turn, key.removeprefix(rules.terminal_list_key("")))
-            self._runners[key] = _QueueRunner(PromptQueueWorker(self._core, self._queues, self._routes, key, delivered))
+            delivered = partial(self._forget_turn, key.removeprefix(rules.make_agent_key_for_terminal("")))
+            self._runners[key] = _QueueWorkerState(
+                PromptQueueWorker(self._core, self._queues, self._routes, key, delivered)
+            )
         return self._runners[key]
 
     def _start_and_wake_workers(self) -> None:
@@ -253,13 +255,18 @@ class PromptDispatcher:
                 key: runner for key, runner in self._runners.items() if key in agents or key in self._queues.queues
             }
         for key, queue in self._queues.queues.items():
-            runner, agent = self._get_or_create_runner(key), agents.get(key)
+            runner, agent = self._get_or_create_queue_runner(key), agents.get(key)
             session = agent and rules.find_session(fleet, agent)
-            plugin = self.plugins.route_for_pid(session.pid) if session else None
-            evidence = (queue, agent and rules.collect_state_inputs(fleet, agent), session, plugin and plugin.state)
+            plugin = self.plugins.get_route_for_pid(session.pid) if session else None
+            evidence = (
+                queue,
+                agent and rules.collect_agent_state_inputs(fleet, agent),
+                session,
+                plugin and plugin.state,
+            )
             runner.agent = agent
             if agent:
-                runner.conversation = rules.get_external_conversation_key(fleet, agent)
+                runner.conversation = rules.get_key_for_external_session(fleet, agent)
             if evidence != runner.evidence:
                 runner.evidence = evidence
                 runner.wake.set()
@@ -269,17 +276,17 @@ class PromptDispatcher:
                 runner.task = asyncio.create_task(self._run_worker(key, runner), name="sot-prompts")
                 runner.task.add_done_callback(lambda _: self._changed.set())
 
-    async def _run_worker(self, key: str, runner: _QueueRunner) -> None:
+    async def _run_worker(self, key: str, runner: _QueueWorkerState) -> None:
         last_seen = self._clock.monotonic()
         while key in self._queues.queues:
             runner.wake.clear()
             stepped, runner.stepped, pause = runner.stepped, asyncio.Event(), RETRY_SECS
             try:
-                if runner.agent and self._rows.has_started:
+                if runner.agent and self._rows.has_finished_startup_checks:
                     last_seen = self._clock.monotonic()
                     await self._discard_replaced_agent_queue(key, await self._read_agent_instance_id(runner.agent))
                     pause = await runner.worker.deliver_next_if_ready(runner.agent)
-                elif self._rows.has_started and (
+                elif self._rows.has_finished_startup_checks and (
                     self._is_terminal_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS
                 ):
                     await self._convert_queue_to_drafts(key, runner.conversation)
@@ -296,8 +303,8 @@ class PromptDispatcher:
 
     def _is_terminal_removed(self, key: str) -> bool:
         return (
-            key.startswith(rules.terminal_list_key(""))
-            and self._rows.find(key.removeprefix(rules.terminal_list_key(""))) is None
+            key.startswith(rules.make_agent_key_for_terminal(""))
+            and self._rows.find_terminal(key.removeprefix(rules.make_agent_key_for_terminal(""))) is None
         )
 
     async def _read_agent_instance_id(self, agent: Agent) -> str:
@@ -307,15 +314,15 @@ class PromptDispatcher:
         """
         row_view, session = rules.find_terminal(self._core.fleet, agent), rules.find_session(self._core.fleet, agent)
         if row_view and row_view.is_agent:
-            row = self._rows.find(row_view.id)
+            row = self._rows.find_terminal(row_view.id)
             return f"created {row.created}" if row else ""
         if session is None or not session.pid or (row_view is None and session.door in {BY_SERVER, BY_QUEUE}):
             return ""  # a thread id is already unique
-        start = await self._work(lambda: self._core.home.procs.start_time(session.pid))
+        start = await self._work(lambda: self._core.home.procs.read_process_start_time(session.pid))
         return f"{session.pid} {start}" if start else ""
 
     async def _discard_replaced_agent_queue(self, key: str, owner: str) -> None:
-        if owner and self._queues.queues.get(key, StoredQueue()).owner not in {"", owner}:
+        if owner and self._queues.queues.get(key, StoredPromptQueue()).owner not in {"", owner}:
             await self._convert_queue_to_drafts(key)
 
     async def _convert_queue_to_drafts(self, key: str, conversation: str = "") -> None:
@@ -329,10 +336,11 @@ class PromptDispatcher:
                 raise RefusedError(error)
         saved = {prompt.id for prompt in queue.prompts}
         await self._queues.update_queue(
-            key, lambda current: StoredQueue(tuple(queued for queued in current.prompts if queued.id not in saved))
+            key,
+            lambda current: StoredPromptQueue(tuple(queued for queued in current.prompts if queued.id not in saved)),
         )
         count = "queued prompt is now a draft" if len(saved) == 1 else f"{len(saved)} queued prompts are now drafts"
-        self._core.apply_event(LogEvent(EventTopic.NOTICE, f"{queue.name} is gone. Its {count}"))
+        self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{queue.name} is gone. Its {count}"))
 
 
 def validate_prompt_text(text: str) -> str:

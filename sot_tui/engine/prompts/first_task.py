@@ -15,13 +15,13 @@ from sot_tui.engine.client import (
     CommandOutcome,
     DeleteDraft,
     EventTopic,
-    PromptOutcome,
     SavedDraft,
     SaveDraft,
     SendMessage,
     SendPrompt,
+    SendPromptResult,
 )
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.fleet import prompts, state as rules
 
 if TYPE_CHECKING:
@@ -51,26 +51,26 @@ class FirstTaskSender:
         for task in self._waiting.values():
             task.cancel()
 
-    async def send_task(self, command: SendPrompt) -> PromptOutcome:
+    async def send_task(self, command: SendPrompt) -> SendPromptResult:
         """Queue a new agent's first task as a prompt.
 
         If that fails, save it as a draft. An agent that cannot take prompts gets it as mail once it has registered an
         address.
         """
         prompt = replace(command, id=command.id or os.urandom(16).hex())
-        outcome = await self._dispatcher.send(prompt, wait=False)
+        outcome = await self._dispatcher.send_prompt(prompt, wait=False)
         if outcome.good:
-            return PromptOutcome(good=True, sentence=outcome.sentence, id=prompt.id)
-        row = self._core.fleet.rows.get(command.to.removeprefix(rules.terminal_list_key("")))
+            return SendPromptResult(good=True, sentence=outcome.sentence, id=prompt.id)
+        row = self._core.fleet.rows.get(command.to.removeprefix(rules.make_agent_key_for_terminal("")))
         draft = SavedDraft(UNSENT_PROMPT + prompt.id, "", prompt.text, "First task", outcome.sentence)
         draft_outcome = await self._do(SaveDraft(draft))
-        if row is None or not row.is_agent or self._accepts_prompts(prompt.to):
+        if row is None or not row.is_agent or self._can_agent_accept_prompts(prompt.to):
             return self._report_failure(outcome.sentence, draft_outcome)
         if prompt.id not in self._waiting:
             self._waiting[prompt.id] = asyncio.create_task(
                 self._send_once_agent_registers(row.id, prompt, draft.slot, draft_outcome)
             )
-        return PromptOutcome(
+        return SendPromptResult(
             good=True, sentence="It cannot be prompted, so the task is sent as a message", id=prompt.id
         )
 
@@ -79,9 +79,9 @@ class FirstTaskSender:
     ) -> None:
         clock = self._core.home.clock
         began, handle = clock.monotonic(), ""
-        while not self._accepts_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:
+        while not self._can_agent_accept_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:
             if waited > SESSION_SECS and (
-                handle := rules.find_live_address_in_terminal(self._core.fleet, row, clock.now())
+                handle := rules.find_address_of_agent_in_terminal(self._core.fleet, row, clock.now())
             ):
                 break
             await asyncio.sleep(POLL_SECS)
@@ -91,11 +91,11 @@ class FirstTaskSender:
         else:
             self._report_failure(outcome.sentence, draft_outcome)
 
-    def _accepts_prompts(self, key: str) -> bool:
+    def _can_agent_accept_prompts(self, key: str) -> bool:
         agent = rules.find_agent(self._core.fleet, key)
         return agent is not None and prompts.accepts_prompts(self._core.fleet, agent)
 
-    def _report_failure(self, reason: str, draft_outcome: CommandOutcome) -> PromptOutcome:
+    def _report_failure(self, reason: str, draft_outcome: CommandOutcome) -> SendPromptResult:
         message = f"{reason}. {'The task is kept as a draft' if draft_outcome.good else draft_outcome.sentence}"
-        self._core.apply_event(LogEvent(EventTopic.NOTICE, message, good=False))
-        return PromptOutcome(good=False, sentence=message)
+        self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, message, good=False))
+        return SendPromptResult(good=False, sentence=message)

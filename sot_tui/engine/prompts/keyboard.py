@@ -19,7 +19,7 @@ from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
 from sot_tui.engine.rows.emulation import extract_input_modes
 from sot_tui.engine.rows.row import TerminalRequestRefused
-from sot_tui.engine.rows.terminal_values import InputModes
+from sot_tui.engine.rows.terminal_values import TerminalInputModes
 from sot_tui.wake import dialog, input_box, pastes
 from sot_tui.wake.policy import USER_TYPING_SECS
 
@@ -95,7 +95,7 @@ async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str) -> D
 async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
     """Press Esc once if the screen shows the usage limit dialog, and wait until it has closed."""
     pressed = False
-    async for snapshot in _poll_screens(rows, row_id, STALLED_SECS):
+    async for snapshot in _poll_screen_snapshots(rows, row_id, STALLED_SECS):
         shown_dialog = dialog.detect_dialog(snapshot.screen)
         if shown_dialog is None or shown_dialog.kind is not dialog.DialogKind.LIMIT:
             return
@@ -110,7 +110,7 @@ async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> 
     """
     if style := input_boxes.get_input_box_style(agent):
         return style
-    async for snapshot in _poll_screens(rows, row_id, START_SECS, START_SECS):
+    async for snapshot in _poll_screen_snapshots(rows, row_id, START_SECS, START_SECS):
         if style := input_boxes.get_input_box_style(agent, snapshot.signs.program):
             return style
     raise _TypingAborted(DeliveryStatus.FAILED, UNKNOWN_BOX)
@@ -138,14 +138,14 @@ def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: str) -> str:
 
 
 def _get_state_reported_by_agent(snapshot: TerminalSnapshot, agent: str) -> str:
-    return terminal_status.derive_report_from_terminal_status(snapshot.signs, catalog.get_agent_definition(agent)).state
+    return terminal_status.terminal_status_to_status_report(snapshot.signs, catalog.get_agent_definition(agent)).state
 
 
 def _is_user_typing(snapshot: TerminalSnapshot) -> bool:
     return snapshot.person_s is not None and snapshot.person_s < USER_TYPING_SECS
 
 
-async def _poll_screens(
+async def _poll_screen_snapshots(
     rows: RowManager, row_id: str, stalled_secs: float, secs: float = MAX_WAIT_SECS
 ) -> AsyncIterator[TerminalSnapshot]:
     """Poll an agent's terminal, and yield each screen snapshot that has no pending input or output.
@@ -203,10 +203,10 @@ class _TypingAttempt:
     async def _paste_into_empty_box(self, data: bytes) -> None:
         is_long = len(data) > QUEUE_LIMIT
         now = asyncio.get_running_loop().time
-        began, client, longest = now(), self._rows.capsule_client(self._row_id), START_SECS + READY_SECS
+        began, client, longest = now(), self._rows.get_capsule_client(self._row_id), START_SECS + READY_SECS
         if client is None:
             raise _TypingAborted(DeliveryStatus.NOT_NOW, NOT_RUNNING)
-        async for snapshot in _poll_screens(self._rows, self._row_id, longest, longest):
+        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, longest, longest):
             if reason := _find_reason_not_to_type(snapshot, self._agent):
                 raise _TypingAborted(DeliveryStatus.NOT_NOW, reason)
             if now() - began < (SETTLE_SECS if client in _started or snapshot.signs.report.state else START_SECS):
@@ -230,7 +230,9 @@ class _TypingAttempt:
         try:
             if await client.paste("".join(pastes.split_into_pastes(self._text, self._style))):
                 raise _TypingAborted(DeliveryStatus.FAILED, "it did not read the whole prompt: check its input box")
-            self._inputs = (await client.snapshot()).inputs  # the capsule counts a streamed paste as user input
+            self._inputs = (
+                await client.fetch_screen_snapshot()
+            ).inputs  # the capsule counts a streamed paste as user input
         except CapsuleUnreachable as error:
             raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box") from error
 
@@ -249,12 +251,14 @@ class _TypingAttempt:
             raise _TypingAborted(DeliveryStatus.FAILED, f"its menu offers {choice} instead; {_LEFT_IN_BOX}")
         listed = await self._write_when_screen_matches(
             _ENTER,
-            lambda snapshot: self._input_box_has_prompt(snapshot) and self._current_menu_choice(snapshot) == choice,
+            lambda snapshot: (
+                self._input_box_has_prompt(snapshot) and self._read_selected_menu_entry(snapshot) == choice
+            ),
         )
         if not choice:
             return
         # For a command that takes arguments, Enter only completes the name and adds a space.
-        async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):
+        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
             if not self._input_box_has_prompt(snapshot):
                 return
             if snapshot.screen.cursor_x > listed.screen.cursor_x:
@@ -262,7 +266,9 @@ class _TypingAttempt:
                     raise _TypingAborted(DeliveryStatus.FAILED, f"the command needs an argument; {_LEFT_IN_BOX}")
                 await self._write_when_screen_matches(
                     _ENTER,
-                    lambda snapshot: self._input_box_has_prompt(snapshot) and not self._current_menu_choice(snapshot),
+                    lambda snapshot: (
+                        self._input_box_has_prompt(snapshot) and not self._read_selected_menu_entry(snapshot)
+                    ),
                 )
                 return
 
@@ -272,12 +278,12 @@ class _TypingAttempt:
         On timeout, return whichever entry is highlighted.
         """
         choice = ""
-        async for snapshot in _poll_screens(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
-            if (choice := self._current_menu_choice(snapshot)) in names:
+        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
+            if (choice := self._read_selected_menu_entry(snapshot)) in names:
                 break
         return choice
 
-    def _current_menu_choice(self, snapshot: TerminalSnapshot) -> str:
+    def _read_selected_menu_entry(self, snapshot: TerminalSnapshot) -> str:
         return input_box.read_selected_menu_entry(snapshot.screen, self._style, self._before)
 
     def _input_box_has_prompt(self, snapshot: TerminalSnapshot) -> bool:
@@ -292,7 +298,7 @@ class _TypingAttempt:
         """
         now = asyncio.get_running_loop().time
         since = None
-        async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):
+        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
             if snapshot.inputs != self._inputs:  # the user may even have submitted the prompt
                 raise _TypingAborted(DeliveryStatus.UNKNOWN, "you typed in its terminal while the prompt was pasted")
             if snapshot.signs.at_prompt:
@@ -310,7 +316,7 @@ class _TypingAttempt:
         raise _TypingAborted(DeliveryStatus.FAILED, _LEFT_IN_BOX)
 
     async def _wait_until_submitted(self) -> None:
-        async for snapshot in _poll_screens(self._rows, self._row_id, STALLED_SECS):
+        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
             if _get_state_reported_by_agent(snapshot, self._agent) in {WORKING, BLOCKED}:
                 return
             if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
@@ -325,4 +331,4 @@ class _TypingAttempt:
 
 
 def _encode_bracketed_paste(text: str) -> bytes:
-    return keys.encode_paste(text, InputModes(bracketed_paste=True))
+    return keys.encode_paste(text, TerminalInputModes(bracketed_paste=True))

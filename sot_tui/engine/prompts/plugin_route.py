@@ -72,13 +72,13 @@ class PluginRoute:
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Send a prompt or slash command to Claude Code's plugin, and wait for the result of the delivery."""
-        return await self._send_and_await_result({"type": "prompt", "id": prompt.id, "text": prompt.text})
+        return await self._send_to_plugin_and_await_result({"type": "prompt", "id": prompt.id, "text": prompt.text})
 
     async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult:
         """Ask the plugin for the result of an earlier delivery attempt."""
-        return await self._send_and_await_result({"type": "result", "id": prompt.id})
+        return await self._send_to_plugin_and_await_result({"type": "result", "id": prompt.id})
 
-    async def _send_and_await_result(self, message: dict[str, str]) -> DeliveryResult:
+    async def _send_to_plugin_and_await_result(self, message: dict[str, str]) -> DeliveryResult:
         result = self._results[message["id"]] = asyncio.get_running_loop().create_future()
         try:
             self._writer.write(json.dumps(message).encode() + b"\n")
@@ -101,7 +101,7 @@ class PluginRoute:
                         status = _STATUSES.get(get_nested_text(message, "result"), DeliveryStatus.UNKNOWN)
                         self._set_delivery_result(
                             get_nested_text(message, "id"),
-                            DeliveryResult(status, _clean_plugin_error(get_nested_text(message, "reason"))),
+                            DeliveryResult(status, _strip_plugin_error_prefix(get_nested_text(message, "reason"))),
                         )
         finally:
             self.state = {}
@@ -115,24 +115,26 @@ class PluginRoute:
             result.set_result(delivery)
 
 
-def _clean_plugin_error(message: str) -> str:
+def _strip_plugin_error_prefix(message: str) -> str:
     """Shorten a plugin's error message to one line, without its `$.command.run: ` prefix."""
     return " ".join(message.split()).rpartition("$.command.run: ")[2][:200]
 
 
-class PluginConnections:
+class ClaudePluginConnections:
     """The plugin connections of Claude Code sessions, by the session's pid."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
         self._routes: dict[int, PluginRoute] = {}
 
-    def route_for_pid(self, pid: int) -> PluginRoute | None:
+    def get_route_for_pid(self, pid: int) -> PluginRoute | None:
         """Return the plugin connection of a Claude Code process, or None until the plugin has reported its state."""
         plugin = self._routes.get(pid)
         return plugin if plugin and plugin.state else None
 
-    async def serve(self, parent: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def serve_plugin_connection(
+        self, parent: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         """Serve a plugin connection until it ends. Only the first connection of each process is accepted."""
         if not parent or parent in self._routes:
             return

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.fleet import queue_file
-from sot_tui.fleet.queue_file import QueueFileContents, StoredPrompt, StoredQueue
+from sot_tui.fleet.queue_file import QueueFileContents, StoredPrompt, StoredPromptQueue
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -38,7 +38,7 @@ class PromptQueueStore:
         self._notes: dict[str, tuple[str, str, bool]] = {}
 
     @property
-    def queues(self) -> Mapping[str, StoredQueue]:
+    def queues(self) -> Mapping[str, StoredPromptQueue]:
         """The prompt queues that hold at least one prompt, by queue key."""
         return self._stored.queues
 
@@ -55,7 +55,9 @@ class PromptQueueStore:
             backup_path = f"{path}.damaged-{int(home.clock.now())}"
             await self._core.run_in_thread("prompts", partial(home.disk.rename, path, backup_path))
             self._core.apply_event(
-                LogEvent(EventTopic.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False)
+                LogOnlyEvent(
+                    EventTopic.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False
+                )
             )
         self._publish_queues()
 
@@ -63,7 +65,7 @@ class PromptQueueStore:
         """Return whether a prompt is among the most recently delivered ones."""
         return prompt_id in self._stored.delivered
 
-    def find_queue_key(self, prompt_id: str) -> str:
+    def find_queue_key_for_prompt(self, prompt_id: str) -> str:
         """Return the key of the queue that holds a prompt, or an empty string."""
         return next(
             (key for key, queue in self.queues.items() if any(queued.id == prompt_id for queued in queue.prompts)), ""
@@ -75,10 +77,12 @@ class PromptQueueStore:
             self._notes[key] = (waiting, handle, stuck)
             self._publish_queues()
 
-    async def update_queue(self, key: str, change: Callable[[StoredQueue], StoredQueue], delivered: str = "") -> None:
+    async def update_queue(
+        self, key: str, change: Callable[[StoredPromptQueue], StoredPromptQueue], delivered: str = ""
+    ) -> None:
         """Apply `change`, which may raise RefusedError, to a queue and save the result. An empty queue is removed."""
         async with self._changing:
-            queues = {**self.queues, key: change(self.queues.get(key, StoredQueue()))}
+            queues = {**self.queues, key: change(self.queues.get(key, StoredPromptQueue()))}
             ids = (*self._stored.delivered, delivered)[-REMEMBERED_IDS:] if delivered else self._stored.delivered
             updated = QueueFileContents({name: queue for name, queue in queues.items() if queue.prompts}, ids)
             if updated == self._stored:
@@ -92,14 +96,14 @@ class PromptQueueStore:
             self._stored = updated
             self._publish_queues()
 
-    async def add(self, key: str, prompt: StoredPrompt, name: str, owner: str) -> None:
+    async def add_prompt(self, key: str, prompt: StoredPrompt, name: str, owner: str) -> None:
         """Add a prompt to the end of a queue, unless a prompt with its id is already queued or was delivered.
 
         A prompt that may be sent while the queue is paused (`skips_pause`) goes ahead of those that may not.
         """
 
-        def insert_prompt(queue: StoredQueue) -> StoredQueue:
-            if self.find_queue_key(prompt.id) or self.was_delivered(prompt.id):
+        def insert_prompt(queue: StoredPromptQueue) -> StoredPromptQueue:
+            if self.find_queue_key_for_prompt(prompt.id) or self.was_delivered(prompt.id):
                 return queue
             size = sum(len(queued.text) for other in self.queues.values() for queued in other.prompts) + len(
                 prompt.text
@@ -119,7 +123,7 @@ class PromptQueueStore:
     async def edit_prompt(self, prompt_id: str, *, text: str = "", position: int | None = None) -> None:
         """Change a queued prompt's text or position. If neither is given, remove the prompt."""
 
-        def edit_or_move_prompt(queue: StoredQueue) -> StoredQueue:
+        def edit_or_move_prompt(queue: StoredPromptQueue) -> StoredPromptQueue:
             prompts = list(queue.prompts)
             index = next((index for index, queued in enumerate(prompts) if queued.id == prompt_id), None)
             if index is None or prompts[index].attempt:
@@ -135,7 +139,7 @@ class PromptQueueStore:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
-        await self.update_queue(self.find_queue_key(prompt_id), edit_or_move_prompt)
+        await self.update_queue(self.find_queue_key_for_prompt(prompt_id), edit_or_move_prompt)
 
     def _publish_queues(self) -> None:
         self._notes = {key: note for key, note in self._notes.items() if key in self.queues}

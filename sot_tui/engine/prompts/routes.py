@@ -14,14 +14,14 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet import prompts, state as rules
-from sot_tui.hooks.plugin import is_installed as is_plugin_installed
+from sot_tui.hooks.plugin import is_plugin_installed
 from sot_tui.wake import input_box
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.prompts.plugin_route import PluginConnections, PluginRoute
+    from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections, PluginRoute
     from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.session_watch import SessionWatcher
@@ -115,7 +115,7 @@ class PromptRouter:
         core: EngineCore,
         rows: RowManager,
         sessions: SessionWatcher,
-        plugins: PluginConnections,
+        plugins: ClaudePluginConnections,
         work: ThreadRunner,
     ) -> None:
         self._core, self._rows, self._sessions, self._plugins, self._work = core, rows, sessions, plugins, work
@@ -126,7 +126,7 @@ class PromptRouter:
         row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
         key = session.agent if session else prompts.agent_kind_in_terminal(row)
         channel = catalog.get_agent_definition(key).prompts_by
-        if plugin := session and self._plugins.route_for_pid(session.pid):
+        if plugin := session and self._plugins.get_route_for_pid(session.pid):
             return (
                 TypingRoute(self._rows, row.id, key, NO_REPORT, plugin)
                 if row and plugin.is_refusing_prompts
@@ -134,7 +134,7 @@ class PromptRouter:
             )
         if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
-        report = rules.collect_state_inputs(fleet, agent).best_status_report
+        report = rules.collect_agent_state_inputs(fleet, agent).best_status_report
         is_expected = channel == prompts.PLUGIN or (channel == prompts.SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
         if (
@@ -176,7 +176,7 @@ class PromptRouter:
         if prompt.attempt.startswith(server_route.ATTEMPT_PREFIX):
             thread = prompt.attempt.removeprefix(server_route.ATTEMPT_PREFIX)
             result = await server_route.CodexServerRoute(self._sessions, thread).recover_delivery_result(prompt)
-        elif plugin := session and self._plugins.route_for_pid(session.pid):
+        elif plugin := session and self._plugins.get_route_for_pid(session.pid):
             result, may_reconnect = (
                 await plugin.recover_delivery_result(prompt) if plugin.route_id == prompt.attempt else None,
                 False,

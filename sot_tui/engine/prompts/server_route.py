@@ -60,7 +60,7 @@ class CodexServerRoute:
         """Start a turn with the prompt."""
         try:
             started = await self._call_codex_server(
-                partial(codex_turns.start_turn, text=prompt.text, message_id=prompt.id)
+                partial(codex_turns.start_turn_if_idle, text=prompt.text, message_id=prompt.id)
             )
         except RefusedError as refused:
             return DeliveryResult(DeliveryStatus.FAILED, refused.message)

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.prompts.queues import PromptQueueStore
     from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.prompts.routes import PromptRouter
-    from sot_tui.fleet.queue_file import StoredPrompt, StoredQueue
+    from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
     from sot_tui.fleet.values import Agent
 
 TURN_END_SECS = 0.4
@@ -71,13 +71,15 @@ class PromptQueueWorker:
         if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             self.readiness = PromptReadiness(busy=True)
             if not prompt.first_task:  # a first task waits for the agent's restart
-                await self._queues.update_queue(self._key, _pause_for_ended_agent)
+                await self._queues.update_queue(self._key, _pause_queue_after_agent_ended)
             return TICK_SECS
         prompt_route = self._routes.choose_route(agent, prompt)
         was_busy, self.readiness = self.readiness.busy, await self._check_readiness(agent, prompt_route)
         if was_busy and not self.readiness.busy and queue.acknowledged is not None:
             self._not_before = max(self._not_before, self._clock.monotonic() + TURN_END_SECS)
-        await self._queues.update_queue(self._key, lambda queue: self._apply_pause_rules(queue, prompt_route.route_id))
+        await self._queues.update_queue(
+            self._key, lambda queue: self._pause_queue_if_turn_cut_short(queue, prompt_route.route_id)
+        )
         queue = self._queues.queues.get(self._key, queue)
         is_paused = queue.paused and not prompt.skips_pause
         self._publish_waiting_reason("" if is_paused else self.readiness.obstacle, agent)
@@ -114,7 +116,7 @@ class PromptQueueWorker:
         stop = _STOPS.get(verdict.state) or readiness.stop or (route.QUESTION if verdict.state is State.BLOCKED else "")
         return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
 
-    def _apply_pause_rules(self, queue: StoredQueue, route_id: str) -> StoredQueue:
+    def _pause_queue_if_turn_cut_short(self, queue: StoredPromptQueue, route_id: str) -> StoredPromptQueue:
         """Return the prompt queue, paused if the agent's last turn was cut short.
 
         A turn that had already ended when the user queued the prompt or resumed the queue does not cause a pause.
@@ -122,7 +124,7 @@ class PromptQueueWorker:
         readiness = self.readiness
         if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
             self._left_in_box = ""
-            return _pause_for_failed_delivery(
+            return _pause_queue_after_failed_delivery(
                 queue, DeliveryResult(DeliveryStatus.UNKNOWN, "a turn began while it stood in the input box")
             )
         # Each route has its own id for a turn, and the route changes when a plugin reconnects after a restart.
@@ -143,7 +145,7 @@ class PromptQueueWorker:
     async def _deliver_prompt(self, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
         begun = prompt._replace(attempt=prompt_route.route_id)
 
-        def mark_delivery_started(queue: StoredQueue) -> StoredQueue:
+        def mark_delivery_started(queue: StoredPromptQueue) -> StoredPromptQueue:
             is_next = queue.prompts[:1] == (prompt,) and (prompt.skips_pause or not queue.paused)
             return queue._replace(prompts=(begun, *queue.prompts[1:])) if is_next else queue
 
@@ -172,14 +174,14 @@ class PromptQueueWorker:
         self._recovering_since = None
         handed_back = status is DeliveryStatus.FAILED and prompt.id in self.refusals
 
-        def apply_delivery_result(queue: StoredQueue) -> StoredQueue:
+        def apply_delivery_result(queue: StoredPromptQueue) -> StoredPromptQueue:
             rest = tuple(queued for queued in queue.prompts if queued.id != prompt.id)
             if status is DeliveryStatus.DELIVERED:
                 return _update_pause_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
                 return queue._replace(prompts=rest)
             queue = queue._replace(prompts=(prompt._replace(attempt=""), *rest))
-            return queue if status is DeliveryStatus.NOT_NOW else _pause_for_failed_delivery(queue, delivery)
+            return queue if status is DeliveryStatus.NOT_NOW else _pause_queue_after_failed_delivery(queue, delivery)
 
         if status is not DeliveryStatus.NOT_NOW:
             self._left_in_box = (
@@ -199,28 +201,30 @@ class PromptQueueWorker:
         if status is DeliveryStatus.DELIVERED:
             self.readiness = replace(self.readiness, stop="")
             self._core.apply_event(
-                LogEvent(EventTopic.ROW, f"from the queue: sent {name} a prompt of {len(prompt.text):,} characters")
+                LogOnlyEvent(EventTopic.ROW, f"from the queue: sent {name} a prompt of {len(prompt.text):,} characters")
             )
         elif status is not DeliveryStatus.NOT_NOW and not handed_back:
             self._core.apply_event(
-                LogEvent(
+                LogOnlyEvent(
                     EventTopic.NOTICE, f"{name}: {_describe_failed_delivery(delivery)}. It stays queued", good=False
                 )
             )
 
 
-def _update_pause_after_delivery(queue: StoredQueue, prompt: StoredPrompt, stopped_turn: str) -> StoredQueue:
+def _update_pause_after_delivery(
+    queue: StoredPromptQueue, prompt: StoredPrompt, stopped_turn: str
+) -> StoredPromptQueue:
     # A slash command may begin no turn, and then the old stop is still the last one.
     queue = queue._replace(acknowledged=stopped_turn if prompt.text.startswith("/") else "")
     return queue._replace(hold="", paused="") if queue.hold in {"", AGENT_ENDED} else queue
 
 
-def _pause_for_ended_agent(queue: StoredQueue) -> StoredQueue:
+def _pause_queue_after_agent_ended(queue: StoredPromptQueue) -> StoredPromptQueue:
     prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
     return queue if queue.hold else queue._replace(prompts=prompts, hold=AGENT_ENDED, paused="the agent was ended")
 
 
-def _pause_for_failed_delivery(queue: StoredQueue, delivery: DeliveryResult) -> StoredQueue:
+def _pause_queue_after_failed_delivery(queue: StoredPromptQueue, delivery: DeliveryResult) -> StoredPromptQueue:
     prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
     return queue._replace(prompts=prompts, hold=UNDELIVERED, paused=_describe_failed_delivery(delivery))
 

@@ -11,15 +11,15 @@ from sot_tui.engine.client import (
     CancelPullRequestJob,
     CommandOutcome,
     EventTopic,
-    MarkFeedbackHandled,
-    PlanPullRequest,
-    PullRequestJob,
+    MarkPullRequestFeedbackHandled,
+    PlanNextPullRequestStep,
+    PullRequestJobProgress,
     ReadPullRequestFeedback,
-    RunPullRequestStep,
+    RunPlannedPullRequestStep,
     WaitForPullRequestJob,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.fleet_events import LogEvent
+from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.fleet import state as rules
 from sot_tui.github.cache import PullRequestCache
 
@@ -38,12 +38,14 @@ def _find_agent_folder(context: CommandContext, key: str) -> str:
     return rules.get_agent_work_folder(context.core.fleet, _find_local_agent(context, key))
 
 
-async def _publish_pull_request_statuses(context: CommandContext, _: PullRequestJob | None = None) -> None:
+async def _publish_pull_request_statuses(context: CommandContext, _: PullRequestJobProgress | None = None) -> None:
     await context.running.pull_requests.publish_cached_statuses()
 
 
-@command_handler(PlanPullRequest, rescan=False)
-async def _plan_pull_request(context: CommandContext, command: PlanPullRequest) -> PullRequestJob:
+@command_handler(PlanNextPullRequestStep, rescan=False)
+async def _start_pull_request_preview_job(
+    context: CommandContext, command: PlanNextPullRequestStep
+) -> PullRequestJobProgress:
     agent = _find_local_agent(context, command.agent)
     session = rules.find_session(context.core.fleet, agent)
     request = {
@@ -56,13 +58,13 @@ async def _plan_pull_request(context: CommandContext, command: PlanPullRequest) 
     return context.pull_request_jobs.start(command.asker, request, partial(_publish_pull_request_statuses, context))
 
 
-@command_handler(RunPullRequestStep, rescan=False)
-async def _run_pull_request_step(context: CommandContext, command: RunPullRequestStep) -> PullRequestJob:
+@command_handler(RunPlannedPullRequestStep, rescan=False)
+async def _run_pull_request_step(context: CommandContext, command: RunPlannedPullRequestStep) -> PullRequestJobProgress:
     folder = _find_agent_folder(context, command.agent)
 
-    async def log_result(job: PullRequestJob) -> None:
+    async def log_result(job: PullRequestJobProgress) -> None:
         line = f"{event_log.describe_command_origin(context.origin)}: {folder}: {job.sentence}"
-        context.core.apply_event(LogEvent(EventTopic.MERGE, line, job.good))
+        context.core.apply_event(LogOnlyEvent(EventTopic.MERGE, line, job.good))
         await _publish_pull_request_statuses(context)
 
     request = {"task": "run", "home": context.home.path, "folder": folder, "command": command}
@@ -70,13 +72,15 @@ async def _run_pull_request_step(context: CommandContext, command: RunPullReques
 
 
 @command_handler(ReadPullRequestFeedback, rescan=False)
-async def _read_pull_request_feedback(context: CommandContext, command: ReadPullRequestFeedback) -> PullRequestJob:
+async def _read_pull_request_feedback(
+    context: CommandContext, command: ReadPullRequestFeedback
+) -> PullRequestJobProgress:
     request = {"task": "feedback", "home": context.home.path, "folder": _find_agent_folder(context, command.agent)}
     return context.pull_request_jobs.start(command.asker, request, partial(_publish_pull_request_statuses, context))
 
 
 @command_handler(WaitForPullRequestJob, rescan=False)
-async def _wait_for_pull_request_job(context: CommandContext, command: WaitForPullRequestJob) -> PullRequestJob:
+async def _wait_for_pull_request_job(context: CommandContext, command: WaitForPullRequestJob) -> PullRequestJobProgress:
     return await context.pull_request_jobs.wait_for_change(command.id)
 
 
@@ -86,8 +90,8 @@ async def _cancel_pull_request_job(context: CommandContext, command: CancelPullR
     return CommandOutcome(good=True)
 
 
-@command_handler(MarkFeedbackHandled, rescan=False)
-async def _mark_feedback_handled(context: CommandContext, command: MarkFeedbackHandled) -> CommandOutcome:
+@command_handler(MarkPullRequestFeedbackHandled, rescan=False)
+async def _mark_feedback_handled(context: CommandContext, command: MarkPullRequestFeedbackHandled) -> CommandOutcome:
     cache, folder = PullRequestCache(context.home, context.environ), _find_agent_folder(context, command.agent)
     try:
         await context.in_thread(partial(cache.mark_feedback_handled, folder, command.feedback_ids))

@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.client import EndRow, PullRequestJob
+from sot_tui.engine.client import PullRequestJobProgress, StopAgentTerminal
 from sot_tui.engine.merges.worker_process import run_worker
 from sot_tui.engine.ops.json_values import decode_value
 from sot_tui.engine.service_supervisor import wait_for_event
@@ -30,14 +30,17 @@ _KEPT_RESULTS = 20
 _OUTPUT_LINES = 100
 
 
-class PullRequestJobs:
+class PullRequestJobRunner:
     """Tracks the running pull request jobs, and keeps the results of the last few finished ones."""
 
     def __init__(
-        self, merges: MergeQueue, run_command: Callable[[EndRow], Awaitable[CommandOutcome]], in_thread: ThreadRunner
+        self,
+        merges: MergeQueue,
+        run_command: Callable[[StopAgentTerminal], Awaitable[CommandOutcome]],
+        in_thread: ThreadRunner,
     ) -> None:
         self._merges, self._run_command, self._in_thread = merges, run_command, in_thread
-        self._jobs: dict[str, PullRequestJob] = {}
+        self._jobs: dict[str, PullRequestJobProgress] = {}
         self._changed: dict[str, asyncio.Event] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._cancelled: set[str] = set()
@@ -48,9 +51,9 @@ class PullRequestJobs:
         self,
         asker: int,
         request: Mapping[str, object],
-        on_done: Callable[[PullRequestJob], Awaitable[None]],
+        on_done: Callable[[PullRequestJobProgress], Awaitable[None]],
         exclusive_folder: str = "",
-    ) -> PullRequestJob:
+    ) -> PullRequestJobProgress:
         """Start a pull request job in the background. `asker` is the pid of the dashboard that requested it.
 
         Raises RefusedError if another job is changing `exclusive_folder`.
@@ -59,14 +62,14 @@ class PullRequestJobs:
             raise RefusedError("Another dashboard is working on that pull request")
         for finished in [key for key in self._jobs if key not in self._tasks][:-_KEPT_RESULTS]:
             del self._jobs[finished], self._changed[finished]
-        job = PullRequestJob(os.urandom(8).hex())
+        job = PullRequestJobProgress(os.urandom(8).hex())
         self._jobs[job.id], self._changed[job.id] = job, asyncio.Event()
         self._tasks[job.id] = asyncio.create_task(self._run_job(job.id, asker, request, on_done))
         if exclusive_folder:
             self._busy_folders[exclusive_folder] = job.id
         return job
 
-    async def wait_for_change(self, job_id: str) -> PullRequestJob:
+    async def wait_for_change(self, job_id: str) -> PullRequestJobProgress:
         """Return a job once it has changed or is done, or after `WAIT_SECS`. Raises RefusedError if it is unknown."""
         if job_id in self._tasks:
             await wait_for_event(changed := self._changed[job_id], WAIT_SECS)
@@ -85,7 +88,7 @@ class PullRequestJobs:
         for task in self._tasks.values():
             task.cancel()
 
-    def _publish_job_update(self, job: PullRequestJob) -> None:
+    def _publish_job_update(self, job: PullRequestJobProgress) -> None:
         if job != self._jobs[job.id]:
             self._jobs[job.id] = job
             self._changed[job.id].set()
@@ -102,24 +105,24 @@ class PullRequestJobs:
         job_id: str,
         asker: int,
         request: Mapping[str, object],
-        on_done: Callable[[PullRequestJob], Awaitable[None]],
+        on_done: Callable[[PullRequestJobProgress], Awaitable[None]],
     ) -> None:
         async def stop_and_remove_agent(row: str) -> None:
-            if not (outcome := await self._run_command(EndRow(row, remove=True))).good:
+            if not (outcome := await self._run_command(StopAgentTerminal(row, remove=True))).good:
                 raise RefusedError(outcome.sentence)
 
         handlers: dict[str, Callable[[Any], Awaitable[object]]] = {
             "progress": partial(self._record_progress, job_id),
-            "occupants": self._merges.list_folder_occupants,
+            "occupants": self._merges.list_agents_with_folders,
             "end": stop_and_remove_agent,
         }
-        result = PullRequestJob.failure("That did not work, because of an error in sot-tui")
+        result = PullRequestJobProgress.failure("That did not work, because of an error in sot-tui")
         try:
             environ = await self._merges.resolve_caller_environment(asker)
             data = await run_worker(self._in_thread, environ, request, handlers, "sot_tui.engine.pulls.worker")
-            result = decode_value(PullRequestJob, data, lenient=True)
+            result = decode_value(PullRequestJobProgress, data, lenient=True)
         except RefusedError as error:
-            result = PullRequestJob.failure(error.message)
+            result = PullRequestJobProgress.failure(error.message)
         finally:
             try:
                 await on_done(result)

@@ -20,7 +20,7 @@ from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import EngineRole
-from sot_tui.github.cache import CacheContents, CachedRepository
+from sot_tui.github.cache import CachedRepositoryPullRequests, PullRequestCacheContents
 from sot_tui.github.values import CLOSED
 from sot_tui.work import gh
 from sot_tui.work.pulls import matching, tracking
@@ -47,7 +47,7 @@ class PullRequestPoller:
         self._tracker = tracking.PullRequestTracker(core.home, core.environ)
         self._pool = GrowingThreadPool("pulls", _THREADS)
         self._wake, self._publishing = asyncio.Event(), asyncio.Lock()
-        self._contents = CacheContents({}, {})
+        self._contents = PullRequestCacheContents({}, {})
         self._file_version: object = None
         self._has_gh = False
         self._to_examine: dict[str, Checkout] = {}
@@ -59,18 +59,18 @@ class PullRequestPoller:
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Follow pull requests until cancelled."""
-        stop_listening = self._git_status.subscribe_to_snapshots(self._queue_folder_for_matching)
+        stop_listening = self._git_status.subscribe_to_snapshots(self._queue_pull_request_lookup)
         try:
             async with asyncio.TaskGroup() as group:
                 request: asyncio.Task[None] | None = None
                 while True:
                     self._wake.clear()
                     if not self._has_gh and (self._to_examine or self._core.fleet.pull_requests):
-                        self._has_gh = await self._pool.run(gh.is_installed)
+                        self._has_gh = await self._pool.run(gh.is_gh_installed)
                     await self._match_folders_to_pull_requests()
                     await self.publish_cached_statuses()
                     if (request is None or request.done()) and (git_dir := self._find_clone_due_for_poll()):
-                        request = group.create_task(self._poll_clone(git_dir))
+                        request = group.create_task(self._poll_pull_requests_of_clone(git_dir))
                     mark_healthy()
                     await wait_for_next_poll(CHECK_SECS, self._wake)
         finally:
@@ -81,11 +81,11 @@ class PullRequestPoller:
         """Read the pull request cache if its file has changed, and publish its contents to the dashboards."""
         cache = self._tracker.cache
         async with self._publishing:
-            if (version := await self._pool.run(cache.file_version)) != self._file_version:
+            if (version := await self._pool.run(cache.read_file_change_token)) != self._file_version:
                 self._contents, self._file_version = await self._pool.run(cache.read), version
-                self._core.update_fleet(pull_requests=self._contents.status_by_folder())
+                self._core.update_fleet(pull_requests=self._contents.get_pull_request_status_by_folder())
 
-    def _queue_folder_for_matching(self, folder: str, snapshot: GitSnapshot) -> None:
+    def _queue_pull_request_lookup(self, folder: str, snapshot: GitSnapshot) -> None:
         if self._core.fleet.stance is EngineRole.HOST and snapshot.work_tree.top:
             self._to_examine[folder] = snapshot.work_tree
             self._wake.set()
@@ -99,14 +99,14 @@ class PullRequestPoller:
             self._to_examine.clear()
         while self._to_examine:
             folder, checkout = self._to_examine.popitem()
-            pushes = await self._pool.run(partial(self._match_folder_and_get_lookup_key, folder, checkout))
+            pushes = await self._pool.run(partial(self._get_push_fingerprint_if_unmatched, folder, checkout))
             cause = (checkout.branch, pushes, self._get_last_pull_request_mention_time(folder))
             if not pushes:
                 self._to_look_up.pop(folder, None)
             elif self._looked_up.get(folder) != cause:
                 self._to_look_up[folder], self._looked_up[folder] = checkout, cause
 
-    def _match_folder_and_get_lookup_key(self, folder: str, checkout: Checkout) -> str:
+    def _get_push_fingerprint_if_unmatched(self, folder: str, checkout: Checkout) -> str:
         """Link a folder to its cached pull request, and return a key for looking up its branch on GitHub.
 
         The key is a fingerprint of the branch's pushes. It is "" if no lookup is needed: the branch was never pushed,
@@ -114,7 +114,9 @@ class PullRequestPoller:
         """
         pull = self._tracker.link_folder_to_pull_request(folder, checkout).pull
         # An entry that an earlier version cached has no base, and its repository has no address to poll.
-        return "" if pull and pull.base and pull.state != CLOSED else matching.fingerprint_branch_pushes(checkout)
+        return (
+            "" if pull and pull.base and pull.state != CLOSED else matching.fingerprint_pushed_state_of_branch(checkout)
+        )
 
     def _get_last_pull_request_mention_time(self, folder: str) -> float:
         """Return when an agent in this folder last mentioned a pull request in its final answer, or 0 if none did.
@@ -137,15 +139,15 @@ class PullRequestPoller:
         wanted = {contents.links[folder].git_dir for folder in followed & folders & contents.links.keys()}
         wanted = {key for key in wanted if key in contents.repositories and contents.repositories[key].address.host}
         wanted |= {checkout.common for checkout in self._to_look_up.values()}
-        cached = {git_dir: contents.repositories.get(git_dir, CachedRepository()) for git_dir in wanted}
+        cached = {git_dir: contents.repositories.get(git_dir, CachedRepositoryPullRequests()) for git_dir in wanted}
         due = (key for key in wanted if not tracking.seconds_until_next_poll(contents, cached[key].address, now))
         return min(due, key=lambda git_dir: cached[git_dir].polled_at, default="")
 
-    async def _poll_clone(self, git_dir: str) -> None:
+    async def _poll_pull_requests_of_clone(self, git_dir: str) -> None:
         unlinked = {folder: checkout for folder, checkout in self._to_look_up.items() if checkout.common == git_dir}
         was_asked = True
         with suppress(SotError, OSError):  # the clone is not on GitHub, or the cache cannot be written
-            was_asked = await self._pool.run(partial(self._poll_github_and_link_folders, git_dir, unlinked))
+            was_asked = await self._pool.run(partial(self._poll_and_match_pull_requests, git_dir, unlinked))
         await self.publish_cached_statuses()
         cached = self._contents.repositories.get(git_dir)
         for folder in unlinked if was_asked else ():
@@ -153,7 +155,7 @@ class PullRequestPoller:
             if cached and cached.error and cached.fetched_at < cached.polled_at:
                 self._looked_up.pop(folder, None)  # try again after the agent's next turn
 
-    def _poll_github_and_link_folders(self, git_dir: str, unlinked: dict[str, Checkout]) -> bool:
+    def _poll_and_match_pull_requests(self, git_dir: str, unlinked: dict[str, Checkout]) -> bool:
         was_asked = self._tracker.poll_repository(git_dir, unlinked.values())
         for folder, checkout in unlinked.items() if was_asked else ():
             self._tracker.link_folder_to_pull_request(folder, checkout)

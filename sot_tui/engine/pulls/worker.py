@@ -16,12 +16,12 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.pulls import (
     MAX_PLAN_LINES,
-    FeedbackPreview,
-    PullRequestJob,
+    PullRequestFeedbackPreview,
+    PullRequestJobProgress,
     PullRequestPreview,
-    RunPullRequestStep,
+    RunPlannedPullRequestStep,
 )
-from sot_tui.engine.merges.worker import ProgressReporter, serve_one_task
+from sot_tui.engine.merges.worker import ProgressReporter, receive_and_run_one_task
 from sot_tui.engine.ops.json_values import decode_value
 from sot_tui.work import checkout
 from sot_tui.work.merge.context import MergeContext
@@ -40,7 +40,7 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
     """Convert a pull request plan to its preview for the dialog. Raises RefusedError if it has too many commits."""
 
     def format_plan_details(*, clean: bool) -> tuple[tuple[str, str], ...]:
-        details = wording.describe_plan(plan, clean=clean)
+        details = wording.list_pull_request_plan_details(plan, clean=clean)
         return tuple((label, text if label else sanitize_line(text, _MAX_SUBJECT_CHARS)) for label, text in details)
 
     if len(details := format_plan_details(clean=True)) > MAX_PLAN_LINES:
@@ -52,7 +52,7 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
     return PullRequestPreview(
         steps.fingerprint_plan(plan),
         wording.format_plan_title(plan),
-        wording.format_button_label(plan),
+        wording.format_pull_request_button_label(plan),
         details,
         details_if_kept=format_plan_details(clean=False) if can_keep else (),
         opens=plan.step is PullRequestStep.OPEN and not plan.blocker,
@@ -61,19 +61,19 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
         merge_methods=plan.merge_methods if merges else (),
         is_merged=is_merged and not plan.blocker,
         blocker=plan.blocker or stays * is_merged,
-        fix_prompt=wording.build_fix_prompt(plan),
+        fix_prompt=wording.build_unblock_pull_request_prompt(plan),
     )
 
 
-def _run_confirmed_step(
-    engine: MergeWorkerConnection, home: CommHome, folder: str, command: RunPullRequestStep
-) -> PullRequestJob:
-    plan = plan_pull_request(home, folder, engine.list_folder_occupants(), command.into)
+def _run_confirmed_pull_request_step(
+    engine: MergeWorkerConnection, home: CommHome, folder: str, command: RunPlannedPullRequestStep
+) -> PullRequestJobProgress:
+    plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), command.into)
     if steps.fingerprint_plan(plan) != command.fingerprint:
         raise RefusedError(steps.describe_outdated_plan(plan))
     reporter = ProgressReporter(engine)
     context = MergeContext(
-        home, engine.list_folder_occupants, partial(engine.call, "end"), reporter.add_output,
+        home, engine.list_agents_with_folders, partial(engine.call_engine_function, "end"), reporter.add_output,
         on_stage=reporter.set_stage, is_cancelled=reporter.is_cancelled,
         log=lambda *_: None,  # the engine logs the result, with who asked for it
     )  # fmt: skip
@@ -81,25 +81,27 @@ def _run_confirmed_step(
     options = steps.PullRequestOptions(
         command.title, command.body, command.draft, command.method, command.clean, allow_force=True
     )
-    result = steps.execute_plan(context, plan, options, is_fresh=True)
-    return PullRequestJob(
+    result = steps.execute_pull_request_plan(context, plan, options, is_fresh=True)
+    return PullRequestJobProgress(
         done=True, good=result.ok, sentence=result.message, output=result.output, fix_prompt=result.fix_prompt
     )
 
 
-def _run_pull_request_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> PullRequestJob:
+def _run_pull_request_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> PullRequestJobProgress:
     home, folder = CommHome(task["home"]), task["folder"]
     if task["task"] == "run":
-        return _run_confirmed_step(
-            engine, home, folder, decode_value(RunPullRequestStep, task["command"], lenient=True)
+        return _run_confirmed_pull_request_step(
+            engine, home, folder, decode_value(RunPlannedPullRequestStep, task["command"], lenient=True)
         )
     if task["task"] == "feedback":
         prompt = feedback.build_feedback_prompt(PullRequestTracker(home), folder, checkout.find_checkout(folder))
-        return PullRequestJob(done=True, feedback=FeedbackPreview(*prompt))
-    conversation = description.summarize_conversation(decode_value(Session | None, task["session"], lenient=True))
-    plan = plan_pull_request(home, folder, engine.list_folder_occupants(), task["into"], conversation)
-    return PullRequestJob(done=True, plan=build_pull_request_preview(plan))
+        return PullRequestJobProgress(done=True, feedback=PullRequestFeedbackPreview(*prompt))
+    conversation = description.read_session_title_and_last_answer(
+        decode_value(Session | None, task["session"], lenient=True)
+    )
+    plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), task["into"], conversation)
+    return PullRequestJobProgress(done=True, plan=build_pull_request_preview(plan))
 
 
 if __name__ == "__main__":
-    serve_one_task(_run_pull_request_task)
+    receive_and_run_one_task(_run_pull_request_task)

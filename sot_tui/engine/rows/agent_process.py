@@ -80,7 +80,7 @@ class AgentProcess:
         self._signals = list(_STOP_SIGNALS)
         os.set_blocking(self.fd, False)
 
-    def read(self, *, once: bool = False) -> bytes | None:
+    def read_available_output(self, *, once: bool = False) -> bytes | None:
         """Return the available output: b"" if there is none now, None if no process has the terminal open."""
         chunks: list[bytes] = []
         remaining = READ_BYTES
@@ -158,7 +158,7 @@ class AgentProcess:
         with suppress(OSError):
             os.killpg(os.tcgetpgrp(self.fd), signal.SIGWINCH)
 
-    def reap(self) -> AgentExitStatus | None:
+    def reap_children(self) -> AgentExitStatus | None:
         """Reap all exited children, including adopted ones. Return the agent's exit status, or None while it runs."""
         try:
             while (result := os.waitpid(-1, os.WNOHANG))[0]:
@@ -196,7 +196,7 @@ def _become_subreaper() -> None:
     """Become a child subreaper, so that the agent's daemonized descendants stay below this process.
 
     Otherwise they could pass for processes that the user started (decision 0041). macOS has no subreapers, and relies
-    on `processes.may_have_detached_from_agent` instead.
+    on `processes.may_be_orphan_of_agent_terminal` instead.
     """
     if sys.platform == "linux":
         with suppress(ImportError, OSError, AttributeError):

@@ -34,7 +34,7 @@ from sot_tui.engine.rows.capsule_loop import AgentRun, CapsuleLoop
 from sot_tui.engine.rows.capsule_requests import CapsuleIdentity
 from sot_tui.engine.rows.emulation import QueuedEmulator
 from sot_tui.engine.rows.orphans import stop_orphaned_agent
-from sot_tui.engine.rows.run_folder import RunFolderWriter, RunRecord
+from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
 
 EXIT_REFUSED, EXIT_ROW_LOCKED = 69, 70
 """Exit codes (docs/reference/socket.md)."""
@@ -66,13 +66,13 @@ class CapsuleStartReport(NamedTuple):
     line: str
 
 
-def build_refusal_report(reason: str) -> CapsuleStartReport:
+def build_start_refused_report(reason: str) -> CapsuleStartReport:
     return CapsuleStartReport(EXIT_REFUSED, f"refused: {' '.join(reason.split())}")
 
 
 def parse_args(argv: list[str]) -> CapsuleArgs | CapsuleStartReport:
     if "--" not in argv or not argv[0].startswith("/"):
-        return build_refusal_report(
+        return build_start_refused_report(
             "the words are ROW --run ID --cols N --lines N [--resume] -- AGENT..., and ROW is absolute"
         )
     split = argv.index("--")
@@ -81,15 +81,15 @@ def parse_args(argv: list[str]) -> CapsuleArgs | CapsuleStartReport:
     while remaining:
         match = _OPTIONS.fullmatch(remaining.pop(0))
         if match is None or (match["name"] and not remaining):
-            return build_refusal_report("there is no such option")
+            return build_start_refused_report("there is no such option")
         options[match["name"] or "resume"] = remaining.pop(0) if match["name"] else "yes"
     if not run_folder.RUN_ID.fullmatch(options.get("run", "")):
-        return build_refusal_report("--run names no run")
+        return build_start_refused_report("--run names no run")
     columns, lines = (_parse_terminal_size(options.get(name, ""), *limits) for name, limits in _SIZES)
     if not columns or not lines:
-        return build_refusal_report("--cols and --lines are no size of a terminal")
+        return build_start_refused_report("--cols and --lines are no size of a terminal")
     if not argv[split + 1 :]:
-        return build_refusal_report("there is nothing to run")
+        return build_start_refused_report("there is nothing to run")
     return CapsuleArgs(
         os.path.normpath(argv[0]), options["run"], columns, lines, "resume" in options, tuple(argv[split + 1 :])
     )
@@ -111,7 +111,7 @@ def read_initial_environment() -> dict[str, str]:
 def main() -> None:
     """Start an agent in a new terminal and print the result. The forked child runs until the agent exits."""
     args = parse_args(sys.argv[1:])
-    _report_and_exit(args if isinstance(args, CapsuleStartReport) else start_capsule(args))
+    _print_start_report_and_exit(args if isinstance(args, CapsuleStartReport) else start_capsule(args))
 
 
 def start_capsule(args: CapsuleArgs) -> CapsuleStartReport:
@@ -121,17 +121,17 @@ def start_capsule(args: CapsuleArgs) -> CapsuleStartReport:
     try:
         root = os.getcwd()
     except OSError as error:
-        return build_refusal_report(f"the project folder is gone: {error.strerror}")
+        return build_start_refused_report(f"the project folder is gone: {error.strerror}")
     program = find_program(args.argv[0], environ.get("PATH", os.defpath))
     if program is None:
-        return build_refusal_report(f"{args.argv[0]} is no program that can be run")
+        return build_start_refused_report(f"{args.argv[0]} is no program that can be run")
     try:
         paths.make_folder(disk, args.row)
         lock = disk.open(f"{args.row}/supervisor.lock", os.O_RDWR | os.O_CREAT)
-        if not _try_lock_row(disk, lock):
+        if not _try_lock_terminal_folder(disk, lock):
             return CapsuleStartReport(EXIT_ROW_LOCKED, "refused: another capsule holds this row")
     except OSError as error:
-        return build_refusal_report(f"{args.row} cannot be used: {error.strerror}")
+        return build_start_refused_report(f"{args.row} cannot be used: {error.strerror}")
     reader, writer = os.pipe()
     if os.fork():
         os.close(writer)
@@ -144,13 +144,13 @@ def start_capsule(args: CapsuleArgs) -> CapsuleStartReport:
     os._exit(0)
 
 
-def _report_and_exit(report: CapsuleStartReport) -> None:
+def _print_start_report_and_exit(report: CapsuleStartReport) -> None:
     with suppress(OSError):
         os.write(1, f"{report.line}\n".encode("utf-8", "replace"))
     os._exit(report.code)
 
 
-def _try_lock_row(disk: Disk, descriptor: int) -> bool:
+def _try_lock_terminal_folder(disk: Disk, descriptor: int) -> bool:
     for tries_left in reversed(range(LOCK_TRIES)):
         try:
             disk.lock(descriptor, _LOCK_EX_NB)
@@ -172,7 +172,7 @@ def _read_start_report_from_child(reader: int) -> CapsuleStartReport:
     return (
         CapsuleStartReport(int(code), line)
         if code.isdecimal()
-        else build_refusal_report("the terminal process ended before its agent ran")
+        else build_start_refused_report("the terminal process ended before its agent ran")
     )
 
 
@@ -218,7 +218,7 @@ def _start_agent(
     )
     if orphan_error := stop_orphaned_agent(disk, clock, procs, args.row):
         return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, f"refused: {orphan_error}")
-    record = RunRecord(
+    record = AgentRunRecord(
         args.run, tuple(_to_valid_utf8(word) for word in args.argv), _to_valid_utf8(root), clock.now(), args.resumed
     )
     try:
@@ -226,20 +226,20 @@ def _start_agent(
             return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, "refused: another process writes this run")
         run_writer.write_record(record)
     except OSError as error:
-        return None, "", build_refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
+        return None, "", build_start_refused_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
     opened = capsule_server.create_listening_socket(disk, args.row)
     if isinstance(opened, capsule_server.CapsuleListenFailure):
-        run_writer.discard()
-        return None, "", build_refusal_report(opened.reason)
+        run_writer.remove_unused_run_folder()
+        return None, "", build_start_refused_report(opened.reason)
     listener, socket_path = opened
     try:
         child = AgentProcess(argv, environ, args.columns, args.lines)
     except OSError as error:
-        run_writer.discard()
+        run_writer.remove_unused_run_folder()
         reason = os.strerror(error.errno) if error.errno else str(error)
-        return None, socket_path, build_refusal_report(f"{argv[0]} cannot be run: {reason}")
+        return None, socket_path, build_start_refused_report(f"{argv[0]} cannot be run: {reason}")
     record = record._replace(
-        agent=child.pid, agent_start=procs.start_time(child.pid) or UNREADABLE_FIELD, boot=procs.boot_id()
+        agent=child.pid, agent_start=procs.read_process_start_time(child.pid) or UNREADABLE_FIELD, boot=procs.boot_id()
     )
     try:
         run_writer.write_record(record)
@@ -247,12 +247,16 @@ def _start_agent(
     except OSError as error:
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(child.pid, signal.SIGKILL)
-        run_writer.discard()
-        return None, socket_path, build_refusal_report(f"the run cannot be recorded in {args.row}: {error.strerror}")
+        run_writer.remove_unused_run_folder()
+        return (
+            None,
+            socket_path,
+            build_start_refused_report(f"the run cannot be recorded in {args.row}: {error.strerror}"),
+        )
     run_writer.prune_old_runs()
     size = (args.columns, args.lines)
     pid = os.getpid()
-    identity = CapsuleIdentity(args.row, pid, procs.start_time(pid) or UNREADABLE_FIELD)
+    identity = CapsuleIdentity(args.row, pid, procs.read_process_start_time(pid) or UNREADABLE_FIELD)
     run = AgentRun(
         clock, child, QueuedEmulator(*size), run_writer.create_recorder(clock, *size), run_writer, record, size
     )

@@ -153,14 +153,14 @@ class CapsuleClient:
 
     # -- status and screen ---------------------------------------------------------------------------------------------
 
-    async def status(self) -> CapsuleStatus:
+    async def fetch_terminal_status(self) -> CapsuleStatus:
         response = (await self._request_or_disconnect("status"))[0]
         try:
             return CapsuleStatus(**{name: response[name] for name in CapsuleStatus.__slots__})
         except LookupError as error:
             raise self._abort_connection(f"a status without {error}") from error
 
-    async def snapshot(self) -> TerminalSnapshot:
+    async def fetch_screen_snapshot(self) -> TerminalSnapshot:
         return self._decode_snapshot(await self._request_or_disconnect("snapshot", since=self._revision))
 
     def _decode_snapshot(self, parts: list[dict[str, Any]]) -> TerminalSnapshot:
@@ -223,7 +223,7 @@ class CapsuleClient:
         self._on_signs = callback
         return not await self._send_command("follow")
 
-    async def mark_viewed(self) -> None:
+    async def mark_status_viewed(self) -> None:
         """Tell the terminal host process that the user has seen the agent's latest status report."""
         await self._send_command("viewed")
 
@@ -270,13 +270,13 @@ class CapsuleClient:
                 return str(response.get("error", ""))
             await asyncio.sleep(PASTE_PAUSE_SECS)
 
-    async def type(self, data: bytes) -> str:
+    async def send_raw_input(self, data: bytes) -> str:
         """Send raw bytes. Return an error message, or "" on success."""
         return _check_input_size(len(data)) or await self._send_command(
             "type", data_b64=base64.b64encode(data).decode()
         )
 
-    async def type_if_unchanged(self, data: bytes, snapshot: TerminalSnapshot) -> str:
+    async def type_if_screen_unchanged(self, data: bytes, snapshot: TerminalSnapshot) -> str:
         """Send bytes only if the screen and input are unchanged since a snapshot. Return an error message or "".
 
         The terminal host process checks this immediately before writing, which avoids a race between reading the screen
@@ -291,7 +291,7 @@ class CapsuleClient:
         """Resize the terminal. Return an error message, or "" on success."""
         return await self._send_command("resize", cols=columns, lines=lines, who=who)
 
-    async def end(self, reason: str) -> str:
+    async def request_agent_stop(self, reason: str) -> str:
         """Request that the agent stop, and return an error message or "".
 
         The agent has exited once the connection closes with `has_ended` set.
@@ -350,7 +350,7 @@ class CapsuleClient:
         return CapsuleUnreachable(f"its terminal process cannot be asked: {reason}")
 
     def _merge_changed_screen_rows(self, first: dict[str, Any], parts: list[dict[str, Any]]) -> ScreenSnapshot:
-        columns, lines = last_screen.decode_size(first)
+        columns, lines = last_screen.decode_screen_size(first)
         rows: list[capsule_protocol.CellRow | None] = [*self._rows[:lines], *[None] * (lines - len(self._rows))]
         for part in parts:
             for index, row in capsule_protocol.decode_rows(part, columns).items():
@@ -368,12 +368,12 @@ class CapsuleClient:
             while line := await self._reader.readline():
                 if not line.endswith(b"\n"):
                     break
-                self._dispatch_message(capsule_protocol.decode_line(line[:-1]))
+                self._sanitize_and_handle_message(capsule_protocol.decode_line(line[:-1]))
         except (OSError, LookupError, TypeError, ValueError, MalformedCapsuleMessage) as error:
             reason = f"what came over the lane cannot be read: {error}"
         self._mark_closed(reason)
 
-    def _dispatch_message(self, message: dict[str, Any]) -> None:
+    def _sanitize_and_handle_message(self, message: dict[str, Any]) -> None:
         match message.get("event"):  # unknown events come from a newer build, and are ignored
             case "changed":
                 for changed in tuple(self._on_changed):
@@ -414,9 +414,9 @@ def _check_input_size(length: int) -> str:
 async def wait_for_stable_screen(client: CapsuleClient, clock: Clock) -> None:
     """Wait until the screen has been unchanged for `STILL_SECS`. Give up after `STILL_LIMIT_SECS`."""
     deadline = clock.monotonic() + STILL_LIMIT_SECS
-    revision, since = (await client.status()).revision, clock.monotonic()
+    revision, since = (await client.fetch_terminal_status()).revision, clock.monotonic()
     while clock.monotonic() - since < STILL_SECS and clock.monotonic() < deadline:
         await asyncio.sleep(STILL_SECS / 6)
-        current = (await client.status()).revision
+        current = (await client.fetch_terminal_status()).revision
         if current != revision:
             revision, since = current, clock.monotonic()

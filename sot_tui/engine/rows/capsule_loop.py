@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.rows.capsule_requests import CapsuleIdentity, CapsuleRequestHandler
 from sot_tui.engine.rows.capsule_server import CapsuleServer
-from sot_tui.engine.rows.foreground import ForegroundTracker
-from sot_tui.engine.rows.resume.agent_watch import PermissionModeRecorder, SuspendGuard
+from sot_tui.engine.rows.foreground import ForegroundJobTracker
+from sot_tui.engine.rows.resume.agent_watch import PermissionModeRecorder, SuspendedAgentResumer
 
 if TYPE_CHECKING:
     import socket
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.engine.rows.agent_process import AgentExitStatus, AgentProcess
     from sot_tui.engine.rows.emulation import QueuedEmulator
-    from sot_tui.engine.rows.run_folder import AsciicastRecorder, RunFolderWriter, RunRecord
+    from sot_tui.engine.rows.run_folder import AgentRunRecord, AsciicastRecorder, RunFolderWriter
     from sot_tui.wake.terminal import ScreenSnapshot
 
 READY_SECS = 2.0
@@ -55,7 +55,7 @@ class AgentRun:
         emulation: QueuedEmulator,
         recording: AsciicastRecorder,
         run_writer: RunFolderWriter,
-        record: RunRecord,
+        record: AgentRunRecord,
         size: tuple[int, int],
     ) -> None:  # fmt: skip
         self.clock = clock
@@ -63,8 +63,8 @@ class AgentRun:
         self.emulation = emulation
         self.recording = recording
         self.record = record
-        self.foreground = ForegroundTracker(clock, child, record.argv)
-        self.suspend_guard = SuspendGuard(child)
+        self.foreground = ForegroundJobTracker(clock, child, record.argv)
+        self.suspend_guard = SuspendedAgentResumer(child)
         self._modes = PermissionModeRecorder(run_writer.disk, run_writer.row)
         self.size = size
         """The terminal's columns and lines. The emulator resizes once it has processed the output up to that point."""
@@ -95,7 +95,7 @@ class AgentRun:
     # -- state ---------------------------------------------------------------------------------------------------------
 
     @property
-    def phase(self) -> str:
+    def lifecycle_phase(self) -> str:
         """The agent's lifecycle state: "starting", "ready", "ending" or "ended"."""
         if self.child.exit_status is not None:
             return "ended"
@@ -106,7 +106,7 @@ class AgentRun:
         return "starting"
 
     @property
-    def is_over(self) -> bool:
+    def has_exited_and_been_saved(self) -> bool:
         """Whether the agent has exited, its output is complete, and its exit is recorded on disk."""
         return self._is_written and self._is_screen_saved
 
@@ -114,9 +114,9 @@ class AgentRun:
     def should_read_output(self) -> bool:
         return self.emulation.has_queue_space and not self._hung_up and not self._is_drained
 
-    def screen(self) -> ScreenSnapshot:
+    def get_screen_snapshot(self) -> ScreenSnapshot:
         """Return the terminal's last complete screen, never one that is half drawn."""
-        return self.emulation.screen(self.clock.monotonic())
+        return self.emulation.get_screen_snapshot(self.clock.monotonic())
 
     def is_mid_frame(self) -> bool:
         """Return whether the agent is in the middle of a synchronized screen update."""
@@ -143,7 +143,7 @@ class AgentRun:
         if self.should_read_output:
             self.read_output()
         if self.emulation.has_queued_output:
-            self.child.send_terminal_query_reply(self.emulation.feed(self.clock.monotonic()))
+            self.child.send_terminal_query_reply(self.emulation.process_queued_output_batch(self.clock.monotonic()))
         if (
             self.emulation.has_queued_output
             or self.is_mid_frame()
@@ -151,7 +151,7 @@ class AgentRun:
             or inputs != self.inputs
         ):
             return False
-        return self.screen().revision == revision
+        return self.get_screen_snapshot().revision == revision
 
     def resize(self, columns: int, lines: int, client_name: str) -> None:
         self.sized_by = client_name
@@ -177,7 +177,7 @@ class AgentRun:
         Output can be deferred only if nobody is viewing the terminal (`unseen`) and it does nothing but draw on the
         screen.
         """
-        data = self.child.read(once=unseen)
+        data = self.child.read_available_output(once=unseen)
         now = self.clock.monotonic()
         if data is None:
             self._hung_up = True
@@ -193,18 +193,18 @@ class AgentRun:
             self.emulation.enqueue_output(data)
         return False
 
-    def run_due_work(self) -> None:
+    def feed_emulator_and_check_exit(self) -> None:
         """Do the work that is due: feed the emulator, send stop signals, and detect and record the agent's exit."""
         now = self.clock.monotonic()
         if self.emulation.has_queued_output:
-            self.child.send_terminal_query_reply(self.emulation.feed(now))
+            self.child.send_terminal_query_reply(self.emulation.process_queued_output_batch(now))
         if self.emulation.error_count != self._emulator_errors:
             self._emulator_errors = self.emulation.error_count
             self.child.request_redraw()
         is_poll_due = self.foreground.due is not None and now >= self.foreground.due
         self.foreground.update_foreground_status(self.emulation.take_title_and_status_reports())
         if is_poll_due:
-            self._modes.record_from_screen(self.foreground.signs.program, self.screen)
+            self._modes.record_from_screen(self.foreground.signs.program, self.get_screen_snapshot)
         self.suspend_guard.send_sigcont_if_due(now)
         if self._reopen_poll_at is not None and now >= self._reopen_poll_at and self.child.exit_status is None:
             self._hung_up, self._reopen_poll_at = False, None
@@ -212,7 +212,7 @@ class AgentRun:
         if self._stop_requested_at is not None and self._next_signal_at is not None and now >= self._next_signal_at:
             next_delay = self.child.send_due_stop_signals(now - self._stop_requested_at)
             self._next_signal_at = None if next_delay is None else self._stop_requested_at + next_delay
-        ended = self.child.reap()
+        ended = self.child.reap_children()
         if ended is not None:
             self._handle_exit(ended, now)
 
@@ -242,10 +242,10 @@ class AgentRun:
         if self._is_drained and not self.emulation.has_queued_output and not self._is_screen_saved:
             self._is_screen_saved = True
             with suppress(OSError):  # the saved screen is only for display; nothing depends on it
-                self._run_writer.save_screen(self.screen())
+                self._run_writer.save_screen(self.get_screen_snapshot())
 
-    def next_deadline(self) -> float | None:
-        """Return the monotonic time at which to call `run_due_work` next, or None if nothing is scheduled."""
+    def next_work_due_at(self) -> float | None:
+        """Return the monotonic time at which `feed_emulator_and_check_exit` is next due, or None if it is not."""
         if self.emulation.has_queued_output:
             return self.clock.monotonic()
         deadlines = [
@@ -282,8 +282,8 @@ class CapsuleLoop:
     def serve_until_exit(self) -> None:
         """Serve until the agent run is over, then send clients the `ended` event."""
         run = self._run
-        run.run_due_work()  # the agent may have exited before the SIGCHLD handler was installed
-        while not run.is_over:
+        run.feed_emulator_and_check_exit()  # the agent may have exited before the SIGCHLD handler was installed
+        while not run.has_exited_and_been_saved:
             try:
                 self._wait_and_handle_events()
             except Exception as error:  # noqa: BLE001  (top level: a bug in the capsule must not stop the agent)
@@ -302,13 +302,13 @@ class CapsuleLoop:
             key.data(events)
         if self._got_sigterm:
             run.request_stop("its terminal process was told to stop (SIGTERM)")
-        run.run_due_work()
+        run.feed_emulator_and_check_exit()
         if copy := run.emulation.take_clipboard_copy():
             self._server.broadcast_clipboard(copy)
-        self._server.run_due_work(run.clock.monotonic())
+        self._server.resume_accepting_and_serve_clients(run.clock.monotonic())
         self._server.broadcast_status(run.foreground.signs)
         if self._server.has_waiting_viewers:
-            self._server.broadcast_screen_change(run.screen().revision)
+            self._server.broadcast_screen_change(run.get_screen_snapshot().revision)
 
     def _wait_for_events(self) -> list[tuple[selectors.SelectorKey, int]]:
         """Wait for the terminal, a client or a signal.
@@ -334,7 +334,7 @@ class CapsuleLoop:
     def _seconds_until_next_deadline(self) -> float | None:
         if self._server.has_pending_requests:
             return 0.0
-        deadlines = [self._run.next_deadline(), self._server.next_deadline()]
+        deadlines = [self._run.next_work_due_at(), self._server.next_work_due_at()]
         now = self._run.clock.monotonic()
         if self._server.has_waiting_viewers and self._run.is_mid_frame():
             deadlines.append(now + _FRAME_SECS)

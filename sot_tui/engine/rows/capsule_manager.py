@@ -24,7 +24,7 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import capsule_start, environment_origin, launch, orphans, run_folder
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused, new_run_id
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused, generate_run_id
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -79,7 +79,7 @@ class CapsuleManager:
         self,
         home: CommHome,
         environ: Mapping[str, str],
-        engine_info: launch.EnginePaths,
+        engine_info: launch.EngineLocations,
         *,
         blocking: ThreadRunner,
         starting: ThreadRunner,
@@ -106,7 +106,7 @@ class CapsuleManager:
 
     async def _resolve_environment(self, caller_pid: int) -> Mapping[str, str]:
         return await self._starting(
-            lambda: environment_origin.resolve_environment(self._home, self._environ, caller_pid)
+            lambda: environment_origin.resolve_agent_environment(self._home, self._environ, caller_pid)
         )
 
     async def _start_capsule(self, managed: ManagedTerminal, *, resumes: bool) -> TerminalRequestRefused | None:
@@ -116,8 +116,8 @@ class CapsuleManager:
         """
         row = managed.row
         self._update_terminal_record(managed, phase=TerminalPhase.STARTING, activation_error="")
-        run = new_run_id(self._home.clock.now(), secrets.token_bytes(10))
-        columns, lines = capsule_start.initial_terminal_size(managed.size)
+        run = generate_run_id(self._home.clock.now(), secrets.token_bytes(10))
+        columns, lines = capsule_start.choose_initial_terminal_size(managed.size)
         managed.environ = managed.environ or await self._resolve_environment(0)
         try:
             prepared = await self._blocking(
@@ -148,7 +148,7 @@ class CapsuleManager:
             )
         self._update_terminal_record(managed, run=run, ended="", ended_at=0.0, crashed=False, past=None)
         managed.failures = 0
-        await self._refresh_status(managed)
+        await self._fetch_status_and_update_terminal(managed)
         managed.poll_now.set()
         return None
 
@@ -173,7 +173,7 @@ class CapsuleManager:
                 return
             self._update_terminal_record(managed, run=run)
             if await self._ensure_connected(managed):
-                if await self._refresh_status(managed) and managed.status:
+                if await self._fetch_status_and_update_terminal(managed) and managed.status:
                     managed.environ = await self._blocking(
                         partial(environment_origin.read_capsule_environment, self._environ, managed.status.pid)
                     )
@@ -195,7 +195,7 @@ class CapsuleManager:
         async with managed.lock:
             if not managed.row.run or (managed.row.phase in FINAL_PHASES and managed.client is None):
                 return None
-            if await self._ensure_connected(managed) and await self._refresh_status(managed):
+            if await self._ensure_connected(managed) and await self._fetch_status_and_update_terminal(managed):
                 return None
             if await self._update_phase_from_run_record(managed):
                 return None
@@ -271,7 +271,7 @@ class CapsuleManager:
         self.on_connected(managed.row.id, client)
         return True
 
-    async def _refresh_status(self, managed: ManagedTerminal) -> bool:
+    async def _fetch_status_and_update_terminal(self, managed: ManagedTerminal) -> bool:
         """Fetch the terminal host process's status, and update the terminal's lifecycle state from it.
 
         Return whether the process responded.
@@ -279,7 +279,7 @@ class CapsuleManager:
         if not await self._ensure_connected(managed) or managed.client is None:
             return False
         try:
-            status = await managed.client.status()
+            status = await managed.client.fetch_terminal_status()
         except CapsuleUnreachable:
             await self._disconnect(managed)
             return False
@@ -298,7 +298,7 @@ class CapsuleManager:
         row = managed.row
         folder = paths.row_folder(self._environ, row.id)
         try:
-            record = await self._blocking(lambda: run_folder.read_record(self._home.disk, folder, row.run))
+            record = await self._blocking(lambda: run_folder.read_run_record(self._home.disk, folder, row.run))
         except UnreadableError as error:  # the run may or may not have ended: start and stop nothing on a guess
             self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
             self._record_terminal_error(managed, error.message)
@@ -310,7 +310,7 @@ class CapsuleManager:
             return row.phase is TerminalPhase.FOREIGN
         description, ended = record.exit_description, record
         if row.phase is not TerminalPhase.ENDED and await self._blocking(
-            lambda: run_folder.mark_run_end_reported(self._home.disk, folder, ended)
+            lambda: run_folder.mark_agent_exit_reported(self._home.disk, folder, ended)
         ):
             ago = self._home.clock.now() - record.ended
             when = f", {format_age(ago)} ago" if ago >= _LONG_AGO_SECS else ""
@@ -331,7 +331,7 @@ class CapsuleManager:
 
     # -- stopping ------------------------------------------------------------------------------------------------------
 
-    async def _stop_agent_run(self, managed: ManagedTerminal, reason: str) -> str:
+    async def _stop_agent_and_verify_exit(self, managed: ManagedTerminal, reason: str) -> str:
         """Stop a terminal's agent and verify that it has exited. Return an error message, or "" on success.
 
         The caller holds the terminal's lock.
@@ -353,7 +353,7 @@ class CapsuleManager:
         if await self._ensure_connected(managed) and managed.client is not None:
             self._update_terminal_record(managed, phase=TerminalPhase.ENDING)
             with suppress(CapsuleUnreachable, TimeoutError):
-                await managed.client.end(reason)
+                await managed.client.request_agent_stop(reason)
                 async with asyncio.timeout(self.end_secs):
                     await managed.client.closed.wait()
         try:
@@ -364,7 +364,9 @@ class CapsuleManager:
         if not has_exited:
             managed.poll_now.set()
             capsule_error = (
-                managed.status.fault if await self._refresh_status(managed) and managed.status is not None else ""
+                managed.status.fault
+                if await self._fetch_status_and_update_terminal(managed) and managed.status is not None
+                else ""
             )
             return f"its terminal process does not end{f': {capsule_error}' if capsule_error else ''}"
         await self._disconnect(managed)

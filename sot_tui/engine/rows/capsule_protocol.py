@@ -124,7 +124,7 @@ class CellStyleTable:
         return {"looks": self.table, "rows": rows, **({"links": self.links} if self.links else {})}
 
 
-def encode_row(row: Sequence[Cell], styles: CellStyleTable) -> list[list[object]]:
+def encode_screen_line(row: Sequence[Cell], styles: CellStyleTable) -> list[list[object]]:
     """Run-length encode a row of cells by style."""
     encoded: list[list[object]] = []
     for _, run in groupby(row, itemgetter(slice(1, None))):
@@ -142,16 +142,16 @@ def encode_rows(rows: Iterable[tuple[int, Sequence[Cell]]]) -> Iterator[dict[str
     """Encode numbered screen rows as one or more messages, each with its own style table and within the size limit."""
     styles, changed, length = CellStyleTable(), {}, 0
     for number, row in rows:
-        changed[str(number)] = encoded = encode_row(row, styles)
+        changed[str(number)] = encoded = encode_screen_line(row, styles)
         # Upper bounds: 80 bytes per style, 20 for a run's brackets, index and quotes, and 6 per escaped character.
-        length += sum(20 + 6 * _count_characters(run[1]) for run in encoded)
+        length += sum(20 + 6 * _count_characters_in_cells(run[1]) for run in encoded)
         if length + 80 * len(styles.table) > PART_BYTES or styles.link_bytes > _LINK_BYTES:
             yield styles.build_screen_message_part(changed)
             styles, changed, length = CellStyleTable(), {}, 0
     yield styles.build_screen_message_part(changed)
 
 
-def _count_characters(cells: object) -> int:
+def _count_characters_in_cells(cells: object) -> int:
     if isinstance(cells, list):
         return sum(len(cell) + 1 for cell in cells)
     return len(cells) if isinstance(cells, str) else 0

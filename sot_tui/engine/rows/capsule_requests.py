@@ -16,15 +16,15 @@ from sot_tui.base import processes
 from sot_tui.engine.rows import capsule_protocol, keys
 from sot_tui.engine.rows.capsule_protocol import MalformedCapsuleMessage
 from sot_tui.engine.rows.emulation import extract_input_modes
-from sot_tui.engine.rows.last_screen import encode_screen_fields
+from sot_tui.engine.rows.last_screen import encode_screen_metadata
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
     from sot_tui.engine.rows.capsule_loop import AgentRun
-    from sot_tui.engine.rows.capsule_server import CapsuleViewer
+    from sot_tui.engine.rows.capsule_server import CapsuleClientConnection
 
-    Op = Callable[[CapsuleViewer, dict[str, Any]], Iterable[dict[str, object]]]
+    Op = Callable[[CapsuleClientConnection, dict[str, Any]], Iterable[dict[str, object]]]
 
 PASTE_TIMEOUT_SECS = 10.0
 """A multi-part paste is abandoned if its next part does not arrive within this time."""
@@ -59,7 +59,7 @@ class CapsuleRequestRefused(Exception):
 class _PasteInProgress(NamedTuple):
     """A large paste that a client is sending in several requests. Other input is refused until it is complete."""
 
-    viewer: CapsuleViewer
+    viewer: CapsuleClientConnection
     end: bytes
     """The end marker to send, even if the program changes its paste mode in the meantime."""
     until: float
@@ -81,9 +81,9 @@ class CapsuleRequestHandler:
             "watch": self._subscribe_to_screen,
             "follow": self._subscribe_to_status,
             "copies": self._subscribe_to_clipboard,
-            "viewed": self._mark_viewed,
+            "viewed": self._handle_viewed,
             "snapshot": self._handle_snapshot,
-            "history": self._handle_history,
+            "history": self._handle_scrollback_request,
             "keys": self._handle_keys,
             "mouse": self._handle_mouse,
             "paste": self._handle_paste,
@@ -92,7 +92,7 @@ class CapsuleRequestHandler:
             "end": self._handle_stop,
         }
 
-    def handle_line(self, viewer: CapsuleViewer, line: bytes) -> Iterable[bytes] | None:
+    def handle_line(self, viewer: CapsuleClientConnection, line: bytes) -> Iterable[bytes] | None:
         """Return the response lines for a request line, or None if it is malformed and the client must be dropped."""
         try:
             message = capsule_protocol.decode_line(line)
@@ -114,7 +114,7 @@ class CapsuleRequestHandler:
             response = {"id": request_id, "error": f"{type(error).__name__}: {error}", "code": "internal"}
         return [capsule_protocol.encode_line(response)]
 
-    def _get_handler_if_authorized(self, viewer: CapsuleViewer, op: str) -> Op:
+    def _get_handler_if_authorized(self, viewer: CapsuleClientConnection, op: str) -> Op:
         handler = self._ops.get(op)
         if handler is None:
             raise CapsuleRequestRefused("unknown_op", "there is no such request")
@@ -142,7 +142,7 @@ class CapsuleRequestHandler:
 
     # -- status --------------------------------------------------------------------------------------------------------
 
-    def _handle_hello(self, viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_hello(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         if message.get("lane") != capsule_protocol.PROTOCOL_VERSION:
             raise CapsuleRequestRefused(
                 "lane_version",
@@ -151,9 +151,9 @@ class CapsuleRequestHandler:
             )
         viewer.greeted = True
         viewer.may_act = self._may_send_input(viewer.pid)  # check now: later we may be out of file descriptors
-        yield self._capsule_identity_fields()
+        yield self._build_identity_fields()
 
-    def _capsule_identity_fields(self) -> dict[str, object]:
+    def _build_identity_fields(self) -> dict[str, object]:
         columns, lines = self._run.size
         return {
             "lane": capsule_protocol.PROTOCOL_VERSION,
@@ -165,13 +165,13 @@ class CapsuleRequestHandler:
             "lines": lines,
         }
 
-    def _handle_status(self, _viewer: CapsuleViewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_status(self, _viewer: CapsuleClientConnection, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
         run = self._run
-        screen = run.screen()
+        screen = run.get_screen_snapshot()
         ended = run.child.exit_status
         yield {
-            **self._capsule_identity_fields(),
-            "phase": run.phase,
+            **self._build_identity_fields(),
+            "phase": run.lifecycle_phase,
             "agent": run.child.pid,
             "exit": ended.exit if ended else None,
             "signal": ended.signal if ended else None,
@@ -189,32 +189,38 @@ class CapsuleRequestHandler:
             "fault": run.write_error or run.last_error or run.emulation.last_error,
         }
 
-    def _subscribe_to_screen(self, viewer: CapsuleViewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _subscribe_to_screen(
+        self, viewer: CapsuleClientConnection, _message: dict[str, Any]
+    ) -> Iterator[dict[str, object]]:
         viewer.watches = viewer.waits = True
         yield {}
 
-    def _subscribe_to_status(self, viewer: CapsuleViewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _subscribe_to_status(
+        self, viewer: CapsuleClientConnection, _message: dict[str, Any]
+    ) -> Iterator[dict[str, object]]:
         viewer.signs = NO_TERMINAL_STATUS
         yield {}
 
-    def _subscribe_to_clipboard(self, viewer: CapsuleViewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _subscribe_to_clipboard(
+        self, viewer: CapsuleClientConnection, _message: dict[str, Any]
+    ) -> Iterator[dict[str, object]]:
         viewer.wants_copies = True
         yield {}
 
-    def _mark_viewed(self, _viewer: CapsuleViewer, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
-        self._run.foreground.mark_viewed()
+    def _handle_viewed(self, _viewer: CapsuleClientConnection, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+        self._run.foreground.mark_status_viewed()
         yield {}
 
     # -- screen --------------------------------------------------------------------------------------------------------
 
-    def _handle_snapshot(self, viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_snapshot(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         since = capsule_protocol.get_int(message, "since", -1, 1 << 53, -1)
         run = self._run
-        screen = run.screen()
+        screen = run.get_screen_snapshot()
         viewer.seen, viewer.waits = screen.revision, viewer.watches
         response: dict[str, object] = {
-            **encode_screen_fields(screen),
-            "phase": run.phase,
+            **encode_screen_metadata(screen),
+            "phase": run.lifecycle_phase,
             "lag": run.emulation.lag,
             "synchronizing": run.is_mid_frame(),
             "queued": run.child.unread_input_byte_count,
@@ -222,9 +228,11 @@ class CapsuleRequestHandler:
             "person_s": run.seconds_since_user_input,
             "signs": run.foreground.signs,
         }
-        yield from _split_response_into_messages(response, run.emulation.rows_changed_since(screen, since))
+        yield from _split_response_into_messages(response, run.emulation.list_rows_changed_since(screen, since))
 
-    def _handle_history(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_scrollback_request(
+        self, _viewer: CapsuleClientConnection, message: dict[str, Any]
+    ) -> Iterator[dict[str, object]]:
         start = capsule_protocol.get_int(message, "start", 0, 1 << 53)
         count = capsule_protocol.get_int(message, "count", 0, capsule_protocol.HISTORY_ROWS)
         first, total, rows, wrapped = self._run.emulation.read_scrollback_page(start, count)
@@ -232,34 +240,35 @@ class CapsuleRequestHandler:
         response: dict[str, object] = {
             "first": first,
             "total": total,
-            "cols": self._run.screen().columns,
+            "cols": self._run.get_screen_snapshot().columns,
             **capsule_protocol.encode_line_wraps(enumerate(wrapped, begin)),
         }
         yield from _split_response_into_messages(response, list(enumerate(rows, begin)))
 
     # -- input and control ---------------------------------------------------------------------------------------------
 
-    def _handle_keys(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_keys(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         pressed = capsule_protocol.decode_keys(message)
-        modes = extract_input_modes(self._run.screen())
+        modes = extract_input_modes(self._run.get_screen_snapshot())
         data = [keys.encode_key(key, modes) for key in pressed]
         if None in data:
             raise MalformedCapsuleMessage("there is no such key")
         yield self._queue_agent_input(b"".join(part for part in data if part))
 
-    def _handle_mouse(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_mouse(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         mouse = capsule_protocol.decode_mouse(message)
         yield self._queue_agent_input(
-            keys.encode_mouse(mouse, extract_input_modes(self._run.screen())), by_user=mouse.what == "press"
+            keys.encode_mouse(mouse, extract_input_modes(self._run.get_screen_snapshot())),
+            by_user=mouse.what == "press",
         )
 
-    def _handle_paste(self, viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_paste(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         part, text = capsule_protocol.get_string(message, "part", "whole"), capsule_protocol.get_string(message, "text")
         if part not in capsule_protocol.PASTE_PARTS:
             raise MalformedCapsuleMessage(
                 "a paste is whole, or the first, the next or the last part of one, or dropped"
             )
-        modes = extract_input_modes(self._run.screen())
+        modes = extract_input_modes(self._run.get_screen_snapshot())
         if part == "whole":
             yield self._queue_agent_input(keys.encode_paste(text, modes))
         elif part == "first":
@@ -270,7 +279,7 @@ class CapsuleRequestHandler:
         else:
             yield self._continue_paste(viewer, part, text)
 
-    def _continue_paste(self, viewer: CapsuleViewer, part: str, text: str) -> dict[str, object]:
+    def _continue_paste(self, viewer: CapsuleClientConnection, part: str, text: str) -> dict[str, object]:
         """Handle the next or last part of a multi-part paste, or its cancellation."""
         pasting = self._pasting
         if pasting is None or pasting.viewer is not viewer:
@@ -288,7 +297,9 @@ class CapsuleRequestHandler:
             self._pasting = pasting._replace(until=self._run.clock.monotonic() + PASTE_TIMEOUT_SECS)
         return response
 
-    def _handle_raw_input(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_raw_input(
+        self, _viewer: CapsuleClientConnection, message: dict[str, Any]
+    ) -> Iterator[dict[str, object]]:
         try:
             data = binascii.a2b_base64(capsule_protocol.get_string(message, "data_b64"), strict_mode=True)
         except (binascii.Error, ValueError) as error:
@@ -327,15 +338,15 @@ class CapsuleRequestHandler:
             raise CapsuleRequestRefused("input_refused", message, accepted=False, queued=len(run.child.pending_input))
         return {"accepted": True, "queued": len(run.child.pending_input)}
 
-    def _handle_resize(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_resize(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         columns = capsule_protocol.get_int(message, "cols", *capsule_protocol.COLUMNS)
         lines = capsule_protocol.get_int(message, "lines", *capsule_protocol.LINES)
         self._run.resize(columns, lines, capsule_protocol.get_string(message, "who", "")[:_REASON_LIMIT])
         yield {"cols": columns, "lines": lines}
 
-    def _handle_stop(self, _viewer: CapsuleViewer, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_stop(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         self._run.request_stop(capsule_protocol.get_string(message, "reason", "")[:_REASON_LIMIT])
-        yield {"phase": self._run.phase}
+        yield {"phase": self._run.lifecycle_phase}
 
 
 def _split_response_into_messages(

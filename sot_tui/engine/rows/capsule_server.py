@@ -81,7 +81,7 @@ def create_listening_socket(disk: Disk, row: str) -> tuple[socket.socket, str] |
     return listener, path
 
 
-class CapsuleViewer:
+class CapsuleClientConnection:
     """The server-side state of one client connection."""
 
     __slots__ = (
@@ -127,7 +127,7 @@ class CapsuleServer:
         self,
         selector: selectors.BaseSelector,
         listener: socket.socket,
-        handle_line: Callable[[CapsuleViewer, bytes], Iterable[bytes] | None],
+        handle_line: Callable[[CapsuleClientConnection, bytes], Iterable[bytes] | None],
         monotonic: Callable[[], float],
     ) -> None:
         """Set up the server.
@@ -138,7 +138,7 @@ class CapsuleServer:
         self._listener = listener
         self._handle_line = handle_line
         self._monotonic = monotonic
-        self._viewers: dict[int, CapsuleViewer] = {}
+        self._viewers: dict[int, CapsuleClientConnection] = {}
         self._accepts_at: float | None = None
         self._signs_at: float | None = None
         self._is_open = False
@@ -154,12 +154,12 @@ class CapsuleServer:
         """Whether any buffered request can be handled now."""
         return any(not viewer.outgoing and b"\n" in viewer.incoming for viewer in self._viewers.values())
 
-    def next_deadline(self) -> float | None:
-        """Return the monotonic time at which `run_due_work` must next be called, or None if nothing is scheduled."""
+    def next_work_due_at(self) -> float | None:
+        """Return the monotonic time at which `resume_accepting_and_serve_clients` is next due, or None if it is not."""
         stalls = [viewer.stalled_at for viewer in self._viewers.values() if viewer.stalled_at is not None]
         return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
 
-    def run_due_work(self, now: float) -> None:
+    def resume_accepting_and_serve_clients(self, now: float) -> None:
         """Resume accepting connections if that is due, drop stalled clients and handle buffered requests."""
         if self._accepts_at is not None and now >= self._accepts_at:
             self._start_accepting_clients()
@@ -178,7 +178,7 @@ class CapsuleServer:
         for viewer in list(self._viewers.values()):
             if viewer.waits and viewer.seen != revision:
                 viewer.waits = False
-                self._send(viewer, [event])
+                self._send_to_client(viewer, [event])
 
     def broadcast_status(self, signs: TerminalStatus) -> None:
         """Send the status of the terminal's foreground program to the subscribed clients.
@@ -191,7 +191,7 @@ class CapsuleServer:
         for viewer in list(self._viewers.values()):
             if viewer.signs is not None and viewer.signs != signs and not viewer.outgoing:
                 viewer.signs, self._signs_at = signs, self._monotonic() + STATUS_INTERVAL_SECS
-                self._send(viewer, [capsule_protocol.encode_line({"event": "signs", "signs": signs})])
+                self._send_to_client(viewer, [capsule_protocol.encode_line({"event": "signs", "signs": signs})])
 
     def broadcast_clipboard(self, payload: str) -> None:
         """Forward text that the agent copied to the clipboard to the subscribed clients.
@@ -200,14 +200,14 @@ class CapsuleServer:
         """
         for viewer in list(self._viewers.values()):
             if viewer.wants_copies and len(viewer.outgoing) < capsule_protocol.LINE_LIMIT:
-                self._send(viewer, [capsule_protocol.encode_line({"event": "copied", "data_b64": payload})])
+                self._send_to_client(viewer, [capsule_protocol.encode_line({"event": "copied", "data_b64": payload})])
 
     def shut_down(self, event: dict[str, object]) -> None:
         """Send a final event to all clients, wait briefly for them to read it, and close all sockets."""
         self._stop_accepting_clients()
         self._listener.close()
         for viewer in list(self._viewers.values()):
-            self._send(viewer, [capsule_protocol.encode_line(event)])
+            self._send_to_client(viewer, [capsule_protocol.encode_line(event)])
             if not viewer.outgoing:
                 self._disconnect(viewer)
         deadline = self._monotonic() + SHUTDOWN_SECS
@@ -217,7 +217,7 @@ class CapsuleServer:
                 if waiting is None:
                     self._selector.unregister(key.fileobj)  # registered by the caller; irrelevant during shutdown
                     continue
-                self._flush(waiting)
+                self._flush_client_output(waiting)
                 if not waiting.outgoing:
                     self._disconnect(waiting)
         for viewer in list(self._viewers.values()):
@@ -227,7 +227,7 @@ class CapsuleServer:
 
     def _start_accepting_clients(self) -> None:
         self._accepts_at = None
-        self._selector.register(self._listener, selectors.EVENT_READ, self._accept)
+        self._selector.register(self._listener, selectors.EVENT_READ, self._accept_client)
         self._is_open = True
 
     def _stop_accepting_clients(self) -> None:
@@ -235,7 +235,7 @@ class CapsuleServer:
             self._selector.unregister(self._listener)
             self._is_open = False
 
-    def _accept(self, _events: int) -> None:
+    def _accept_client(self, _events: int) -> None:
         try:
             connection, _ = self._listener.accept()
         except (BlockingIOError, ConnectionError):
@@ -248,14 +248,14 @@ class CapsuleServer:
             is_own, pid = peers.is_peer_same_user(connection), peers.get_peer_pid(connection)
         except OSError:
             is_own, pid = False, 0
-        if not is_own or not self._make_room_for_client(pid):
+        if not is_own or not self._evict_client_if_at_limit(pid):
             connection.close()
             return
         connection.setblocking(False)
-        viewer = self._viewers[connection.fileno()] = CapsuleViewer(connection, pid)
+        viewer = self._viewers[connection.fileno()] = CapsuleClientConnection(connection, pid)
         self._selector.register(connection, selectors.EVENT_READ, lambda events: self._on_socket_ready(viewer, events))
 
-    def _make_room_for_client(self, pid: int) -> bool:
+    def _evict_client_if_at_limit(self, pid: int) -> bool:
         viewers = list(self._viewers.values())
         if (
             len(viewers) >= VIEWERS_LIMIT
@@ -264,13 +264,13 @@ class CapsuleServer:
             self._disconnect(viewers[index])
         return len(self._viewers) < VIEWERS_LIMIT
 
-    def _on_socket_ready(self, viewer: CapsuleViewer, events: int) -> None:
+    def _on_socket_ready(self, viewer: CapsuleClientConnection, events: int) -> None:
         if events & selectors.EVENT_WRITE:
-            self._flush(viewer)
+            self._flush_client_output(viewer)
         if events & selectors.EVENT_READ and viewer.connection.fileno() in self._viewers:
             self._read_from_client(viewer)
 
-    def _read_from_client(self, viewer: CapsuleViewer) -> None:
+    def _read_from_client(self, viewer: CapsuleClientConnection) -> None:
         try:
             data = viewer.connection.recv(_READ_BYTES)
         except BlockingIOError:
@@ -283,7 +283,7 @@ class CapsuleServer:
         viewer.incoming += data
         self._handle_requests(viewer)
 
-    def _handle_requests(self, viewer: CapsuleViewer) -> None:
+    def _handle_requests(self, viewer: CapsuleClientConnection) -> None:
         """Handle a client's buffered requests, until sending would block or the batch limit is reached."""
         for _ in range(_BATCH_LINES):
             end = viewer.incoming.find(b"\n", 0, capsule_protocol.LINE_LIMIT + 1)
@@ -297,16 +297,16 @@ class CapsuleServer:
             if responses is None:
                 self._disconnect(viewer)
                 return
-            self._send(viewer, responses)
+            self._send_to_client(viewer, responses)
             if viewer.outgoing:
                 break
 
-    def _send(self, viewer: CapsuleViewer, lines: Iterable[bytes]) -> None:
+    def _send_to_client(self, viewer: CapsuleClientConnection, lines: Iterable[bytes]) -> None:
         for line in lines:
             viewer.outgoing += line
-        self._flush(viewer)
+        self._flush_client_output(viewer)
 
-    def _flush(self, viewer: CapsuleViewer) -> None:
+    def _flush_client_output(self, viewer: CapsuleClientConnection) -> None:
         """Send a client as much of its buffered output as possible, without blocking.
 
         If some is left, the selector then watches the socket for writing. Otherwise it watches for the next request.
@@ -328,13 +328,13 @@ class CapsuleServer:
             viewer.stalled_at = None
             self._set_selector_events(viewer, selectors.EVENT_READ)
 
-    def _set_selector_events(self, viewer: CapsuleViewer, events: int) -> None:
+    def _set_selector_events(self, viewer: CapsuleClientConnection, events: int) -> None:
         with suppress(KeyError):  # the client was dropped in the meantime
             key = self._selector.get_key(viewer.connection)
             if key.events != events:
                 self._selector.modify(viewer.connection, events, key.data)
 
-    def _disconnect(self, viewer: CapsuleViewer) -> None:
+    def _disconnect(self, viewer: CapsuleClientConnection) -> None:
         descriptor = viewer.connection.fileno()
         if self._viewers.pop(descriptor, None) is not None:
             self._selector.unregister(viewer.connection)

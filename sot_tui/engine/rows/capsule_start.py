@@ -66,7 +66,7 @@ class CapsuleStartFailure:
     """Another capsule holds the row."""
 
 
-def initial_terminal_size(size: tuple[int, int] | None) -> tuple[int, int]:
+def choose_initial_terminal_size(size: tuple[int, int] | None) -> tuple[int, int]:
     """Return the initial terminal size, clamped to the limits. A 0 by 0 size (no layout yet) gives the default."""
     if size is None or min(size) < 1:
         return COLUMNS, LINES

@@ -45,14 +45,14 @@ DIALOG_CUT_OFF = "the agent does not show all of the question at once; answer in
 _STILL_DRAWING = "its screen is still changing; try again"
 
 
-class TerminalDialogs:
+class TerminalDialogController:
     """Reads and answers the dialogs that agents show, one operation per terminal at a time."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def read(self, rows: RowManager, key: str, *, enlarge: bool = False) -> TerminalDialogContent:
+    async def read_dialog(self, rows: RowManager, key: str, *, enlarge: bool = False) -> TerminalDialogContent:
         """Return the dialog on an agent's screen. With `enlarge`, make the terminal taller if the dialog is cut off."""
         dialog = await self.read_parsed_dialog(rows, key, enlarge=enlarge)
         if isinstance(dialog, str):
@@ -79,9 +79,9 @@ class TerminalDialogs:
         except CapsuleUnreachable as error:
             return error.message
 
-    async def answer(self, rows: RowManager, command: AnswerDialog) -> CommandOutcome:
+    async def answer_dialog(self, rows: RowManager, command: AnswerDialog) -> CommandOutcome:
         """Answer a dialog, if the terminal still shows the one that the user saw."""
-        row, client = rows.find(command.row), _get_capsule_client(rows, command.row)
+        row, client = rows.find_terminal(command.row), _get_capsule_client(rows, command.row)
         if row is None:
             return CommandOutcome(good=False, sentence=f"there is no agent {command.row}; nothing was typed")
         try:
@@ -92,7 +92,7 @@ class TerminalDialogs:
             return CommandOutcome(good=False, sentence=f"{row.label}: {error.message}")
         choice = _find_option_index(offer, command.key)
         label = "Esc" if choice is None else offer.labels[choice]
-        needs_more = choice is not None and offer.option_keeps_dialog_open(choice)
+        needs_more = choice is not None and offer.does_option_keep_dialog_open(choice)
         detail = "finish your answer in its terminal" if needs_more else command.seen[0].strip()
         return CommandOutcome(good=True, sentence=f"Answered “{label}” in {row.label}: {detail}")
 
@@ -101,7 +101,7 @@ class TerminalDialogs:
         if command.key == _REFUSE_KEY:  # refusing is safe even if part of the dialog is cut off
             async with self._lock_and_read_dialog(row, client, enlarge=False) as offer:
                 if isinstance(offer, ParsedDialog) and offer.lines == command.seen:
-                    await self._select_option(client, offer, None if offer.is_truncated else offer.refusal_option_index)
+                    await self._select_option(client, offer, None if offer.is_truncated else offer.deny_option_index)
                     return offer._replace(labels=()) if offer.is_truncated else offer
         async with self._lock_and_read_dialog(row, client, enlarge=True) as offer:
             if isinstance(offer, str):
@@ -143,7 +143,7 @@ class TerminalDialogs:
             if isinstance(dialog, str) or not (enlarge and dialog.is_truncated):
                 yield dialog
                 return
-            status = await client.status()
+            status = await client.fetch_terminal_status()
             try:
                 await client.resize(status.cols, capsule_protocol.LINES[1], status.sized_by)
                 await self._wait_for_dialog(
@@ -165,11 +165,11 @@ class TerminalDialogs:
 
 
 def _find_option_index(offer: ParsedDialog, key: str) -> int | None:
-    return offer.refusal_option_index if key == _REFUSE_KEY else int(key) - 1
+    return offer.deny_option_index if key == _REFUSE_KEY else int(key) - 1
 
 
 def _get_capsule_client(rows: RowManager, key: str) -> CapsuleClient | str:
-    row, client = rows.find(key), rows.capsule_client(key)
+    row, client = rows.find_terminal(key), rows.get_capsule_client(key)
     if row is None:
         return f"unknown workspace: {key}"
     is_running = row.phase in {
@@ -193,7 +193,7 @@ async def _read_stable_dialog(client: CapsuleClient) -> ParsedDialog | str:
 
 
 async def _read_dialog(client: CapsuleClient) -> ParsedDialog | str:
-    snapshot = await client.snapshot()
+    snapshot = await client.fetch_screen_snapshot()
     if snapshot.lag or snapshot.synchronizing:
         return _STILL_DRAWING
     return choices.parse_dialog(snapshot.screen) or NO_DIALOG

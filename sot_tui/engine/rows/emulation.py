@@ -12,7 +12,7 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from sot_tui.engine.rows.terminal_values import InputModes
+from sot_tui.engine.rows.terminal_values import TerminalInputModes
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
@@ -33,10 +33,10 @@ _MOUSE_MODES = (1003, 1002, 1000, 9)
 _MOUSE_FORMATS = (1006, 1015, 1005)
 
 
-def extract_input_modes(screen: ScreenSnapshot) -> InputModes:
+def extract_input_modes(screen: ScreenSnapshot) -> TerminalInputModes:
     """Extract the terminal modes that decide which bytes a key press, mouse event or paste produces."""
     enabled = screen.modes
-    return InputModes(
+    return TerminalInputModes(
         application_cursor=1 in enabled,
         newline=-20 in enabled,
         bracketed_paste=2004 in enabled,
@@ -82,7 +82,7 @@ class QueuedEmulator:
 
         Only output that does nothing but draw on the screen is held back, and at most `BATCH_BYTES` of it.
         """
-        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.is_drawing_only_output(data):
+        if self._queue or self.lag + len(data) > BATCH_BYTES or not self._model.has_only_drawing_sequences(data):
             return False
         self._deferred.append((data, now))
         self.lag += len(data)
@@ -95,7 +95,7 @@ class QueuedEmulator:
         """
         for data, received_at in self._deferred:
             self.lag -= len(data)
-            self._call_or_reset_emulator(partial(self._model.feed, data, received_at), None)
+            self._call_emulator_resetting_on_error(partial(self._model.feed, data, received_at), None)
         self._deferred.clear()
 
     def resize(self, columns: int, lines: int) -> None:
@@ -106,7 +106,7 @@ class QueuedEmulator:
     def has_queued_output(self) -> bool:
         return bool(self._queue)
 
-    def feed(self, now: float) -> bytes:
+    def process_queued_output_batch(self, now: float) -> bytes:
         """Pass one batch of queued output to the emulator, and return its replies to terminal queries."""
         remaining = BATCH_BYTES
         replies = b""
@@ -114,14 +114,14 @@ class QueuedEmulator:
             item = self._queue.popleft()
             if isinstance(item, tuple):
                 self._size = item
-                self._call_or_reset_emulator(partial(self._model.resize, *item), None)
+                self._call_emulator_resetting_on_error(partial(self._model.resize, *item), None)
                 continue
             if len(item) > remaining:
                 self._queue.appendleft(item[remaining:])
                 item = item[:remaining]
             remaining -= len(item)
             self.lag -= len(item)
-            replies += self._call_or_reset_emulator(partial(self._feed_chunk, item, now), b"")
+            replies += self._call_emulator_resetting_on_error(partial(self._feed_chunk, item, now), b"")
         return replies
 
     def _feed_chunk(self, data: bytes, now: float) -> bytes:
@@ -136,21 +136,21 @@ class QueuedEmulator:
         """Return and clear the base64 payload of the agent's latest clipboard copy."""
         return self._model.take_clipboard_write()
 
-    def revision(self) -> int:
+    def screen_revision(self) -> int:
         """Return a counter that increases whenever the visible screen changes."""
-        self._last_revision = self._call_or_reset_emulator(lambda: self._model.revision, 0)
+        self._last_revision = self._call_emulator_resetting_on_error(lambda: self._model.screen_revision, 0)
         return self._revision_offset + self._last_revision
 
     def is_mid_frame(self, now: float) -> bool:
         """Return whether the agent is in the middle of a synchronized screen update."""
-        return self._call_or_reset_emulator(lambda: self._model.is_in_synchronized_update(now), False)
+        return self._call_emulator_resetting_on_error(lambda: self._model.is_in_synchronized_update(now), False)
 
-    def screen(self, now: float) -> ScreenSnapshot:
+    def get_screen_snapshot(self, now: float) -> ScreenSnapshot:
         """Return a snapshot of the last fully drawn screen.
 
         Its revision number never goes back, even if the emulator has been replaced after an error.
         """
-        screen = self._call_or_reset_emulator(lambda: self._model.snapshot(now), None)
+        screen = self._call_emulator_resetting_on_error(lambda: self._model.snapshot(now), None)
         if screen is None:  # the emulator was just replaced, so this call cannot fail
             screen = self._model.snapshot(now)
         self._last_revision = screen.revision
@@ -165,7 +165,7 @@ class QueuedEmulator:
             self._rows = screen.rows
         return screen
 
-    def rows_changed_since(self, screen: ScreenSnapshot, since: int) -> list[tuple[int, CellRow]]:
+    def list_rows_changed_since(self, screen: ScreenSnapshot, since: int) -> list[tuple[int, CellRow]]:
         """Return the index and cells of each screen row that has changed after revision `since`."""
         if not 0 <= since <= screen.revision:
             since = -1
@@ -177,7 +177,7 @@ class QueuedEmulator:
         Rows are numbered from the start of the agent run, so indexes stay valid when old rows are discarded.
         """
         empty: tuple[int, int, list[CellRow], list[int]] = (0, 0, [], [])
-        return self._call_or_reset_emulator(partial(self._read_scrollback, start, count), empty)
+        return self._call_emulator_resetting_on_error(partial(self._read_scrollback, start, count), empty)
 
     def _read_scrollback(self, start: int, count: int) -> tuple[int, int, list[CellRow], list[int]]:
         model = self._model
@@ -185,9 +185,9 @@ class QueuedEmulator:
         first = total - model.history_length
         begin = max(0, start - first)
         end = min(begin + count, model.history_length)
-        return first, total, model.get_history_rows(begin, end), model.count_wrapped_cells_per_history_row(begin, end)
+        return first, total, model.get_history_rows(begin, end), model.list_history_row_wrap_widths(begin, end)
 
-    def _call_or_reset_emulator(self, work: Callable[[], T], fallback: T) -> T:
+    def _call_emulator_resetting_on_error(self, work: Callable[[], T], fallback: T) -> T:
         try:
             return work()
         except Exception as error:  # noqa: BLE001  (an emulator bug must not stop the agent)

@@ -32,10 +32,10 @@ _MARKER = "--sot-tui-environment--"
 _OUTPUT_LIMIT = 1 << 22
 
 
-def resolve_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
+def resolve_agent_environment(home: CommHome, engine_env: Mapping[str, str], caller_pid: int) -> dict[str, str]:
     """Return the environment for an agent requested by process `caller_pid`, or by the engine itself if that is 0."""
     resolved = _read_caller_environment(engine_env, caller_pid) or dict(engine_env)
-    if _runs_under_service_manager(resolved) or is_bare_ssh_session(resolved):
+    if _runs_under_service_manager(resolved) or is_non_login_ssh_session(resolved):
         resolved = _read_login_environment(home, resolved)
     if "TMUX" in resolved and "SSH_AUTH_SOCK" in resolved and not os.path.exists(resolved["SSH_AUTH_SOCK"]):
         resolved |= _read_ssh_auth_sock_from_tmux(resolved)
@@ -87,7 +87,7 @@ def _has_same_home_folder(resolved: Mapping[str, str], engine_env: Mapping[str, 
     return "HOME" in resolved and os.path.realpath(resolved["HOME"]) == os.path.realpath(paths.home_folder(engine_env))
 
 
-def is_bare_ssh_session(environ: Mapping[str, str]) -> bool:
+def is_non_login_ssh_session(environ: Mapping[str, str]) -> bool:
     """Return whether this is the environment of `ssh HOST COMMAND`, for which no login profile has run."""
     return "SSH_CONNECTION" in environ and not {"SSH_TTY", "TMUX", "STY"} & environ.keys()
 
@@ -137,7 +137,9 @@ def _read_ssh_auth_sock_from_tmux(environ: Mapping[str, str]) -> dict[str, str]:
 
     A dashboard in tmux outlives the login that started it, so its own value may be out of date.
     """
-    line = runner.capture_output(["tmux", "show-environment", "SSH_AUTH_SOCK"], COMMAND_TIMEOUT_SECS, env=environ)
+    line = runner.run_and_capture_stdout(
+        ["tmux", "show-environment", "SSH_AUTH_SOCK"], COMMAND_TIMEOUT_SECS, env=environ
+    )
     return {name: path for name, path in _parse_environment(os.fsencode(line)).items() if os.path.exists(path)}
 
 

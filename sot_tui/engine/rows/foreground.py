@@ -32,7 +32,7 @@ _MAX_JOBS = 8
 _MAX_DESCENDANTS = 16
 
 
-class ForegroundTracker:
+class ForegroundJobTracker:
     """Tracks the foreground job of one terminal and the status that it has reported."""
 
     def __init__(self, clock: Clock, child: AgentProcess, argv: Sequence[str]) -> None:
@@ -50,7 +50,7 @@ class ForegroundTracker:
         """The monotonic time of the next poll."""
 
     @property
-    def _poll_delay(self) -> float:
+    def _foreground_poll_delay(self) -> float:
         """The delay between terminal activity and the next check of the foreground program.
 
         It is longer if the terminal runs the agent directly, because the foreground program then rarely changes.
@@ -64,13 +64,13 @@ class ForegroundTracker:
     def record_activity(self) -> None:
         """Schedule a check of the foreground program after terminal input or output."""
         self._had_activity = True
-        soon = self._clock.monotonic() + self._poll_delay
+        soon = self._clock.monotonic() + self._foreground_poll_delay
         self.due = soon if self.due is None else min(self.due, soon)
 
-    def mark_viewed(self) -> None:
+    def mark_status_viewed(self) -> None:
         """Record that the user has seen the status that the terminal's foreground program last reported."""
         self._job_status[self._job] = self._job_status[self._job]._replace(viewed=True)
-        self._publish_status()
+        self._recompute_foreground_status()
 
     def update_foreground_status(self, reports: Sequence[tuple[str, str]]) -> None:
         """Store the titles and statuses in `reports` for the job that is in the terminal's foreground.
@@ -82,7 +82,7 @@ class ForegroundTracker:
             return
         self._poll_foreground_job()
         job, agent = self._wrapped
-        if agent and not processes.read_cmdline(agent):
+        if agent and not processes.read_arguments_or_process_name(agent):
             self._job_status[job], self._wrapped = NO_TERMINAL_STATUS, (0, 0)
         if (
             reports
@@ -92,7 +92,7 @@ class ForegroundTracker:
             self._wrapped = (self._job, 0 if self._running.at_prompt else _find_agent_pid(self._job))
         if is_due:
             pause = (
-                self._poll_delay
+                self._foreground_poll_delay
                 if self._had_activity
                 else JOB_POLL_SECS
                 if self._job != self._child.pid or self._wrapped[1]
@@ -105,7 +105,7 @@ class ForegroundTracker:
             self._job_status[self._job] = terminal_status.update_terminal_status(
                 self._job_status[self._job], kind, text, self._clock.now()
             )
-        self._publish_status()
+        self._recompute_foreground_status()
 
     def _poll_foreground_job(self) -> None:
         try:
@@ -114,7 +114,7 @@ class ForegroundTracker:
             return
         if job <= 0:
             return
-        argv = processes.read_cmdline(job) or (self._argv if job == self._child.pid else ())
+        argv = processes.read_arguments_or_process_name(job) or (self._argv if job == self._child.pid else ())
         if job != self._job:
             # A report just before a job starts belongs to that job, as in `printf …; command`.
             inherited = self._job_status.pop(self._job) if self._running.at_prompt else NO_TERMINAL_STATUS
@@ -132,7 +132,7 @@ class ForegroundTracker:
                 program=running[0], at_prompt=running[1], since=self._clock.now()
             )
 
-    def _publish_status(self) -> None:
+    def _recompute_foreground_status(self) -> None:
         status, running = self._job_status[self._job], self._running
         self.signs = (
             running
@@ -145,7 +145,7 @@ def _find_agent_pid(job: int) -> int:
     """Return the pid of the nearest known agent in a job's process tree, or 0."""
     pids = [job]
     for pid in islice(pids, _MAX_DESCENDANTS):
-        if catalog.find_agent_by_program(catalog.program_name_from_argv(processes.read_cmdline(pid))):
+        if catalog.find_agent_by_program(catalog.program_name_from_argv(processes.read_arguments_or_process_name(pid))):
             return pid
         pids.extend(processes.list_children(pid))
     return 0

@@ -11,7 +11,7 @@ import re
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sot_tui.engine.rows.terminal_values import InputModes, KeyPress, MouseInput
+    from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput, TerminalInputModes
 
 _LETTERED = {"up": "A", "down": "B", "right": "C", "left": "D", "end": "F", "home": "H"}
 """Keys that are `CSI letter`, and `SS3 letter` in application cursor mode."""
@@ -55,12 +55,12 @@ _STRIPPED_CONTROLS = {code: None for code in (*range(0x20), *range(0x7F, 0xA0)) 
 """Control characters that are removed from a paste, because they would act as key presses."""
 
 
-def encode_key(key: KeyPress, modes: InputModes) -> bytes | None:
+def encode_key(key: KeyPress, modes: TerminalInputModes) -> bytes | None:
     """Encode a key press, or return None if the key is invalid."""
     if key.name in _LETTERED or key.name in _FUNCTION:
         return _encode_cursor_or_function_key(key, modes).encode()
     if key.name in _NUMBERED:
-        modifiers = _xterm_modifier_code(key)
+        modifiers = _compute_xterm_modifier_code(key)
         return f"\x1b[{_NUMBERED[key.name]}{f';{modifiers}' if modifiers > 1 else ''}~".encode()
     if key.name not in _PLAIN and (not key.name.isprintable() or not 0 < len(key.name) <= TEXT_LIMIT):
         return None
@@ -76,7 +76,7 @@ def encode_key(key: KeyPress, modes: InputModes) -> bytes | None:
     return ("\x1b" if key.alt or (key.name == "enter" and key.shift) else "").encode() + text.encode("utf-8", "replace")
 
 
-def encode_mouse(mouse: MouseInput, modes: InputModes) -> bytes:
+def encode_mouse(mouse: MouseInput, modes: TerminalInputModes) -> bytes:
     """Encode a mouse event. Empty if the program has not enabled such events or the position cannot be encoded."""
     if not modes.mouse:
         return _wheel_to_arrow_keys(mouse, modes)
@@ -101,13 +101,13 @@ def encode_mouse(mouse: MouseInput, modes: InputModes) -> bytes:
             return text.encode("utf-8" if form == 1005 else "latin-1")
 
 
-def encode_paste(text: str, modes: InputModes) -> bytes:
+def encode_paste(text: str, modes: TerminalInputModes) -> bytes:
     """Encode a paste, with bracketed-paste markers if the program has enabled them."""
     begin, end = get_bracketed_paste_markers(modes)
     return begin + sanitize_paste(text) + end
 
 
-def get_bracketed_paste_markers(modes: InputModes) -> tuple[bytes, bytes]:
+def get_bracketed_paste_markers(modes: TerminalInputModes) -> tuple[bytes, bytes]:
     """Return the start and end markers of a paste; both empty unless bracketed paste is enabled."""
     return (_PASTE_BEGIN.encode(), _PASTE_END.encode()) if modes.bracketed_paste else (b"", b"")
 
@@ -123,13 +123,13 @@ def sanitize_paste(text: str) -> bytes:
     return text.replace("\r\n", "\r").replace("\n", "\r").translate(_STRIPPED_CONTROLS).encode("utf-8", "replace")
 
 
-def _xterm_modifier_code(key: KeyPress) -> int:
+def _compute_xterm_modifier_code(key: KeyPress) -> int:
     return 1 + key.shift + 2 * key.alt + 4 * key.ctrl
 
 
-def _encode_cursor_or_function_key(key: KeyPress, modes: InputModes) -> str:
+def _encode_cursor_or_function_key(key: KeyPress, modes: TerminalInputModes) -> str:
     letter = _LETTERED.get(key.name) or _FUNCTION[key.name]
-    modifiers = _xterm_modifier_code(key)
+    modifiers = _compute_xterm_modifier_code(key)
     if modifiers > 1:
         return f"\x1b[1;{modifiers}{letter}"
     return f"\x1b{'O' if key.name in _FUNCTION or modes.application_cursor else '['}{letter}"
@@ -143,7 +143,7 @@ def _is_mouse_event_enabled(mouse: MouseInput, mode: int) -> bool:
     return mode == 1003 or (mode == 1002 and mouse.button != "none")
 
 
-def _wheel_to_arrow_keys(mouse: MouseInput, modes: InputModes) -> bytes:
+def _wheel_to_arrow_keys(mouse: MouseInput, modes: TerminalInputModes) -> bytes:
     """Translate a wheel event to arrow keys on the alternate screen, where a pager is probably running."""
     if not modes.alternate or mouse.what != "press" or mouse.button not in {"up", "down"}:
         return b""

@@ -26,7 +26,7 @@ LIMIT = 1 << 21
 """Maximum file size: far more than a 300 by 100 terminal with a different style in every cell."""
 
 
-def encode_screen_fields(screen: ScreenSnapshot) -> dict[str, object]:
+def encode_screen_metadata(screen: ScreenSnapshot) -> dict[str, object]:
     """Encode all fields of a screen except its rows."""
     return {
         "revision": screen.revision,
@@ -44,7 +44,7 @@ def encode_screen_fields(screen: ScreenSnapshot) -> dict[str, object]:
     }
 
 
-def decode_size(fields: Mapping[str, Any]) -> tuple[int, int]:
+def decode_screen_size(fields: Mapping[str, Any]) -> tuple[int, int]:
     """Return the columns and lines of an encoded screen. Raises MalformedCapsuleMessage."""
     columns = capsule_protocol.get_int(fields, "cols", *capsule_protocol.COLUMNS)
     return columns, capsule_protocol.get_int(fields, "lines", *capsule_protocol.LINES)
@@ -55,7 +55,7 @@ def decode_screen(fields: Mapping[str, Any], rows: tuple[capsule_protocol.CellRo
 
     Raises LookupError, TypeError, ValueError or MalformedCapsuleMessage for invalid data.
     """
-    columns, lines = decode_size(fields)
+    columns, lines = decode_screen_size(fields)
     if len(rows) != lines or any(len(row) != columns for row in rows):
         raise MalformedCapsuleMessage("rows are missing")
     cursor_x, cursor_y = (int(coordinate) for coordinate in fields["cursor"])
@@ -83,7 +83,7 @@ def serialize_screen(screen: ScreenSnapshot) -> str:
     """Return the contents of `screen.json`, or "" if the screen is too large to save."""
     parts = list(capsule_protocol.encode_rows(enumerate(screen.rows)))
     fields = stored_format.add_format_version(
-        {"lane": PROTOCOL_VERSION, **encode_screen_fields(screen), "parts": parts}
+        {"lane": PROTOCOL_VERSION, **encode_screen_metadata(screen), "parts": parts}
     )
     text = json.dumps(fields, ensure_ascii=True, separators=(",", ":"))
     return text + "\n" if len(text) < LIMIT else ""
@@ -92,7 +92,7 @@ def serialize_screen(screen: ScreenSnapshot) -> str:
 def decode_saved_screen(fields: Mapping[str, Any]) -> ScreenSnapshot:
     """Build a screen from the parsed contents of `screen.json`. Raises the same errors as `decode_screen`."""
     capsule_protocol.get_int(fields, "lane", PROTOCOL_VERSION, PROTOCOL_VERSION)
-    columns, _ = decode_size(fields)
+    columns, _ = decode_screen_size(fields)
     rows: dict[int, capsule_protocol.CellRow] = {}
     for part in fields["parts"]:
         rows |= capsule_protocol.decode_rows(part, columns)
@@ -103,7 +103,7 @@ def read_last_screen(disk: Disk, folder: str) -> ScreenSnapshot | None:
     """Return the last screen of the agent run in `folder`, or None if none was saved. Raises UnreadableError."""
     path = f"{folder}/{FILE}"
     try:
-        fields = capsule_protocol.decode_line(disk.read_up_to(path, LIMIT))
+        fields = capsule_protocol.decode_line(disk.read_with_size_limit(path, LIMIT))
         stored_format.require_supported_format(fields)
         return decode_saved_screen(fields)
     except FileNotFoundError:

@@ -97,7 +97,7 @@ class AgentUnavailable(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class EnginePaths:
+class EngineLocations:
     """The engine's paths and host name, which are passed to every agent that it starts."""
 
     home: str
@@ -112,8 +112,8 @@ class EnginePaths:
     """The daemon's own PATH, searched last for an agent's program."""
 
 
-def make_engine_paths(home: str, host: str, socket: str) -> EnginePaths:
-    return EnginePaths(home, host, socket, commands_folder())
+def make_engine_paths(home: str, host: str, socket: str) -> EngineLocations:
+    return EngineLocations(home, host, socket, commands_folder())
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,7 +135,7 @@ class LaunchPlan:
 
 
 def plan_launch(
-    home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EnginePaths, *, resumes: bool
+    home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EngineLocations, *, resumes: bool
 ) -> LaunchPlan:
     """Work out how to start an agent, without writing anything. Raises AgentUnavailable.
 
@@ -177,7 +177,7 @@ def plan_launch(
     program = _find_program(row.program or table.program, environ, *table.search)
     head = (
         program,
-        *_get_private_server_option(table, program, options, agent_env),
+        *_get_dedicated_server_flag(table, program, options, agent_env),
         *options,
         *fill_argv_placeholders(selector),
     )
@@ -188,7 +188,7 @@ def plan_launch(
     if table.server and not arguments.has_option_or_subcommand(
         table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))
     ):
-        if _must_run_without_server(table, agent_argv[1:]):
+        if _must_agent_run_standalone(table, agent_argv[1:]):
             argv = (program, *table.serverless, *argv[1:])
         else:
             argv = (
@@ -219,7 +219,7 @@ def _build_conversation_arguments(
     )
 
 
-def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
+def _must_agent_run_standalone(table: AgentDefinition, argv: Argv) -> bool:
     """Return whether these arguments require the agent to run without its background server.
 
     When it runs as a client of that server, it rejects some arguments, and it cannot resume a conversation in a
@@ -232,7 +232,7 @@ def _must_run_without_server(table: AgentDefinition, argv: Argv) -> bool:
     return changes_mode or arguments.has_option_or_subcommand(table, argv, options.local)
 
 
-def _get_private_server_option(table: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]) -> Argv:
+def _get_dedicated_server_flag(table: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]) -> Argv:
     """Return the command-line option that makes the agent run its own server instead of a shared one.
 
     The option is `private_server` in the agent's definition. The result is empty if the installed version lacks it, or
@@ -244,7 +244,7 @@ def _get_private_server_option(table: AgentDefinition, program: str, options: Ar
     return (option,) if program_help.program_supports_option(program, option, environ) else ()
 
 
-def default_agent_address(row: Row, joins_as: str, engine_info: EnginePaths) -> str:
+def default_agent_address(row: Row, joins_as: str, engine_info: EngineLocations) -> str:
     """Return the mail address (handle) to give an agent that will not get one in any other way (NAM-09).
 
     It is for an agent that was started without an address and has no hook to register one.
@@ -256,12 +256,12 @@ def default_agent_address(row: Row, joins_as: str, engine_info: EnginePaths) -> 
 
 
 def prepare_launch(
-    home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EnginePaths, *, resumes: bool
+    home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EngineLocations, *, resumes: bool
 ) -> LaunchPlan:
     """Plan a launch and write the files that it needs. Raises AgentUnavailable and OSError."""
     launch = plan_launch(home, row, environ, engine_info, resumes=resumes)
-    scripts.write_private_scripts(home, _scripts_folder(environ))
-    row_setup.write_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
+    scripts.write_scripts_to_private_folder(home, _get_helper_scripts_folder(environ))
+    row_setup.write_agent_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
     if row.account:
         install_targets.install_hooks_for_new_account(
             home, catalog.get_agent_definition(row.agent), environ, row.account
@@ -279,7 +279,9 @@ def prepare_launch(
     return launch if row.beside else replace(launch, argv=(*project.build_setup_command_prefix(row.root), *launch.argv))
 
 
-def list_available_agents(known: custom_agents.LoadedAgents, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def list_available_agents(
+    known: custom_agents.LoadedAgentDefinitions, environ: Mapping[str, str]
+) -> tuple[tuple[str, str], ...]:
     """Return the key and name of each agent that is installed or defined by the user."""
     agents = {key: key for key in known.errors if names.is_file_safe_handle(key)}
     for key, table in known.tables.items():
@@ -302,19 +304,19 @@ def _select_conversation_to_resume(
         conversations.set_config_folder_variable(table, agent_env, row.past.folder)
         return row.past.id
     try:
-        return resuming.find_terminal_conversation(home, row, table, agent_env, row_folder)
+        return resuming.find_latest_conversation_id(home, row, table, agent_env, row_folder)
     except OSError as error:
         raise AgentUnavailable(
             f"which conversation it had could not be read in {row_folder}: {error.strerror}"
         ) from error
 
 
-def _scripts_folder(environ: Mapping[str, str]) -> str:
+def _get_helper_scripts_folder(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/bin"
 
 
 def build_environment(
-    row: Row, table: AgentDefinition, environ: Mapping[str, str], engine_info: EnginePaths
+    row: Row, table: AgentDefinition, environ: Mapping[str, str], engine_info: EngineLocations
 ) -> dict[str, str]:
     project_env = project_environment.strip_other_project_variables(environ, row.root)
     inherited = {name: value for name, value in project_env.items() if _is_inherited_variable(name)}
@@ -328,28 +330,32 @@ def build_environment(
         "SOT_WORKSPACE_ID": row.id,
         "SOT_WORKSPACE_ROOT": row.root,
         "SOT_COMM_HOME": engine_info.home,
-        "SOT_COMM_SELF_FILE": identity_file_path(engine_info, row.id),
+        "SOT_COMM_SELF_FILE": get_address_file_path(engine_info, row.id),
         "SOTD_BIN": f"{engine_info.program}/sotd",
         **({"SOT_SOCKET": engine_info.socket} if engine_info.socket else {}),
         **({"SOT_COMM_NAME": row.agent_name} if row.agent_name else {}),
         **_TERMINAL,
     }
     if row.account and table.accounts:
-        row_variables[table.folder_variable] = account_folder(environ, row.account)
+        row_variables[table.folder_variable] = get_account_config_folder(environ, row.account)
     local = f"{paths.home_folder(environ)}/.local/bin"
     searched = inherited.get("PATH", os.defpath)
     # Our own folders go last, as a fallback for rows with no other `sot-tui` or `comm-poll.sh`.
-    ours = [folder for folder in (_scripts_folder(environ), engine_info.program) if folder not in searched.split(":")]
+    ours = [
+        folder
+        for folder in (_get_helper_scripts_folder(environ), engine_info.program)
+        if folder not in searched.split(":")
+    ]
     first = [local] if local not in searched.split(":") else []
     return inherited | row_variables | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.cwd}
 
 
-def identity_file_path(engine_info: EnginePaths, row_id: str) -> str:
+def get_address_file_path(engine_info: EngineLocations, row_id: str) -> str:
     """Return the path of the file that stores an agent's mail address (the identity file)."""
     return f"{engine_info.home}/self/{engine_info.host}__{row_id}.txt"
 
 
-def account_folder(environ: Mapping[str, str], account: str) -> str:
+def get_account_config_folder(environ: Mapping[str, str], account: str) -> str:
     """Return the config folder of a Claude Code account."""
     return f"{expand_home(catalog.DEFAULT.accounts, environ)}/{account}"
 
@@ -370,12 +376,12 @@ def _is_inherited_variable(name: str) -> bool:
 
 def _find_program(program: str, environ: Mapping[str, str], *extra_folders: str) -> str:
     if "/" in program:
-        path = user_input.parse_path(program, environ)
+        path = user_input.resolve_typed_path(program, environ)
         if not _is_executable(path):
             raise AgentUnavailable(f"{program} is no program")
         return path
     folders = [folder for folder in environ.get("PATH", os.defpath).split(":") if folder.startswith("/")]
-    folders += [user_input.parse_path(folder, environ) for folder in extra_folders]
+    folders += [user_input.resolve_typed_path(folder, environ) for folder in extra_folders]
     for folder in folders:
         if _is_executable(f"{folder}/{program}"):
             return f"{folder}/{program}"

@@ -24,7 +24,7 @@ from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.fleet import state as rules
 from sot_tui.session import identity, spawning, start_defaults
-from sot_tui.session.handle_owners import AddressOwnership
+from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.work import new_worktree, worktrees
 from sot_tui.work.branches import start_point
 
@@ -41,13 +41,15 @@ TASK_CHARS = 200
 """Maximum length of the task summary stored with the row. The full text is sent as a prompt."""
 
 
-def detect_agent_command(home: CommHome, environ: Mapping[str, str], request: CreateRow) -> tuple[CreateRow, str]:
+def convert_command_to_agent_request(
+    home: CommHome, environ: Mapping[str, str], request: CreateRow
+) -> tuple[CreateRow, str]:
     """Convert a request to run a command such as `claude --model opus` into a request to start that agent.
 
     Returns the new request and the program as typed. For any other command, returns the original request and "".
     """
     is_command = request.agent == catalog.SHELL.key and request.command
-    table = is_command and arguments.detect_interactive_agent(
+    table = is_command and arguments.find_interactive_agent_in_command(
         request.command, custom_agents.load_agent_definitions(home.disk, environ).tables
     )
     if not table:
@@ -68,26 +70,22 @@ def plan_new_terminal(
     label = request.label or project.repo
     host = names.get_configured_host_name(environ, home.procs)
     if request.agent == "none" and not request.agent_name:
-        return spawning.SpawnPlan(
-            project, host, label, "", spawning.resolve_folder_unless_project_root(project, folder)
-        )
+        return spawning.SpawnPlan(project, host, label, "", spawning.resolve_project_subfolder(project, folder))
     entries = registry.read_registry(home)
     if isinstance(entries, registry.RegistryReadFailed):
         return TerminalRequestRefused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
-    if ended := start_checks.find_ended_terminal(present, project.root):
+    if ended := start_checks.find_ended_terminal_of_project(present, project.root):
         registry.remove_row_entries(
             entries, ended.id, ended.agent_name, host
         )  # in memory only: the row will be removed
     ended_handles = spawning.addresses_of_ended_agents(home, environ, entries, project)
-    owners = AddressOwnership(home, environ, project)
+    owners = AddressOwnerLookup(home, environ, project)
     handle = request.agent_name or owners.first_free_handle(
         entries, names.get_case_preserved_host_name(environ, home.procs), ended_handles
     )
     if error := spawning.explain_unavailable_handle(entries, owners, handle):
         return TerminalRequestRefused("handle_in_use", f"{error}. If it is an orphan: remove it in the dashboard")
-    return spawning.SpawnPlan(
-        project, host, label, handle, spawning.resolve_folder_unless_project_root(project, folder)
-    )
+    return spawning.SpawnPlan(project, host, label, handle, spawning.resolve_project_subfolder(project, folder))
 
 
 def create_worktree(
@@ -143,7 +141,7 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
     """
     typed = expand_home(prefix.strip(), environ)
     result = FolderSuggestions(
-        (), tuple(_recent_projects(fleet)), tuple(name for name, _ in launch.list_accounts(environ))
+        (), tuple(_list_recent_unoccupied_projects(fleet)), tuple(name for name, _ in launch.list_accounts(environ))
     )
     result = replace(
         result, agents=launch.list_available_agents(custom_agents.load_agent_definitions(Disk(), environ), environ)
@@ -152,13 +150,13 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
         return replace(result, fault="a folder is named by its whole path: it begins with / or ~" if typed else "")
     parent, _, name_prefix = typed.rpartition("/")
     try:
-        matches = sorted(_matching_subfolders(parent or "/", name_prefix), key=str.lower)
+        matches = sorted(_list_subfolders_with_prefix(parent or "/", name_prefix), key=str.lower)
     except OSError as error:
         return replace(result, fault=f"{parent or '/'}: {error.strerror}")
     return replace(result, names=tuple(f"{parent}/{name}" for name in matches[:FOLDERS_LIMIT]))
 
 
-def add_project_to_suggestions(
+def add_project_and_free_worktrees(
     home: CommHome, environ: Mapping[str, str], fleet: Fleet, result: FolderSuggestions, prefix: str
 ) -> FolderSuggestions:
     """Add the typed folder's project, and its worktrees that have no agent, to the folder completions.
@@ -170,7 +168,7 @@ def add_project_to_suggestions(
         return result
     project = identity.find_project(home, {}, folder)
     result = replace(result, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
-    taken = _folders_with_running_agent(fleet)
+    taken = _find_folders_with_running_agent(fleet)
     unused = [
         path
         for path in worktrees.list_created_worktrees(project.folder)
@@ -178,13 +176,13 @@ def add_project_to_suggestions(
     ]
     result = replace(result, recent=tuple(dict.fromkeys((*result.recent, *unused[:FOLDERS_LIMIT]))))
     try:
-        defaults = start_defaults.read_defaults(home, environ, project.root)
+        defaults = start_defaults.read_start_defaults(home, environ, project.root)
     except SotError as error:
         return replace(result, fault=error.message)
     return replace(result, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
 
 
-def _matching_subfolders(parent: str, prefix: str) -> Iterable[str]:
+def _list_subfolders_with_prefix(parent: str, prefix: str) -> Iterable[str]:
     """Yield the names of the subfolders of `parent` that start with `prefix`, ignoring case.
 
     Hidden folders are included only if `prefix` starts with a dot.
@@ -200,7 +198,7 @@ def _matching_subfolders(parent: str, prefix: str) -> Iterable[str]:
                 yield name
 
 
-def _folders_with_running_agent(fleet: Fleet) -> set[str]:
+def _find_folders_with_running_agent(fleet: Fleet) -> set[str]:
     return {
         os.path.realpath(row.root)
         for row in fleet.rows.values()
@@ -208,8 +206,8 @@ def _folders_with_running_agent(fleet: Fleet) -> set[str]:
     }
 
 
-def _recent_projects(fleet: Fleet) -> Iterable[str]:
-    taken = _folders_with_running_agent(fleet)
+def _list_recent_unoccupied_projects(fleet: Fleet) -> Iterable[str]:
+    taken = _find_folders_with_running_agent(fleet)
     local_agents = (
         agent
         for agent in fleet.agents.values()

@@ -36,17 +36,17 @@ async def open_terminal_viewer(
         return TerminalUnavailable(f"{error.message}; this dashboard speaks another one")
     except CapsuleUnreachable as unreachable:
         reason = unreachable.message
-    return await blocking(lambda: _read_last_screen_and_exit(disk, folder, reason))
+    return await blocking(lambda: _read_last_screen_and_exit_status(disk, folder, reason))
 
 
-def _read_last_screen_and_exit(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:
+def _read_last_screen_and_exit_status(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:
     try:
         if capsule_start.is_row_locked(disk, folder):
             return TerminalUnavailable(reason)
         run = run_folder.read_current_run_id(disk, folder)
         if not run:
             return TerminalUnavailable("it has never run")
-        record = run_folder.read_record(disk, folder, run)
+        record = run_folder.read_run_record(disk, folder, run)
         if record is None or record.ended is None:
             return TerminalUnavailable("its terminal process is gone and left no exit status or last screen")
         screen = last_screen.read_last_screen(disk, run_folder.run_folder_path(folder, run))

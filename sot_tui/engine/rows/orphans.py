@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
     from sot_tui.base.process_proof import ProcessInfoProvider
-    from sot_tui.engine.rows.run_folder import RunRecord
+    from sot_tui.engine.rows.run_folder import AgentRunRecord
 
 SIGNAL_WAIT_SECS = 2.0
 """How long to wait after SIGTERM, and again after SIGKILL."""
@@ -34,7 +34,7 @@ def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfoProvider, ro
     Returns an error message if the agent survives, else "".
     """
     try:
-        record = run_folder.read_record(disk, row, run_folder.read_current_run_id(disk, row))
+        record = run_folder.read_run_record(disk, row, run_folder.read_current_run_id(disk, row))
     except UnreadableError:
         return ""  # unknown whether there is an orphan, or which process it is
     if (
@@ -64,7 +64,7 @@ def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfoProv
     """
     try:
         run = run_folder.read_current_run_id(disk, row)
-        record = run_folder.read_record(disk, row, run) if run else None
+        record = run_folder.read_run_record(disk, row, run) if run else None
     except UnreadableError as error:
         return error.message
     if record is None:
@@ -78,9 +78,9 @@ def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfoProv
     return _write_run_record(disk, row, record._replace(ended=clock.now(), reason=reason))
 
 
-def _is_agent_gone(procs: ProcessInfoProvider, record: RunRecord) -> bool:
+def _is_agent_gone(procs: ProcessInfoProvider, record: AgentRunRecord) -> bool:
     """Return whether the agent has certainly exited or never started."""
-    start = procs.start_time(record.agent) if record.agent > 1 else None
+    start = procs.read_process_start_time(record.agent) if record.agent > 1 else None
     if start is None:
         return True
     boots, starts = (procs.boot_id(), record.boot), (start, record.agent_start)
@@ -89,7 +89,7 @@ def _is_agent_gone(procs: ProcessInfoProvider, record: RunRecord) -> bool:
     return UNREADABLE_FIELD not in {*boots, *starts} and not _is_agent_alive(procs, record)
 
 
-def _write_run_record(disk: Disk, row: str, record: RunRecord) -> str:
+def _write_run_record(disk: Disk, row: str, record: AgentRunRecord) -> str:
     run_writer = run_folder.RunFolderWriter(disk, row, record.run)
     try:
         if run_writer.open() is not None:
@@ -102,7 +102,9 @@ def _write_run_record(disk: Disk, row: str, record: RunRecord) -> str:
     return ""
 
 
-def _is_agent_alive(procs: ProcessInfoProvider, record: RunRecord) -> bool:
-    if procs.boot_id() != record.boot or procs.start_time(record.agent) != record.agent_start:
+def _is_agent_alive(procs: ProcessInfoProvider, record: AgentRunRecord) -> bool:
+    if procs.boot_id() != record.boot or procs.read_process_start_time(record.agent) != record.agent_start:
         return False
-    return procs.status(record.agent) is not None  # an exited agent may stay a zombie, as its parent was the capsule
+    return (
+        procs.read_process_status(record.agent) is not None
+    )  # an exited agent may stay a zombie, as its parent was the capsule

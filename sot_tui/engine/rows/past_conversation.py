@@ -17,7 +17,7 @@ from sot_tui.engine.client import StartRowResult
 from sot_tui.engine.rows import environment_origin, launch, start_checks
 from sot_tui.engine.rows.row import Row, TerminalRequestRefused
 from sot_tui.session import identity, spawning
-from sot_tui.session.handle_owners import AddressOwnership
+from sot_tui.session.handle_owners import AddressOwnerLookup
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -27,10 +27,10 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
 
 
-def validate_and_fill_resume_request(
+def complete_resume_request(
     home: CommHome,
     environ: Mapping[str, str],
-    engine_info: launch.EnginePaths,
+    engine_info: launch.EngineLocations,
     request: CreateRow,
     present: Iterable[Row],
 ) -> CreateRow | TerminalRequestRefused:
@@ -45,24 +45,28 @@ def validate_and_fill_resume_request(
     try:
         row = Row("", "", "", request.root, 0, request.agent, past=past)
         launch.plan_launch(
-            home, row, environment_origin.resolve_environment(home, environ, request.asker), engine_info, resumes=False
+            home,
+            row,
+            environment_origin.resolve_agent_environment(home, environ, request.asker),
+            engine_info,
+            resumes=False,
         )
     except launch.AgentUnavailable as unavailable:
         return TerminalRequestRefused("unsupported_agent_on_this_host", str(unavailable))
     accounts = {os.path.realpath(folder): name for name, folder in catalog.list_account_folders(table, environ).items()}
     project, entries, handle = identity.find_project(home, {}, request.root), registry.read_registry(home), ""
     if not request.worktree and not isinstance(entries, registry.RegistryReadFailed):
-        if ended := start_checks.find_ended_terminal(present, project.root):
+        if ended := start_checks.find_ended_terminal_of_project(present, project.root):
             registry.remove_row_entries(
                 entries, ended.id, ended.agent_name, engine_info.host
             )  # in memory only, to free its handle
         # The session that began the conversation may have joined, and keeps its handle.
-        handle = AddressOwnership(home, environ, project).first_free_handle(
-            entries, names.get_case_preserved_host_name(environ, home.procs), entries.agents
+        handle = AddressOwnerLookup(home, environ, project).first_free_handle(
+            entries, names.get_case_preserved_host_name(environ, home.procs), entries.entries_by_handle
         )
-    root = spawning.resolve_folder_unless_project_root(project, request.root) or project.root
+    root = spawning.resolve_project_subfolder(project, request.root) or project.root
     try:
-        extra = conversations.read_last_extra_arguments(
+        extra = conversations.read_last_used_extra_arguments(
             home, os.path.dirname(paths.row_folder(environ, "x")), request.agent, past.id
         )
     except OSError as error:
@@ -83,7 +87,7 @@ async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowR
         folder = "" if request.root == row.root else request.root
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
         changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
-        row = await rows.change_launch_settings(row.id, past=request.past, **changes) or await rows.resume(
+        row = await rows.change_launch_settings(row.id, past=request.past, **changes) or await rows.restart_agent(
             row.id, request.asker, request.size
         )
     if isinstance(row, TerminalRequestRefused):

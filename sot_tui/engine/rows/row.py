@@ -112,7 +112,7 @@ class Row:
         return f"sot-be-{self.slug}"
 
 
-def new_run_id(now: float, random: bytes) -> str:
+def generate_run_id(now: float, random: bytes) -> str:
     """Return a new id for one start of an agent: a version 7 UUID, which sorts by time (RFC 9562).
 
     `random` must be ten bytes.

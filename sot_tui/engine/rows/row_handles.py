@@ -23,12 +23,14 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
 
 
-def read_identity_file_addresses(home: CommHome, engine_info: launch.EnginePaths, ids: Iterable[str]) -> dict[str, str]:
+def read_identity_file_addresses(
+    home: CommHome, engine_info: launch.EngineLocations, ids: Iterable[str]
+) -> dict[str, str]:
     """Return the mail address (handle) stored in each agent's identity file, keyed by terminal id."""
     handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
-            handle = identity.read_self_file_handle(home, launch.identity_file_path(engine_info, row_id))
+            handle = identity.read_self_file_handle(home, launch.get_address_file_path(engine_info, row_id))
             if names.is_file_safe_handle(handle):
                 handles[row_id] = handle
     return handles

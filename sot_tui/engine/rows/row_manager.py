@@ -73,7 +73,7 @@ class RowManager(CapsuleManager):
         self,
         home: CommHome,
         environ: Mapping[str, str],
-        engine_info: launch.EnginePaths,
+        engine_info: launch.EngineLocations,
         *,
         blocking: ThreadRunner,
         starting: ThreadRunner,
@@ -87,12 +87,12 @@ class RowManager(CapsuleManager):
         self._self_file_handles: dict[str, str] = {}
         self._create_lock = asyncio.Lock()
         self._loaded = False
-        self.has_started = False
+        self.has_finished_startup_checks = False
         """Whether every row has been polled once. Until then, the phase `stopped` may just mean "not polled yet"."""
 
     # -- lifecycle -----------------------------------------------------------------------------------------------------
 
-    async def load(self) -> None:
+    async def load_saved_terminals(self) -> None:
         """Load the saved agent terminals.
 
         Their mail addresses are reserved at once, without waiting to learn which agents are still running.
@@ -105,13 +105,13 @@ class RowManager(CapsuleManager):
         )
         for row in resolve_duplicate_addresses(rows, registered):
             self._rows[row.id] = ManagedTerminal(row)
-        await self._read_identity_files()
+        await self._reload_agent_address_files()
         self._loaded = True
 
     async def start_monitoring(self) -> None:
         """Reconnect to every agent that is still running and restart the interrupted ones, a few at a time."""
         if not self._loaded:
-            await self.load()
+            await self.load_saved_terminals()
         semaphore = asyncio.Semaphore(STARTUP_CONCURRENCY)
 
         async def reconnect_or_resume_agent(managed: ManagedTerminal) -> None:
@@ -121,7 +121,7 @@ class RowManager(CapsuleManager):
         await asyncio.gather(*(reconnect_or_resume_agent(managed) for managed in self._rows.values()))
         for managed in self._rows.values():
             self._start_monitoring_terminal(managed)
-        self.has_started = True
+        self.has_finished_startup_checks = True
 
     async def close(self) -> None:
         """Stop monitoring the agent terminals and disconnect from them. They keep running."""
@@ -143,7 +143,7 @@ class RowManager(CapsuleManager):
         """Return all agent terminals, sorted by short name (slug)."""
         return tuple(sorted((managed.row for managed in self._rows.values()), key=lambda row: row.slug))
 
-    def find(self, key: str) -> Row | None:
+    def find_terminal(self, key: str) -> Row | None:
         """Return the agent terminal with this id or short name (slug)."""
         managed = self._find_managed_terminal(key)
         return managed.row if managed else None
@@ -153,11 +153,11 @@ class RowManager(CapsuleManager):
         managed = self._find_managed_terminal(key)
         return managed.status if managed else None
 
-    def capsule_client(self, key: str) -> CapsuleClient | None:
+    def get_capsule_client(self, key: str) -> CapsuleClient | None:
         managed = self._find_managed_terminal(key)
         return managed.client if managed else None
 
-    def row_handle(self, row: Row) -> str:
+    def get_mail_address(self, row: Row) -> str:
         """Return an agent's mail address (handle).
 
         In order of preference: the address that the agent declared, the one in its identity file, or the one assigned
@@ -175,7 +175,7 @@ class RowManager(CapsuleManager):
         A terminal that was loaded from disk but not polled yet counts too, because its agent may still be running.
         """
         for managed in self._rows.values():
-            if managed.row.phase not in FINAL_PHASES and handle and self.row_handle(managed.row) == handle:
+            if managed.row.phase not in FINAL_PHASES and handle and self.get_mail_address(managed.row) == handle:
                 return managed.row.id
         return ""
 
@@ -184,13 +184,13 @@ class RowManager(CapsuleManager):
 
         See docs/reference/socket.md.
         """
-        await self._read_identity_files()
+        await self._reload_agent_address_files()
         running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNNING_PHASES]
-        return tuple(sorted({handle for row in running if (handle := self.row_handle(row))}))
+        return tuple(sorted({handle for row in running if (handle := self.get_mail_address(row))}))
 
     # -- creating and stopping -----------------------------------------------------------------------------------------
 
-    async def create(self, spec: NewTerminalSpec) -> Row | TerminalRequestRefused:
+    async def create_terminal(self, spec: NewTerminalSpec) -> Row | TerminalRequestRefused:
         """Create a terminal and start its agent. A refused request changes nothing (docs/reference/socket.md)."""
         environ = await self._resolve_environment(spec.asker)
         async with self._create_lock:
@@ -200,7 +200,7 @@ class RowManager(CapsuleManager):
             )
             if isinstance(checked, TerminalRequestRefused):
                 return checked
-            ended = await self._blocking(lambda: start_checks.find_ended_terminal(present, spec.root))
+            ended = await self._blocking(lambda: start_checks.find_ended_terminal_of_project(present, spec.root))
             if spec.replaces_ended and ended and (refused := await self._remove_ended_terminal(ended)):
                 return refused
             before = self._rows.get(checked.id)
@@ -228,10 +228,12 @@ class RowManager(CapsuleManager):
         for shell in self.list_rows():
             if shell.beside == old.id and (refused := await self.change_launch_settings(shell.id, beside=old.cwd)):
                 return refused
-        result = await self.destroy(old.id, only_if_ended=True)
+        result = await self.stop_and_remove_terminal(old.id, only_if_ended=True)
         return result if isinstance(result, TerminalRequestRefused) else None
 
-    async def destroy(self, key: str, *, only_if_ended: bool = False) -> TerminalRemoved | TerminalRequestRefused:
+    async def stop_and_remove_terminal(
+        self, key: str, *, only_if_ended: bool = False
+    ) -> TerminalRemoved | TerminalRequestRefused:
         """Stop an agent, verify that it has exited, and remove its terminal (docs/reference/socket.md)."""
         if (managed := self._find_managed_terminal(key)) is None:
             return _build_unknown_terminal_refusal(key)
@@ -241,7 +243,7 @@ class RowManager(CapsuleManager):
                 return TerminalRemoved(row)
             if only_if_ended and row.phase not in FINAL_PHASES:
                 return TerminalRequestRefused("duplicate_root", f"agent '{row.slug}' has just been started again")
-            stop_error = await self._stop_agent_run(managed, f"workspace '{row.slug}' deleted")
+            stop_error = await self._stop_agent_and_verify_exit(managed, f"workspace '{row.slug}' deleted")
             if stop_error:
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"capsule workspace could not be safely deleted: {stop_error}"
@@ -274,7 +276,7 @@ class RowManager(CapsuleManager):
         if (managed := self._find_managed_terminal(key)) is None:
             return _build_unknown_terminal_refusal(key)
         async with managed.lock:
-            stop_error = await self._stop_agent_run(managed, reason)
+            stop_error = await self._stop_agent_and_verify_exit(managed, reason)
             if stop_error:
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
@@ -285,9 +287,9 @@ class RowManager(CapsuleManager):
     async def _close_side_shells(self, beside: str) -> None:
         for shell in self.list_rows():
             if shell.beside == beside:
-                await self.destroy(shell.id)
+                await self.stop_and_remove_terminal(shell.id)
 
-    async def resume(
+    async def restart_agent(
         self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None
     ) -> Row | TerminalRequestRefused:
         """Restart an agent in its previous conversation, with the environment of process `caller_pid`."""
@@ -317,7 +319,7 @@ class RowManager(CapsuleManager):
         async with managed.lock:
             if managed.row.id not in self._rows:
                 return _build_unknown_terminal_refusal(key)
-            if stop_error := await self._stop_agent_run(managed, "moved to another account"):
+            if stop_error := await self._stop_agent_and_verify_exit(managed, "moved to another account"):
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
                 )
@@ -350,7 +352,7 @@ class RowManager(CapsuleManager):
         if (managed := self._find_managed_terminal(key)) is None:
             return ResumeCommandLine("", _build_unknown_terminal_refusal(key).sentence)
         try:
-            environ = environment_origin.resolve_environment(self._home, self._environ, caller_pid)
+            environ = environment_origin.resolve_agent_environment(self._home, self._environ, caller_pid)
             planned = launch.plan_launch(
                 self._home, managed.row, environ, self.engine_info, resumes=bool(managed.row.run)
             )
@@ -360,7 +362,7 @@ class RowManager(CapsuleManager):
 
     # -- requests from sessions and screens ----------------------------------------------------------------------------
 
-    async def declare_handle(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
+    async def assign_mail_address(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
         """Assign a mail address (handle) to an agent terminal, and take it away from any other terminal that has it.
 
         See docs/reference/socket.md.
@@ -381,25 +383,25 @@ class RowManager(CapsuleManager):
                     # The handle's previous row gets no notice (DEL-07); only its file is updated.
                     if other is not managed and other.row.agent_handle == handle:
                         await self._save_terminal_changes(other, agent_handle="")
-                        await self._read_identity_files()
+                        await self._reload_agent_address_files()
             except OSError as error:
                 return TerminalRequestRefused("persist_failed", error.strerror or "the terminal could not be saved")
         self._notify_listeners("agent_joined", managed.row)
         return None
 
-    async def mark_viewed(self, key: str) -> str:
+    async def mark_turn_seen(self, key: str) -> str:
         """Clear the `done` state of an agent that the user is viewing. Return its terminal id, or "" if unknown.
 
         See docs/reference/socket.md.
         """
         if (managed := self._find_managed_terminal(key)) is None:
             return ""
-        handle, host = self.row_handle(managed.row), self.engine_info.host
+        handle, host = self.get_mail_address(managed.row), self.engine_info.host
         if handle:
             await self._blocking(lambda: registry.clear_done_flag(self._home, handle, host))
         if managed.client is not None:
             with suppress(CapsuleUnreachable):
-                await managed.client.mark_viewed()
+                await managed.client.mark_status_viewed()
         return managed.row.id
 
     async def type_input(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
@@ -413,7 +415,7 @@ class RowManager(CapsuleManager):
             return _build_not_ready_refusal(managed.row)
         client = managed.client
         try:
-            if data and (refused := await client.type(data)):
+            if data and (refused := await client.send_raw_input(data)):
                 return TerminalRequestRefused("capsule_input_failed", refused)
         except CapsuleUnreachable as error:
             phase = (("phase", managed.row.phase.value), ("submitted", False))
@@ -422,7 +424,7 @@ class RowManager(CapsuleManager):
             return TerminalInputResult(len(data), "not_sent")
         try:
             await wait_for_stable_screen(client, self._home.clock)
-            refused = await client.type(b"\r")
+            refused = await client.send_raw_input(b"\r")
         except CapsuleUnreachable:
             return TerminalInputResult(len(data), "unknown")
         return TerminalInputResult(len(data), "not_sent" if refused else "sent")
@@ -433,7 +435,7 @@ class RowManager(CapsuleManager):
         if managed.client is None:
             return _build_not_ready_refusal(managed.row)
         try:
-            return await managed.client.snapshot()
+            return await managed.client.fetch_screen_snapshot()
         except CapsuleUnreachable as error:
             return TerminalRequestRefused("capsule_screen_failed", error.message)
 
@@ -447,7 +449,7 @@ class RowManager(CapsuleManager):
         if managed is None or managed.row.phase is not TerminalPhase.READY or managed.client is None:
             return "the row is not ready"
         try:
-            return await managed.client.type_if_unchanged(data, snapshot)
+            return await managed.client.type_if_screen_unchanged(data, snapshot)
         except CapsuleUnreachable:
             return None
 
@@ -497,7 +499,7 @@ class RowManager(CapsuleManager):
             try:
                 pause = await self._poll_capsule_health(managed)
                 if managed.row.is_obsolete_side_shell(self._rows):
-                    await self.destroy(managed.row.id)
+                    await self.stop_and_remove_terminal(managed.row.id)
                 elif pause is not None:
                     await asyncio.sleep(pause)
                     await self._restart_capsule(managed)
@@ -520,7 +522,7 @@ class RowManager(CapsuleManager):
         await self._blocking(lambda: self._store.save(updated))
         managed.row = replace(managed.row, **changes)
 
-    async def _read_identity_files(self) -> None:
+    async def _reload_agent_address_files(self) -> None:
         """Reread the files that store the agents' mail addresses (identity files).
 
         Agents that have declared an address are skipped, because a declared address overrides the file.

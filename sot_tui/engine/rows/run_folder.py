@@ -55,7 +55,7 @@ _LOCK_EX_NB = 2 | 4
 """LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS. Only `Disk` imports fcntl."""
 
 
-class RunRecord(NamedTuple):
+class AgentRunRecord(NamedTuple):
     """What is stored in `run.json` about one run of an agent, from its start to its exit."""
 
     run: str
@@ -118,7 +118,7 @@ def read_current_run_id(disk: Disk, row: str) -> str:
     """Return the id of an agent terminal's current run, or "" if it has never run. Raises UnreadableError."""
     path = f"{row}/{_POINTER}"
     try:
-        text = disk.read_up_to(path, _POINTER_LIMIT).decode("ascii", "replace").strip()
+        text = disk.read_with_size_limit(path, _POINTER_LIMIT).decode("ascii", "replace").strip()
     except FileNotFoundError:
         return ""
     except OSError as error:
@@ -128,22 +128,26 @@ def read_current_run_id(disk: Disk, row: str) -> str:
     return text
 
 
-def read_record(disk: Disk, row: str, run: str) -> RunRecord | None:
+def read_run_record(disk: Disk, row: str, run: str) -> AgentRunRecord | None:
     """Return an agent run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
-    return JsonFile(disk, f"{run_folder_path(row, run)}/{_RECORD}", _RECORD_LIMIT).load(_parse_run_record, None)
+    return JsonFile(disk, f"{run_folder_path(row, run)}/{_RECORD}", _RECORD_LIMIT).read_or_default_only_if_missing(
+        _parse_run_record, None
+    )
 
 
-def _parse_run_record(fields: dict[str, Any]) -> RunRecord:
-    known = {name: fields[name] for name in RunRecord._fields if name in fields}
+def _parse_run_record(fields: dict[str, Any]) -> AgentRunRecord:
+    known = {name: fields[name] for name in AgentRunRecord._fields if name in fields}
     if (
         not all(_is_valid_record_field(name, value) for name, value in known.items())
         or not {"run", "root", "began"} <= known.keys()
     ):
         raise ValueError
-    return RunRecord(**{**known, "argv": tuple(expect_type(str, word) for word in expect_type(list, fields["argv"]))})
+    return AgentRunRecord(
+        **{**known, "argv": tuple(expect_type(str, word) for word in expect_type(list, fields["argv"]))}
+    )
 
 
-def mark_run_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
+def mark_agent_exit_reported(disk: Disk, row: str, ended: AgentRunRecord) -> bool:
     """Record on disk that an agent's exit has been reported. Return False if that was already recorded.
 
     Each engine finds the ended agents again at startup, and uses this to avoid repeating the report. If the record
@@ -151,7 +155,7 @@ def mark_run_end_reported(disk: Disk, row: str, ended: RunRecord) -> bool:
     """
     path, content = f"{run_folder_path(row, ended.run)}/{_REPORTED}", f"{ended.ended}\n"
     with suppress(OSError):
-        if disk.read_up_to(path, _POINTER_LIMIT) == content.encode():
+        if disk.read_with_size_limit(path, _POINTER_LIMIT) == content.encode():
             return False
     with suppress(OSError):
         _write_atomically(disk, path, content)
@@ -207,7 +211,7 @@ class RunFolderWriter:
             self.disk.close(self._lock)
             self._lock = -1
 
-    def write_record(self, run_record: RunRecord) -> None:
+    def write_record(self, run_record: AgentRunRecord) -> None:
         """Write `run.json` durably. Raises OSError."""
         path = run_folder_path(self.row, self._run)
         JsonFile(self.disk, f"{path}/{_RECORD}").raise_if_newer_format()
@@ -229,7 +233,7 @@ class RunFolderWriter:
         _write_atomically(self.disk, f"{self.row}/{_POINTER}", self._run + "\n")
         self.disk.flush_folder(self.row)
 
-    def discard(self) -> None:
+    def remove_unused_run_folder(self) -> None:
         """Remove the folder of an agent run whose agent never started."""
         with suppress(OSError):
             self._remove_run_files(run_folder_path(self.row, self._run))

@@ -32,7 +32,7 @@ _SLUG_CHARS = 200
 def validate_new_terminal(
     home: CommHome,
     environ: Mapping[str, str],
-    engine_info: launch.EnginePaths,
+    engine_info: launch.EngineLocations,
     existing: Sequence[Row],
     spec: NewTerminalSpec,
 ) -> Row | TerminalRequestRefused:
@@ -40,11 +40,11 @@ def validate_new_terminal(
     if refused := check_folder_path_valid(spec.root) or _check_folder_inside_project(spec):
         return refused
     if spec.beside:
-        return _build_side_shell_record(home, environ, existing, spec)
+        return _build_companion_shell_record(home, environ, existing, spec)
     existing = [row for row in existing if not row.beside]
     slug = _choose_slug(spec, existing)
     ids = {row.id for row in existing}
-    ended = find_ended_terminal(existing, spec.root) if spec.replaces_ended else None
+    ended = find_ended_terminal_of_project(existing, spec.root) if spec.replaces_ended else None
     existing = [row for row in existing if row is not ended]
     same = next((row for row in existing if row.slug == slug), None)
     refused = (
@@ -55,7 +55,7 @@ def validate_new_terminal(
     if refused:
         return refused
     row = Row(
-        id=same.id if same else _new_terminal_id(home, environ, slug, ids),
+        id=same.id if same else _generate_terminal_id(home, environ, slug, ids),
         slug=slug,
         label=spec.label,
         root=spec.root,
@@ -77,20 +77,22 @@ def validate_new_terminal(
     )
 
 
-def find_ended_terminal(existing: Iterable[Row], root: str) -> Row | None:
+def find_ended_terminal_of_project(existing: Iterable[Row], root: str) -> Row | None:
     """Return the project's existing terminal if its agent has ended, so that a new terminal may replace it."""
     ended = (row for row in existing if row.phase in FINAL_PHASES and not row.beside)
     return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
 
 
-def _build_side_shell_record(
+def _build_companion_shell_record(
     home: CommHome, environ: Mapping[str, str], existing: Sequence[Row], spec: NewTerminalSpec
 ) -> Row:
     """Build the terminal record for a shell that opens next to an agent.
 
     Such a shell reserves no folder, label or mail address, so it cannot conflict with another terminal.
     """
-    row_id = _new_terminal_id(home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX)
+    row_id = _generate_terminal_id(
+        home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX
+    )
     row = Row(row_id, row_id, f"{spec.label} shell", spec.root, int(home.clock.now()))
     return replace(row, folder=spec.folder, beside=spec.beside, phase=TerminalPhase.STARTING)
 
@@ -110,7 +112,7 @@ def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
 
 
 def _resolve_address_conflict(
-    row: Row, others: Sequence[Row], engine_info: launch.EnginePaths, raw_host: str
+    row: Row, others: Sequence[Row], engine_info: launch.EngineLocations, raw_host: str
 ) -> Row | TerminalRequestRefused:
     """Make sure that a new agent does not get a mail address (handle) that was generated for another agent.
 
@@ -165,7 +167,7 @@ def _check_folder_not_in_use(root: str, slug: str, existing: Sequence[Row]) -> T
 
 
 def _check_label_not_in_use(
-    home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, slug: str, same: Row | None
+    home: CommHome, environ: Mapping[str, str], engine_info: launch.EngineLocations, slug: str, same: Row | None
 ) -> TerminalRequestRefused | None:
     if same is not None and same.phase is not TerminalPhase.STOPPED:
         phase = same.phase.value
@@ -193,7 +195,7 @@ def _check_terminal_spec_fields(spec: NewTerminalSpec, environ: Mapping[str, str
         )
     if spec.arguments and (spec.agent == catalog.SHELL.key or not (spec.agent or spec.autostart_claude)):
         return TerminalRequestRefused("bad_arguments", "a shell takes no arguments")
-    if problem := arguments.find_argument_error(
+    if problem := arguments.find_agent_start_argument_error(
         catalog.get_agent_definition(spec.agent), spec.arguments, from_user=True
     ):
         return TerminalRequestRefused("bad_arguments", problem)
@@ -205,7 +207,7 @@ def _check_terminal_spec_fields(spec: NewTerminalSpec, environ: Mapping[str, str
 
 
 def _check_agent_can_start(
-    home: CommHome, environ: Mapping[str, str], engine_info: launch.EnginePaths, row: Row
+    home: CommHome, environ: Mapping[str, str], engine_info: launch.EngineLocations, row: Row
 ) -> TerminalRequestRefused | None:
     try:
         launch.plan_launch(home, row, environ, engine_info, resumes=False)
@@ -214,7 +216,7 @@ def _check_agent_can_start(
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
         return TerminalRequestRefused("state_root_inside_project", f"the state root lies inside the project: {folder}")
-    login = launch.account_folder(environ, row.account)
+    login = launch.get_account_config_folder(environ, row.account)
     if row.account and (not catalog.get_agent_definition(row.agent).accounts or not os.path.isdir(login)):
         return TerminalRequestRefused(
             "unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}"
@@ -222,7 +224,9 @@ def _check_agent_can_start(
     return None
 
 
-def _new_terminal_id(home: CommHome, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = "") -> str:
+def _generate_terminal_id(
+    home: CommHome, environ: Mapping[str, str], slug: str, taken: set[str], ending: str = ""
+) -> str:
     """Return an id of the form `ws-<slug>-<hex>` that no terminal on this machine has ever had.
 
     See docs/reference/socket.md.

@@ -51,7 +51,9 @@ class TerminalRecordStore:
             if slug == name or name.startswith("."):
                 continue
             try:
-                text = text_encoding.decode_text(self._home.disk.read_up_to(f"{self._folder}/{name}", FILE_LIMIT))
+                text = text_encoding.decode_text(
+                    self._home.disk.read_with_size_limit(f"{self._folder}/{name}", FILE_LIMIT)
+                )
                 row = parse_terminal_record(text, slug)
             except (OSError, ValueError) as error:
                 errors.append(f"{self._folder}/{name} is not used: {_describe_load_error(error)}")
@@ -59,7 +61,7 @@ class TerminalRecordStore:
             if any(row.id == other.id for other in rows):
                 errors.append(f"{self._folder}/{name} is not used: it names {row.id}, as another file does")
                 continue
-            self._other_tables[slug] = extract_other_toml_tables(text)
+            self._other_tables[slug] = extract_third_party_toml_tables(text)
             rows.append(row)
         return rows, errors
 
@@ -67,7 +69,7 @@ class TerminalRecordStore:
         """Write an agent terminal's file durably. Raises OSError, in which case the old file is unchanged."""
         disk = self._home.disk
         paths.make_folder(disk, self._folder)
-        path = self._path(row.slug)
+        path = self._record_file_path(row.slug)
         temp_path = f"{self._folder}/.{row.slug}.{self._home.procs.pid()}.{self._home.procs.next_temp_file_number()}"
         disk.replace(temp_path, path, format_terminal_record(row, self._other_tables.get(row.slug, "")).encode())
         disk.flush_folder(self._folder)
@@ -75,7 +77,7 @@ class TerminalRecordStore:
     def remove(self, row: Row) -> None:
         """Remove an agent terminal's file, if it exists."""
         try:
-            self._home.disk.unlink(self._path(row.slug))
+            self._home.disk.unlink(self._record_file_path(row.slug))
         except FileNotFoundError:
             return
         self._other_tables.pop(row.slug, None)
@@ -87,12 +89,12 @@ class TerminalRecordStore:
         An invalid file counts too, so that its name is not reused.
         """
         try:
-            self._home.disk.stat(self._path(slug))
+            self._home.disk.stat(self._record_file_path(slug))
         except FileNotFoundError:
             return False
         return True
 
-    def _path(self, slug: str) -> str:
+    def _record_file_path(self, slug: str) -> str:
         return f"{self._folder}/{slug}.toml"
 
 
@@ -121,7 +123,7 @@ def parse_terminal_record(text: str, slug: str) -> Row:
         raise ValueError("its agent is no agent's name")
     program = _get_string(own, "program")
     # Earlier releases stored `claude --model opus` as a plain command.
-    if agent == catalog.SHELL.key and (table := arguments.detect_interactive_agent(command, catalog.BUILT_IN)):
+    if agent == catalog.SHELL.key and (table := arguments.find_interactive_agent_in_command(command, catalog.BUILT_IN)):
         agent, program, extra, command = table.key, command[0], command[1:], ()
     created = data.get("created", 0)
     handle, name = _get_string(data, "agent_handle"), _get_string(data, "agent_name")
@@ -170,7 +172,7 @@ def format_terminal_record(row: Row, other_tables: str = "") -> str:
     return "\n".join([*lines, ""]) + (f"\n{other_tables}" if other_tables else "")
 
 
-def extract_other_toml_tables(text: str) -> str:
+def extract_third_party_toml_tables(text: str) -> str:
     """Return, verbatim, the TOML tables that other programs wrote in a terminal's file.
 
     A table that has the same name as one of sot-tui's keys is left out.

@@ -40,7 +40,7 @@ class MouseInput(NamedTuple):
     shift: bool = False
 
 
-class InputModes(NamedTuple):
+class TerminalInputModes(NamedTuple):
     """The terminal modes, set by the running program, that affect how keys, mouse events and pastes are encoded."""
 
     application_cursor: bool = False

@@ -92,7 +92,7 @@ class EngineConnection:
 
     # -- the UI thread -----------------------------------------------------------------------------------------------
 
-    async def load_registry_preview(self) -> bool:
+    async def preload_agents_from_registry(self) -> bool:
         """Read the agents from the registry, so that the dashboard can list them while the engine is still starting.
 
         Return whether they were loaded.

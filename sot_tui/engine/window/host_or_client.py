@@ -92,7 +92,7 @@ class EngineProvider:
                 ):
                     await wait_for_event(self._closed, RACE_SECS)
                     continue
-                client = await self._run_read_only(client.reason)
+                client = await self._run_read_only_engine(client.reason)
             if client is not None:
                 await self._run_as_client(client)
                 deadline = clock.monotonic() + SETTLE_SECS
@@ -101,7 +101,7 @@ class EngineProvider:
         # A stopped host accepts nothing, so retries would fill the backlog of its socket.
         if stopped := await self._pool.run(self._describe_engine_if_suspended):
             return EngineConnectFailure(stopped)
-        return await socket_client.connect(self._home, self._environ, self._hosting.path, self._pool.run)
+        return await socket_client.connect_to_engine(self._home, self._environ, self._hosting.path, self._pool.run)
 
     def _describe_engine_if_suspended(self) -> str | None:
         pid = daemon_lock.find_current_lock_holder(self._home, self._environ).pid
@@ -127,7 +127,7 @@ class EngineProvider:
             try:
                 yield engine
             finally:
-                if engine.fleet.stance is EngineRole.HOST and not _has_running_window(engine):
+                if engine.fleet.stance is EngineRole.HOST and not _can_other_dashboard_take_over(engine):
                     await self._handover.start_daemon_if_needed(engine.fleet, engine.config.get_str("on_leave"))
                 self._set_transport(None)
 
@@ -139,13 +139,13 @@ class EngineProvider:
         try:
             await wait_for_any_event(client.lost, self._closed)
             if self._closed.is_set():
-                await self._handover.set_client_exit_message(client.fleet)
+                await self._handover.set_exit_message_if_daemon_runs(client.fleet)
         finally:
             await client.close()
             self._set_transport(None)
             self._last_fleet = client.fleet
 
-    async def _run_read_only(self, reason: str) -> EngineSocketClient | None:
+    async def _run_read_only_engine(self, reason: str) -> EngineSocketClient | None:
         """Run a read-only engine in this process, and keep trying to connect to the main engine.
 
         Returns the client once it connects, or None when the dashboard closes. It stops trying if the local engine
@@ -169,7 +169,7 @@ def _is_read_only_engine(engine: Engine) -> bool:
     return engine.fleet.stance is EngineRole.VIEWER
 
 
-def _has_running_window(engine: Engine) -> bool:
+def _can_other_dashboard_take_over(engine: Engine) -> bool:
     """Return whether another dashboard can take over the engine. One that is suspended or on another machine cannot."""
     peers = engine.server.list_clients() if engine.server else ()
-    return any(peer.window and not peer.hello.remote and not processes.is_stopped(peer.pid) for peer in peers)
+    return any(peer.window and not peer.hello.remote and not processes.is_stopped_by_signal(peer.pid) for peer in peers)

@@ -31,7 +31,7 @@ def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = F
         return matches[0]
     from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
 
-    known = [*fleet.agents, *labels.display_names(fleet).values()]
+    known = [*fleet.agents, *labels.get_display_names_by_key(fleet).values()]
     suggestion = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, known, n=1))
     raise UnknownAgentError(f"no agent is called @{name}{suggestion}")
 
@@ -43,9 +43,9 @@ def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[Agen
     """
     aliases = {agent: _agent_aliases(fleet, agent, marks) for agent in rules.list_agents(fleet)} if name else {}
     for spelled in (name, user_input.parse_handle(name, fleet.agents)):
-        if matches := _best_matches(aliases, spelled.__eq__):
+        if matches := _find_best_matching_agents(aliases, spelled.__eq__):
             return matches
-    return _best_matches(aliases, lambda alias: alias.casefold() == name.casefold())
+    return _find_best_matching_agents(aliases, lambda alias: alias.casefold() == name.casefold())
 
 
 def _agent_aliases(fleet: Fleet, agent: Agent, marks: UserMarks) -> tuple[tuple[str, ...], ...]:
@@ -55,12 +55,14 @@ def _agent_aliases(fleet: Fleet, agent: Agent, marks: UserMarks) -> tuple[tuple[
         (agent.handle,),
         (labels.display_name(fleet, agent),),
         (agent.workspace_id, session.id if session else ""),
-        (marks.for_agent(labels.find_user_marks_key(fleet, agent, marks)).name,),
-        (labels.project_name(fleet, agent), agent.label),
+        (marks.get_agent_annotations(labels.find_user_marks_key(fleet, agent, marks)).name,),
+        (labels.get_name_before_disambiguation(fleet, agent), agent.label),
     )
 
 
-def _best_matches(aliases: Mapping[Agent, tuple[tuple[str, ...], ...]], is_match: Callable[[str], bool]) -> list[Agent]:
+def _find_best_matching_agents(
+    aliases: Mapping[Agent, tuple[tuple[str, ...], ...]], is_match: Callable[[str], bool]
+) -> list[Agent]:
     for tier in zip(*aliases.values(), strict=True):
         if matches := [agent for agent, names in zip(aliases, tier, strict=True) if any(map(is_match, names))]:
             return matches

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import notice_policy, prompts, state as rules
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 _STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}
 
 
-class TurnProgress(NamedTuple):
+class TurnWaitStatus(NamedTuple):
     """The result of one check by `sot-tui wait`: the agent's status, and how its turn ended.
 
     `outcome` is None while the command should keep waiting.
@@ -29,25 +29,29 @@ def is_woken_by_mail(fleet: Fleet, agent: Agent) -> bool:
     """Return whether unread messages make this agent start a turn."""
     return bool(
         notice_policy.is_notified_by_typed_prompt(fleet, agent)
-        or agent.handle in notice_policy.find_notifiable_sessions(fleet)
+        or agent.handle in notice_policy.find_sessions_notifiable_without_typing(fleet)
     )
 
 
-def get_turn_progress(fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awaits_reply: bool) -> TurnProgress:
+def get_turn_progress(
+    fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awaits_reply: bool
+) -> TurnWaitStatus:
     """Return an agent's status and, if `sot-tui wait` can stop, the outcome.
 
     The agent is not done while unread mail is about to start a turn, or while prompts are queued for it.
     """
-    status, evidence = display_status(fleet, agent, now), rules.collect_state_inputs(fleet, agent)
+    status, evidence = build_display_status(fleet, agent, now), rules.collect_agent_state_inputs(fleet, agent)
     words = ": ".join(filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary)))
     if status.state is State.YOU:
-        return TurnProgress("no answer yet", None if rules.is_live(fleet, agent, now) else "ended", "nobody is there")
+        return TurnWaitStatus(
+            "no answer yet", None if rules.has_recent_heartbeat(fleet, agent, now) else "ended", "nobody is there"
+        )
     if status.state in {State.ENDED, State.STALE}:
-        return TurnProgress(words, "ended", status.summary)
+        return TurnWaitStatus(words, "ended", status.summary)
     if status.state in {State.DONE, State.IDLE} and not (awaits_reply or turn_is_due):
         queue = prompts.get_prompt_queue(fleet, agent)
-        return TurnProgress(words, None if queue.prompts and not queue.paused else "done", status.summary)
+        return TurnWaitStatus(words, None if queue.prompts and not queue.paused else "done", status.summary)
     if evidence.link.gone and not evidence.best_status_report.state:  # the dashboard still shows its last turn's result
-        return TurnProgress(words, "ended", "its session has ended")
+        return TurnWaitStatus(words, "ended", "its session has ended")
     is_about_to_work = turn_is_due and not (evidence.best_status_report.is_blocked or evidence.screen.is_blocked)
-    return TurnProgress(words, None if is_about_to_work else _STOPPED.get(status.state), status.summary)
+    return TurnWaitStatus(words, None if is_about_to_work else _STOPPED.get(status.state), status.summary)

@@ -16,17 +16,17 @@ from sot_tui.fleet.state import (
     choose_displayed_state,
     find_pull_request_status,
     find_terminal,
+    get_agent_label_or_address,
     get_state,
     get_state_with_source,
     is_local,
     is_offline,
     is_working_state_uncertain,
-    label_or_address,
     list_agents,
     list_questions_mailed_to_user,
 )
 from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit
-from sot_tui.fleet.values import MAIL, Agent, Fleet, LockPhase, Snooze, State
+from sot_tui.fleet.values import MAIL, Agent, AgentStateWhenSnoozed, Fleet, RegistryLockPhase, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -64,7 +64,7 @@ class AttentionItem(NamedTuple):
     since: float | None
 
 
-class FleetCounts(NamedTuple):
+class DashboardHeaderCounts(NamedTuple):
     """The totals shown in the dashboard's header."""
 
     needs: int
@@ -91,7 +91,7 @@ def has_unseen_result(fleet: Fleet, agent: Agent, now: float) -> bool:
     return agent.done or (is_unrecorded and get_state_with_source(fleet, agent, now).state is State.DONE)
 
 
-def get_attention_item(fleet: Fleet, agent: Agent, now: float) -> AttentionItem | None:
+def get_reason_agent_needs_user(fleet: Fleet, agent: Agent, now: float) -> AttentionItem | None:
     """Return why an agent needs the user, or None if it does not or the user has snoozed it."""
     agent_need = get_attention_item_ignoring_snooze(fleet, agent, now)
     if (
@@ -103,24 +103,28 @@ def get_attention_item(fleet: Fleet, agent: Agent, now: float) -> AttentionItem 
     return None if agent_need is None or is_snoozed(fleet, agent) else agent_need
 
 
-def make_snooze(fleet: Fleet, agent: Agent) -> Snooze:
-    """Record the agent's state, mail and pull request feedback in a `Snooze`, which ends when any of them changes."""
+def capture_state_for_snooze(fleet: Fleet, agent: Agent) -> AgentStateWhenSnoozed:
+    """Record the agent's state, mail and pull request feedback. The snooze ends when any of them changes."""
     snooze, pull = _snapshot_agent_for_snooze(fleet, agent), find_pull_request_status(fleet, agent).pull
     return snooze._replace(status_at=f"{snooze.status_at} {pull.feedback_at}") if pull and pull.new_feedback else snooze
 
 
-def _snapshot_agent_for_snooze(fleet: Fleet, agent: Agent) -> Snooze:
+def _snapshot_agent_for_snooze(fleet: Fleet, agent: Agent) -> AgentStateWhenSnoozed:
     mail = fleet.get_mail(agent.handle)
     derived = get_state_with_source(fleet, agent, float("inf"))  # a snooze outlasts background work
     if derived.source not in {REGISTRY, NONE} and not derived.fact:
         newest = list_questions_mailed_to_user(fleet, agent)[-1].id if derived.source == MAIL else ""
-        return Snooze(derived.state.value, newest or f"{derived.since}", mail.unseen_count, mail.oldest_unseen_at)
-    return Snooze(agent.state.value if agent.state else "", agent.status_at, mail.unseen_count, mail.oldest_unseen_at)
+        return AgentStateWhenSnoozed(
+            derived.state.value, newest or f"{derived.since}", mail.unseen_count, mail.oldest_unseen_at
+        )
+    return AgentStateWhenSnoozed(
+        agent.state.value if agent.state else "", agent.status_at, mail.unseen_count, mail.oldest_unseen_at
+    )
 
 
 def is_snoozed(fleet: Fleet, agent: Agent) -> bool:
     """Return whether the agent is snoozed. Any change to its state or mail ends the snooze."""
-    return agent.handle in fleet.aside and fleet.aside[agent.handle] == make_snooze(fleet, agent)
+    return agent.handle in fleet.aside and fleet.aside[agent.handle] == capture_state_for_snooze(fleet, agent)
 
 
 def get_attention_item_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -> AttentionItem | None:
@@ -160,10 +164,12 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: Agent, now: float) -
 
 def collect_attention_items(fleet: Fleet, now: float) -> tuple[AttentionItem, ...]:
     """Return everything that needs the user: a stuck registry lock first, then agents, longest wait first."""
-    needs = [agent_need for agent in list_agents(fleet) if (agent_need := get_attention_item(fleet, agent, now))]
+    needs = [
+        agent_need for agent in list_agents(fleet) if (agent_need := get_reason_agent_needs_user(fleet, agent, now))
+    ]
     needs.sort(key=_oldest_first_sort_key)
     if fleet.lock.is_stuck:
-        why = AttentionReason.UNREADABLE if fleet.lock.phase is LockPhase.UNREADABLE else AttentionReason.WEDGED
+        why = AttentionReason.UNREADABLE if fleet.lock.phase is RegistryLockPhase.UNREADABLE else AttentionReason.WEDGED
         needs.insert(0, AttentionItem("", why, now - fleet.lock.held_seconds(now)))
     return tuple(needs)
 
@@ -181,15 +187,15 @@ def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
     rest.sort(
         key=lambda agent: (
             _RANK[get_state(fleet, agent, now)],
-            label_or_address(agent).lower(),
-            label_or_address(agent),
+            get_agent_label_or_address(agent).lower(),
+            get_agent_label_or_address(agent),
             agent.handle,
         )
     )
     return (*needed, *(agent.handle for agent in rest))
 
 
-def compute_fleet_counts(fleet: Fleet, now: float) -> FleetCounts:
+def compute_fleet_counts(fleet: Fleet, now: float) -> DashboardHeaderCounts:
     """Return the dashboard header's totals: items that need the user, agents by state, and unopened mail."""
     by_state = dict.fromkeys(State, 0)
     doubted = 0
@@ -199,4 +205,4 @@ def compute_fleet_counts(fleet: Fleet, now: float) -> FleetCounts:
         by_state[state] += 1
         doubted += state is State.WORKING and is_working_state_uncertain(fleet, derived, now)
     mail = fleet.get_mail(fleet.operator).unseen_count
-    return FleetCounts(len(collect_attention_items(fleet, now)), MappingProxyType(by_state), mail, doubted)
+    return DashboardHeaderCounts(len(collect_attention_items(fleet, now)), MappingProxyType(by_state), mail, doubted)

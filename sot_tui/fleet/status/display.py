@@ -6,7 +6,7 @@ from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.state import (
     choose_displayed_state,
-    describe_pull_request_news,
+    describe_pull_request_updates,
     find_terminal,
     get_state_with_source,
     is_local,
@@ -20,7 +20,7 @@ DONE_ON_OTHER_MACHINE = "done, its machine clears it"
 """The summary of a finished agent on another machine."""
 
 
-class DisplayStatus(NamedTuple):
+class AgentDisplayStatus(NamedTuple):
     """The status that the list displays for one agent."""
 
     state: State
@@ -32,14 +32,14 @@ class DisplayStatus(NamedTuple):
     """The status may be out of date, and is shown dimmed."""
 
 
-def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
+def build_display_status(fleet: Fleet, agent: Agent, now: float) -> AgentDisplayStatus:
     """Return the state, summary and age that the list displays for an agent."""
     derived = get_state_with_source(fleet, agent, now)
     state, summary = choose_displayed_state(fleet, agent, derived, now), derived.summary
     if state is State.YOU:
-        return _build_status_for_user_entry(fleet, agent)
+        return _build_status_for_users_own_inbox(fleet, agent)
     if agent.malformed:
-        return DisplayStatus(
+        return AgentDisplayStatus(
             State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True
         )
     if state is State.STALE:
@@ -52,9 +52,9 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
         )
         summary = format_usage_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
     if is_working_state_uncertain(fleet, derived, now):
-        return DisplayStatus(state, "working?", summary, derived.since, doubtful=True)
+        return AgentDisplayStatus(state, "working?", summary, derived.since, doubtful=True)
     if state is State.DONE and not is_local(fleet, agent):
-        return DisplayStatus(
+        return AgentDisplayStatus(
             state,
             state.value,
             f"{DONE_ON_OTHER_MACHINE} · {summary}" if summary else DONE_ON_OTHER_MACHINE,
@@ -64,20 +64,20 @@ def display_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
     row = find_terminal(fleet, agent)
     if row is not None and state is not State.ENDED and row.phase not in {"starting", "ready"}:
         summary = " · ".join(filter(None, (row.phase, row.error, summary)))
-    summary = " · ".join(filter(None, (describe_pull_request_news(fleet, agent, state), summary)))
+    summary = " · ".join(filter(None, (describe_pull_request_updates(fleet, agent, state), summary)))
     dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))
-    return DisplayStatus(state, state.value, summary, derived.since, dim)
+    return AgentDisplayStatus(state, state.value, summary, derived.since, dim)
 
 
-def _build_status_for_user_entry(fleet: Fleet, agent: Agent) -> DisplayStatus:
+def _build_status_for_users_own_inbox(fleet: Fleet, agent: Agent) -> AgentDisplayStatus:
     mail = fleet.get_mail(agent.handle)
     if mail.unseen_count:
         summary = f"{mail.unseen_count} message{'s' if mail.unseen_count > 1 else ''} for you"
-        return DisplayStatus(State.YOU, State.YOU.value, summary, parse_timestamp(mail.oldest_unseen_at))
-    return DisplayStatus(State.YOU, State.YOU.value, "no new mail", None, doubtful=True)
+        return AgentDisplayStatus(State.YOU, State.YOU.value, summary, parse_timestamp(mail.oldest_unseen_at))
+    return AgentDisplayStatus(State.YOU, State.YOU.value, "no new mail", None, doubtful=True)
 
 
-def _build_stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> DisplayStatus:
+def _build_stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> AgentDisplayStatus:
     last_seen = parse_timestamp(agent.last_seen)
     parts = [f"last seen {format_age(now - last_seen)} ago" if last_seen is not None else "never seen"]
     unread = fleet.get_mail(agent.handle).unread
@@ -85,4 +85,4 @@ def _build_stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> Display
         parts.insert(0, f"{unread} unread")
     if agent.state is not None and agent.state is not State.IDLE:
         parts.append(f"was {agent.state.value}{': ' + agent.summary if agent.summary else ''}")
-    return DisplayStatus(State.STALE, State.STALE.value, " · ".join(parts), last_seen, doubtful=True)
+    return AgentDisplayStatus(State.STALE, State.STALE.value, " · ".join(parts), last_seen, doubtful=True)

@@ -6,13 +6,13 @@ from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.state import (
     choose_displayed_state,
-    collect_state_inputs,
+    collect_agent_state_inputs,
     find_agent,
     find_session,
     get_state_with_source,
     is_local,
     list_agents,
-    terminal_list_key,
+    make_agent_key_for_terminal,
 )
 from sot_tui.fleet.usage import UsagePlan
 from sot_tui.fleet.values import Agent, Fleet, State
@@ -20,15 +20,15 @@ from sot_tui.fleet.values import Agent, Fleet, State
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.fleet.evidence import DerivedState
+    from sot_tui.fleet.evidence import DerivedAgentState
 
 
-_last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[tuple[Agent, DerivedState]]]]] = []
+_last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[tuple[Agent, DerivedAgentState]]]]] = []
 
 
 def group_usage_limited_agents_by_plan(
     fleet: Fleet, now: float
-) -> Mapping[UsagePlan, list[tuple[Agent, DerivedState]]]:
+) -> Mapping[UsagePlan, list[tuple[Agent, DerivedAgentState]]]:
     """Group the agents that are stopped by a usage limit by their subscription plan.
 
     Only the first of each group is shown as needing the user. The last result is cached, because this is called once
@@ -48,7 +48,7 @@ def group_usage_limited_agents_by_plan(
     ):
         session, table = (
             find_session(fleet, agent),
-            catalog.find_agent_by_app_name(collect_state_inputs(fleet, agent).report.app),
+            catalog.find_agent_by_app_name(collect_agent_state_inputs(fleet, agent).report.app),
         )
         unknown = UsagePlan((table or catalog.DEFAULT).key, "", "" if is_local(fleet, agent) else agent.host or "?")
         if choose_displayed_state(fleet, agent, derived, now) is State.LIMITED:
@@ -59,7 +59,7 @@ def group_usage_limited_agents_by_plan(
     return plans
 
 
-def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedState]]:
+def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedAgentState]]:
     """Return the local agents that are stopped by a usage limit, across all plans."""
     return [
         pair
@@ -69,9 +69,9 @@ def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agen
     ]
 
 
-def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedState]]:
+def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedAgentState]]:
     """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
-    agents = (find_agent(fleet, terminal_list_key(row.id)) for row in fleet.rows.values() if row.interrupted)
+    agents = (find_agent(fleet, make_agent_key_for_terminal(row.id)) for row in fleet.rows.values() if row.interrupted)
     verdicts = ((agent, get_state_with_source(fleet, agent, now)) for agent in agents if agent)
     return [(agent, derived) for agent, derived in verdicts if derived.state in {State.INTERRUPTED, State.ENDED}]
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import BLOCKED
-from sot_tui.notify.decision_log import OVER_LIMIT, SendResult
+from sot_tui.notify.decision_log import OVER_LIMIT, PushSendResult
 from sot_tui.notify.quiet_queue import HeldPushQueue
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ class PushRateLimiter:
         self._sent_today, self._digest_at = 0, 0.0
         self.needs_wait = False
 
-    def try_acquire(self, *, need: bool, digest: bool = False) -> bool:
+    def try_take_push_token(self, *, need: bool, digest: bool = False) -> bool:
         """Use up the allowance for one push, and return True. Return False if the rate limit allows none now."""
         with self._lock:
             now = self._clock.now()
@@ -55,12 +55,12 @@ class PushRateLimiter:
             self._tokens, self._sent_today = self._tokens - 1, self._sent_today + 1
             return True
 
-    def send_or_queue(self, notice: PushNotification) -> SendResult:
+    def send_or_queue(self, notice: PushNotification) -> PushSendResult:
         """Send a push, or queue it for the digest if the rate limit is reached."""
-        sent = self._sender.send(notice) if self.try_acquire(need=notice.urgency == BLOCKED) else None
+        sent = self._sender.send(notice) if self.try_take_push_token(need=notice.urgency == BLOCKED) else None
         if sent and (sent.delivered or not self._sender.current_rate_limit_pause().refusals):
             return sent
-        return SendResult(delivered=False, postponed=OVER_LIMIT if self._held.hold(notice) else "")
+        return PushSendResult(delivered=False, postponed=OVER_LIMIT if self._held.queue_for_digest(notice) else "")
 
     def send_digest(self, host: str) -> None:
         """Send the queued pushes as one summary, if there are any and the rate limit allows. Raises OSError."""
@@ -68,7 +68,7 @@ class PushRateLimiter:
         if (
             abs(now - self._digest_at) >= interval
             and self._held.count_held_pushes()
-            and self.try_acquire(need=False, digest=True)
+            and self.try_take_push_token(need=False, digest=True)
         ):
             self._digest_at = now
             self._held.send_digest(host, self._sender.send, engine_pushes.LIMITED)

@@ -18,8 +18,8 @@ from sot_tui.notify.phone.envelope import TEXT_BYTES
 from sot_tui.notify.phone.risk import PhoneApprovalLevel
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import Request
-    from sot_tui.notify.phone.envelope import PushEnvelope
+    from sot_tui.fleet.values import PendingAgentRequest
+    from sot_tui.notify.phone.envelope import PushTitleAndReplyTopic
     from sot_tui.notify.phone.risk import RiskAssessment
 
 MAX_BUTTONS = 3
@@ -44,7 +44,11 @@ class PushContent(NamedTuple):
 
 
 def build_push_content(
-    request: Request, assessment: RiskAssessment, envelope: PushEnvelope, *, confirming: bool = False
+    request: PendingAgentRequest,
+    assessment: RiskAssessment,
+    envelope: PushTitleAndReplyTopic,
+    *,
+    confirming: bool = False,
 ) -> PushContent:
     """Build the push for an agent's question or permission request.
 
@@ -59,11 +63,13 @@ def build_push_content(
     lines = (
         [line for line in (item.strip(" │─╌") for item in request.lines) if line] if on_screen else list(request.lines)
     )
-    option_effects = dict(enumerate(request.effects or map(effects.classify_effect_by_label, request.options), 1))
-    if on_screen and effects.ALLOW_ONCE in map(effects.classify_effect_by_label, request.options):
+    option_effects = dict(
+        enumerate(request.effects or map(effects.classify_option_effect_by_label, request.options), 1)
+    )
+    if on_screen and effects.ALLOW_ONCE in map(effects.classify_option_effect_by_label, request.options):
         # A permission dialog that was mistaken for a question must not become a one-tap choice.
         option_effects |= {
-            position: effects.classify_effect_by_label(item)
+            position: effects.classify_option_effect_by_label(item)
             for position, item in options.items()
             if option_effects.get(position) == effects.CHOICE
         }
@@ -90,7 +96,7 @@ def build_push_content(
 
 
 def _build_question_push(
-    request: Request, full_text: str, options: dict[int, str], envelope: PushEnvelope
+    request: PendingAgentRequest, full_text: str, options: dict[int, str], envelope: PushTitleAndReplyTopic
 ) -> PushContent:
     labels = _format_button_labels(
         {number: f"Only {label}" if request.several else label for number, label in options.items()}
@@ -105,7 +111,7 @@ def _build_question_push(
 
 
 def _find_allow_and_deny_options(
-    request: Request, options: dict[int, str], option_effects: dict[int, str]
+    request: PendingAgentRequest, options: dict[int, str], option_effects: dict[int, str]
 ) -> tuple[dict[int, str], dict[int, str]]:
     """Return the option that allows the request once, if there is one, and the options that refuse it."""
     allowing = [
@@ -121,7 +127,7 @@ def _build_permission_pushes(
     full_text: str,
     options: tuple[dict[int, str], dict[int, str]],
     assessment: RiskAssessment,
-    envelope: PushEnvelope,
+    envelope: PushTitleAndReplyTopic,
 ) -> tuple[PushContent, PushContent]:
     """Return the push that asks for a permission, and the push that asks to confirm the answer.
 
@@ -151,7 +157,9 @@ def _build_permission_pushes(
     return push, push
 
 
-def _build_truncated_push(note: str, full_text: str, labels: dict[int, str], envelope: PushEnvelope) -> PushContent:
+def _build_truncated_push(
+    note: str, full_text: str, labels: dict[int, str], envelope: PushTitleAndReplyTopic
+) -> PushContent:
     """Return a push with the request truncated to what the phone can receive."""
     body = ""
     for size in range(TEXT_BYTES, 0, -50):

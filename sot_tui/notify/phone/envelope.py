@@ -26,7 +26,7 @@ _ALERT_BYTES = 100
 _CODE, _ACTION_ID = "0" * 32, "0" * 10
 
 
-class PushEnvelope(NamedTuple):
+class PushTitleAndReplyTopic(NamedTuple):
     """The title of one push, and the topic to which its buttons post."""
 
     title: str

@@ -29,14 +29,14 @@ def is_harmless_command(
 ) -> bool:
     """Return whether a command line that is run in `folder` is known to be harmless."""
     try:
-        return len(line) <= MAX_CHARS and _CommandChecker(folder, project, user_allow_list).is_command_line_allowed(
-            line
-        )
+        return len(line) <= MAX_CHARS and _HarmlessCommandChecker(
+            folder, project, user_allow_list
+        ).is_command_line_allowed(line)
     except UnsupportedShellSyntax:
         return False
 
 
-class _CommandChecker:
+class _HarmlessCommandChecker:
     def __init__(self, folder: str, project: ProjectPathChecker, user_allow_list: Sequence[str]) -> None:
         self._project, self._user_allow_list = project, user_allow_list
         # A `cd` may fail, be skipped or run in a subshell, so each path must be harmless from every folder so far.
@@ -85,7 +85,7 @@ class _CommandChecker:
             case ["source" | ".", ".venv/bin/activate" | "venv/bin/activate"]:
                 return True
             case _:
-                return self._is_on_allow_list(words)
+                return self._is_known_harmless_invocation(words)
 
     def _strip_wrapper_command(self, words: list[str]) -> list[str] | None:
         """Remove a harmless prefix such as `time` or `timeout 60`, or an option such as git's `--no-pager`.
@@ -105,7 +105,7 @@ class _CommandChecker:
                 starts = (count for count in (1, 2) if count < len(words))
                 return next((words[at:] for at in starts if words[at] in LAUNCHERS.get(" ".join(words[:at]), ())), None)
 
-    def _is_on_allow_list(self, words: list[str]) -> bool:
+    def _is_known_harmless_invocation(self, words: list[str]) -> bool:
         for count in (3, 2, 1):
             name = " ".join(words[:count])
             if name in PROGRAMS and name.split(" ") == words[:count]:

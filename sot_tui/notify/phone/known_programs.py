@@ -15,7 +15,7 @@ ANY_TEXT = r"(?s).*"
 _FLAG, _PATH, _TEXT, _NUMBER = "", "=", ":", "#"
 
 
-class AllowedArguments(NamedTuple):
+class HarmlessProgramArguments(NamedTuple):
     """The command-line arguments with which one program counts as harmless.
 
     Positional arguments are checked as paths, unless `first` or `operands` gives a regular expression for them.
@@ -98,112 +98,118 @@ _JS_TESTS = (
     "--run --coverage --watchAll --watch --ci --silent --verbose --runInBand --bail --passWithNoTests --no-coverage "
     "--reporter= --testPathPattern: --testPathPatterns: --testNamePattern: --grep: -t: --maxWorkers: --noEmit --quiet"
 )
-_PACKAGE_SCRIPT = AllowedArguments(
+_PACKAGE_SCRIPT = HarmlessProgramArguments(
     f"{_JS_TESTS} [s] --if-present --workspaces --workspace= -w=", first=_SCRIPT, forwards=True, first_leads=True
 )
 _SEARCH = (
     "-A= -B= -C= -m= -e: --regexp: --color --line-number --ignore-case --count --files-with-matches --fixed-strings "
     "--word-regexp --only-matching --invert-match --context= --max-count="
 )
-_GIT_HISTORY = AllowedArguments(
+_GIT_HISTORY = HarmlessProgramArguments(
     "[pswuMCz] -n= -U# -S: -G: -L= --stat --shortstat --numstat --name-only --name-status --summary --patch --no-patch "
     "--cached --staged --check --oneline --graph --decorate --all --follow --reverse --no-merges --merges --color "
     "--no-color --first-parent --abbrev-commit --word-diff --unified --diff-filter --exit-code --quiet --merge-base "
     "--no-ext-diff --pretty --format: --date: --since: --until: --after: --before: --author: --grep: --max-count= "
     "--count --left-right"
 )
-_CARGO = AllowedArguments(
+_CARGO = HarmlessProgramArguments(
     "[qv] -p: -j: -D: -W: -A: --package: --release --workspace --all --all-targets --all-features --features: --lib "
     "--no-default-features --bins --bin: --tests --test: --doc --locked --offline --quiet --no-run --no-fail-fast "
     "--nocapture --exact --test-threads: --message-format:",
     forwards=True,
 )
-_GO = AllowedArguments(
+_GO = HarmlessProgramArguments(
     "[v] -race -short -cover -failfast -json -run: -count: -timeout: -tags: -bench:", operands=r"\.[\w./-]*"
 )
-_GRADLE = AllowedArguments(
+_GRADLE = HarmlessProgramArguments(
     "[qi] --tests: --info --stacktrace --offline --no-daemon --console:",
     operands=r"(:[\w-]+:)?(test|build|check|assemble|lint|compile(Test)?(Java|Kotlin))",
 )
-_MAVEN = AllowedArguments("[qBo] -Dtest -DskipTests -pl= -am", operands=r"compile|test-compile|test|package|verify")
-_DOTNET = AllowedArguments("-c: -v: --configuration: --filter: --no-restore --no-build --nologo --verbosity:")
-_GH_VIEW = AllowedArguments("--json: --comments --state: --limit: --name-only", operands=r"[0-9]+")
+_MAVEN = HarmlessProgramArguments(
+    "[qBo] -Dtest -DskipTests -pl= -am", operands=r"compile|test-compile|test|package|verify"
+)
+_DOTNET = HarmlessProgramArguments("-c: -v: --configuration: --filter: --no-restore --no-build --nologo --verbosity:")
+_GH_VIEW = HarmlessProgramArguments("--json: --comments --state: --limit: --name-only", operands=r"[0-9]+")
 _LINES = r"([0-9]+|\$)(,([0-9]+|\$))?p"
 
 PROGRAMS = {
-    "pwd": AllowedArguments("[LP]", most_operands=0),
-    "true": AllowedArguments(),
-    "echo": AllowedArguments("[ne]", operands=ANY_TEXT),
-    "sleep": AllowedArguments(operands=r"[0-9.]+"),
-    "which": AllowedArguments("[a]", operands=r"[\w.+-]+"),
-    "ls": AllowedArguments("[aAlhtrRSdFiGp] --color --all"),
-    "tree": AllowedArguments("[adfF] -L= -I: -P: --dirsfirst --gitignore --noreport"),
-    "cat": AllowedArguments("[nbsAvet]"),
-    "nl": AllowedArguments("-b= -w= -v="),
-    "head": AllowedArguments("[q] -n= -c= --lines="),
-    "tail": AllowedArguments("[q] -n= -c= --lines="),
-    "wc": AllowedArguments("[lwcm]"),
-    "du": AllowedArguments("[shkac] -d= --max-depth="),
-    "stat": AllowedArguments(),
-    "file": AllowedArguments("[b]"),
-    "diff": AllowedArguments("[uqwbBi] -U# --color --brief"),
-    "cmp": AllowedArguments("[s]"),
-    "cut": AllowedArguments("[s] -d: -f: -c:"),
-    "tr": AllowedArguments("[dsc]", operands=ANY_TEXT),
-    "sort": AllowedArguments("[nrufhV] -k: -t:"),
-    "uniq": AllowedArguments("[cdui]", most_operands=1),  # a second operand is overwritten
-    "sed": AllowedArguments("[n]", first=rf"{_LINES}(; ?{_LINES})*"),
-    "jq": AllowedArguments("[rcSes]", first=r"(?is)(?!.*(env|import|include)).*"),
-    "grep": AllowedArguments(f"[EFPHhIiLlcnoqrsvwx] {_SEARCH} --include= --exclude: --exclude-dir:", first=ANY_TEXT),
-    "rg": AllowedArguments(
+    "pwd": HarmlessProgramArguments("[LP]", most_operands=0),
+    "true": HarmlessProgramArguments(),
+    "echo": HarmlessProgramArguments("[ne]", operands=ANY_TEXT),
+    "sleep": HarmlessProgramArguments(operands=r"[0-9.]+"),
+    "which": HarmlessProgramArguments("[a]", operands=r"[\w.+-]+"),
+    "ls": HarmlessProgramArguments("[aAlhtrRSdFiGp] --color --all"),
+    "tree": HarmlessProgramArguments("[adfF] -L= -I: -P: --dirsfirst --gitignore --noreport"),
+    "cat": HarmlessProgramArguments("[nbsAvet]"),
+    "nl": HarmlessProgramArguments("-b= -w= -v="),
+    "head": HarmlessProgramArguments("[q] -n= -c= --lines="),
+    "tail": HarmlessProgramArguments("[q] -n= -c= --lines="),
+    "wc": HarmlessProgramArguments("[lwcm]"),
+    "du": HarmlessProgramArguments("[shkac] -d= --max-depth="),
+    "stat": HarmlessProgramArguments(),
+    "file": HarmlessProgramArguments("[b]"),
+    "diff": HarmlessProgramArguments("[uqwbBi] -U# --color --brief"),
+    "cmp": HarmlessProgramArguments("[s]"),
+    "cut": HarmlessProgramArguments("[s] -d: -f: -c:"),
+    "tr": HarmlessProgramArguments("[dsc]", operands=ANY_TEXT),
+    "sort": HarmlessProgramArguments("[nrufhV] -k: -t:"),
+    "uniq": HarmlessProgramArguments("[cdui]", most_operands=1),  # a second operand is overwritten
+    "sed": HarmlessProgramArguments("[n]", first=rf"{_LINES}(; ?{_LINES})*"),
+    "jq": HarmlessProgramArguments("[rcSes]", first=r"(?is)(?!.*(env|import|include)).*"),
+    "grep": HarmlessProgramArguments(
+        f"[EFPHhIiLlcnoqrsvwx] {_SEARCH} --include= --exclude: --exclude-dir:", first=ANY_TEXT
+    ),
+    "rg": HarmlessProgramArguments(
         f"[FHISUPNilcnoqsvwx] {_SEARCH} -t: -T: -g= --type: --glob= --files --no-heading --smart-case", first=ANY_TEXT
     ),
-    "find": AllowedArguments(
+    "find": HarmlessProgramArguments(
         "-name: -iname: -path: -ipath: -type: -maxdepth: -mindepth: -mtime: -mmin: -size: -newer= -empty -not -o -or "
         "-a -and -prune -print"
     ),
-    "git status": AllowedArguments("[sb] -uno -uall --short --branch --porcelain --untracked-files --ignored"),
+    "git status": HarmlessProgramArguments("[sb] -uno -uall --short --branch --porcelain --untracked-files --ignored"),
     **dict.fromkeys(("git diff", "git log", "git show", "git rev-list", "git stash list"), _GIT_HISTORY),
-    "git blame": AllowedArguments("[wMCs] -L="),
-    "git grep": AllowedArguments(f"[EFPIilcnw] {_SEARCH}", first=ANY_TEXT),
-    "git branch": AllowedArguments("[arv] --all --list --show-current --merged --no-merged", most_operands=0),
-    "git tag": AllowedArguments("[l] --list", most_operands=0),
-    "git remote": AllowedArguments("[v]", most_operands=0),
-    "git worktree list": AllowedArguments("--porcelain", most_operands=0),
-    "git ls-files": AllowedArguments("[mo] --others --modified --exclude-standard"),
-    "git rev-parse": AllowedArguments("--abbrev-ref --short --verify --show-toplevel --is-inside-work-tree"),
-    "git merge-base": AllowedArguments("--is-ancestor"),
-    "git describe": AllowedArguments("--tags --always --dirty"),
+    "git blame": HarmlessProgramArguments("[wMCs] -L="),
+    "git grep": HarmlessProgramArguments(f"[EFPIilcnw] {_SEARCH}", first=ANY_TEXT),
+    "git branch": HarmlessProgramArguments("[arv] --all --list --show-current --merged --no-merged", most_operands=0),
+    "git tag": HarmlessProgramArguments("[l] --list", most_operands=0),
+    "git remote": HarmlessProgramArguments("[v]", most_operands=0),
+    "git worktree list": HarmlessProgramArguments("--porcelain", most_operands=0),
+    "git ls-files": HarmlessProgramArguments("[mo] --others --modified --exclude-standard"),
+    "git rev-parse": HarmlessProgramArguments("--abbrev-ref --short --verify --show-toplevel --is-inside-work-tree"),
+    "git merge-base": HarmlessProgramArguments("--is-ancestor"),
+    "git describe": HarmlessProgramArguments("--tags --always --dirty"),
     **{f"gh {name}": _GH_VIEW for name in ("pr view", "pr list", "pr diff", "pr checks", "issue view", "issue list")},
-    "make": AllowedArguments("[sk] -j#", operands=rf"all|{_SCRIPT}"),
-    "cmake --build": AllowedArguments("-j# --parallel --config:", most_operands=1, forwards=True),
-    "ctest": AllowedArguments("[V] -j# -R: --test-dir= --output-on-failure", most_operands=0),
+    "make": HarmlessProgramArguments("[sk] -j#", operands=rf"all|{_SCRIPT}"),
+    "cmake --build": HarmlessProgramArguments("-j# --parallel --config:", most_operands=1, forwards=True),
+    "ctest": HarmlessProgramArguments("[V] -j# -R: --test-dir= --output-on-failure", most_operands=0),
     **dict.fromkeys(("npm", "npm run", "pnpm", "pnpm run", "yarn", "yarn run", "bun run"), _PACKAGE_SCRIPT),
-    **dict.fromkeys(("jest", "vitest", "mocha", "bun test", "playwright test"), AllowedArguments(_JS_TESTS)),
-    "node --test": AllowedArguments(),
-    "tsc": AllowedArguments("[b] -p= --project= --build --noEmit --pretty --skipLibCheck --strict"),
-    "eslint": AllowedArguments("--ext: --max-warnings: --quiet --cache"),
-    "prettier --check": AllowedArguments(),
-    "pytest": AllowedArguments(
+    **dict.fromkeys(("jest", "vitest", "mocha", "bun test", "playwright test"), HarmlessProgramArguments(_JS_TESTS)),
+    "node --test": HarmlessProgramArguments(),
+    "tsc": HarmlessProgramArguments("[b] -p= --project= --build --noEmit --pretty --skipLibCheck --strict"),
+    "eslint": HarmlessProgramArguments("--ext: --max-warnings: --quiet --cache"),
+    "prettier --check": HarmlessProgramArguments(),
+    "pytest": HarmlessProgramArguments(
         "[xqvsl] -k: -m: -n: -r: --tb: --maxfail: --durations: --timeout: --lf --ff --co --collect-only --no-header "
         "--cov --no-cov --ignore= --deselect= --verbose --quiet --disable-warnings --color"
     ),
-    "unittest": AllowedArguments("[vqfb] -s= -t= -p: -k:", operands=r"discover|test\w*([./]\w+)*"),
-    "mypy": AllowedArguments("-p: --strict --ignore-missing-imports --pretty"),
-    "pyright": AllowedArguments(),
-    "flake8": AllowedArguments("--max-line-length: --select:"),
-    "ruff check": AllowedArguments("[q] --select: --ignore: --statistics --diff --output-format:"),
-    **dict.fromkeys(("ruff format --check", "ruff format --diff", "black --check"), AllowedArguments("[q] --diff")),
+    "unittest": HarmlessProgramArguments("[vqfb] -s= -t= -p: -k:", operands=r"discover|test\w*([./]\w+)*"),
+    "mypy": HarmlessProgramArguments("-p: --strict --ignore-missing-imports --pretty"),
+    "pyright": HarmlessProgramArguments(),
+    "flake8": HarmlessProgramArguments("--max-line-length: --select:"),
+    "ruff check": HarmlessProgramArguments("[q] --select: --ignore: --statistics --diff --output-format:"),
+    **dict.fromkeys(
+        ("ruff format --check", "ruff format --diff", "black --check"), HarmlessProgramArguments("[q] --diff")
+    ),
     **{f"cargo {name}": _CARGO for name in ("test", "build", "check", "clippy", "fmt --check")},
     **{f"go {name}": _GO for name in ("test", "build", "vet")},
     **dict.fromkeys(("gradle", "./gradlew"), _GRADLE),
     **dict.fromkeys(("mvn", "./mvnw"), _MAVEN),
     **dict.fromkeys(("dotnet test", "dotnet build"), _DOTNET),
-    **dict.fromkeys(("swift test", "swift build"), AllowedArguments("-c: --filter:", most_operands=0)),
-    "mix test": AllowedArguments("--trace --failed"),
-    "rspec": AllowedArguments("-e: --format: --fail-fast"),
+    **dict.fromkeys(("swift test", "swift build"), HarmlessProgramArguments("-c: --filter:", most_operands=0)),
+    "mix test": HarmlessProgramArguments("--trace --failed"),
+    "rspec": HarmlessProgramArguments("-e: --format: --fail-fast"),
     **{
-        f"{name} --version": AllowedArguments(most_operands=0)
+        f"{name} --version": HarmlessProgramArguments(most_operands=0)
         for name in ("python", "python3", "node", "npm", "pnpm", "yarn", "git", "cargo", "rustc", "ruby", "java", "uv")
     },
 }

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from sot_tui.notify import sender
-from sot_tui.notify.decision_log import SendResult
+from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.rate_limit import RateLimitPause
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ class PhoneTapListener(Thread):
                     limit = limit.extend_after_http_429(monotonic(), "")
                 pause, tries = max(PAUSES[tries], limit.seconds_left(monotonic())), min(tries + 1, len(PAUSES) - 1)
 
-    def _listen_for_taps(self) -> SendResult:
+    def _listen_for_taps(self) -> PushSendResult:
         """Read the topic until the connection ends, and return whether the subscription was accepted."""
         status = 0
         try:
@@ -78,8 +78,8 @@ class PhoneTapListener(Thread):
                     while not self._stopped.is_set() and (line := stream.readline(LINE_BYTES)):
                         self._handle_ntfy_stream_line(line)
         except _CONNECTION_ERRORS as error:
-            return SendResult(status == http.client.OK, status, tls_error=sender.describe_tls_error(error))
-        return SendResult(status == http.client.OK, status)
+            return PushSendResult(status == http.client.OK, status, tls_error=sender.describe_tls_error(error))
+        return PushSendResult(status == http.client.OK, status)
 
     def _report_status(self, error: str) -> None:
         if error != self._last_error:
@@ -96,13 +96,13 @@ class PhoneTapListener(Thread):
                     self._on_message(name, code)
 
 
-def check_topic_is_readable(topic: PushTarget) -> SendResult:
+def check_topic_is_readable(topic: PushTarget) -> PushSendResult:
     """Check with one HTTP request that an ntfy topic can be read."""
     try:
         with _subscribe_to_ntfy_topic(topic, "poll=1") as (_, response):
-            return SendResult(response.status == http.client.OK, response.status)
+            return PushSendResult(response.status == http.client.OK, response.status)
     except _CONNECTION_ERRORS as error:
-        return SendResult(delivered=False, tls_error=sender.describe_tls_error(error))
+        return PushSendResult(delivered=False, tls_error=sender.describe_tls_error(error))
 
 
 @contextmanager

@@ -31,7 +31,7 @@ INTERRUPTED = "The daemon stopped while it passed on your answer. If the agent s
 
 
 @dataclass(slots=True)
-class PushedButtons:
+class PushWithButtonsRecord:
     """The stored record of one push notification with answer buttons (an offer)."""
 
     need: str
@@ -60,14 +60,14 @@ class PushedButtonRegistry:
 
     def __init__(self, saved: Any) -> None:
         try:
-            self.all = [PushedButtons(**fields) for fields in saved["offers"]]
+            self.all = [PushWithButtonsRecord(**fields) for fields in saved["offers"]]
             self.notes = [(str(title), str(note)) for title, note in saved["notes"]]
             """Feedback about taps that has yet to be pushed to the user."""
         except (KeyError, TypeError, ValueError):
             self.all, self.notes = [], []
         for offer in self.all:
             if offer.under_way:
-                self.finish_button_tap(offer, INTERRUPTED)
+                self.mark_button_tap_handled(offer, INTERRUPTED)
 
     def to_json(self) -> dict[str, object]:
         """Return a copy of the recorded pushes as JSON data."""
@@ -77,10 +77,12 @@ class PushedButtonRegistry:
         """Return the keys of the agent requests that already have an active push and must not be pushed again."""
         return {offer.need for offer in self.all if offer.stands or offer.under_way}
 
-    def add(self, need: str, title: str, numbers: Iterable[int], now: float) -> tuple[PushedButtons, list[str]]:
+    def register_push_and_button_codes(
+        self, need: str, title: str, numbers: Iterable[int], now: float
+    ) -> tuple[PushWithButtonsRecord, list[str]]:
         """Record a new push, and return it with a random code for each button."""
         codes = {generate_secret_button_code(): number for number in numbers}
-        offer = PushedButtons(
+        offer = PushWithButtonsRecord(
             need,
             title,
             now,
@@ -93,7 +95,7 @@ class PushedButtonRegistry:
         self.all.append(offer)
         return offer, list(codes)
 
-    def mark_delivered(self, offer: PushedButtons) -> None:
+    def mark_delivered(self, offer: PushWithButtonsRecord) -> None:
         """Record that the server accepted a push."""
         offer.stands = not offer.used
         for earlier in self.all:
@@ -103,7 +105,7 @@ class PushedButtonRegistry:
         """Return the keys of the agent requests whose tapped answer still needs a confirming tap."""
         return {offer.need for offer in self.all if offer.awaits_confirmation}
 
-    def choose_number_to_show_on_push(self, need: str, waiting: Container[str]) -> int:
+    def choose_push_reference_number(self, need: str, waiting: Container[str]) -> int:
         """Return the number that tells a request's next push apart from others, such as 7 for `#7`, or 0 for none.
 
         `need` is the request's key. A push is numbered if it asks for a confirmation, or if another unanswered request
@@ -117,7 +119,7 @@ class PushedButtonRegistry:
         last = next((offer.tag for offer in reversed(self.all) if offer.tag), 1)
         return last % MAX_TAG + 1 if others or need in self.get_requests_awaiting_confirmation() else 0
 
-    def list_pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[PushedButtons]:
+    def list_pushes_to_remove_from_phone(self, waiting: Container[str]) -> list[PushWithButtonsRecord]:
         """Return the pushes to remove from the phone, because a button was used or the request is gone."""
         return [offer for offer in self.all if offer.sequence and (offer.used or offer.need not in waiting)]
 
@@ -125,7 +127,7 @@ class PushedButtonRegistry:
         """Forget all but the newest `MAX_OFFERS` pushes. Keep older ones whose buttons can still be used."""
         self.all[:-MAX_OFFERS] = [offer for offer in self.all[:-MAX_OFFERS] if offer.stands and offer.need in waiting]
 
-    def find_push_for_button_tap(self, message_id: str, code: str) -> PushedButtons | None:
+    def find_push_for_button_tap(self, message_id: str, code: str) -> PushWithButtonsRecord | None:
         """Return the push whose button was tapped.
 
         Return None if the code is unknown, this tap was already handled, or the push has had `MAX_TAPS` taps.
@@ -134,11 +136,13 @@ class PushedButtonRegistry:
         match = next((offer for offer in self.all if code_hash in offer.answers), None)
         return match if match and message_id not in match.taps and len(match.taps) < MAX_TAPS else None
 
-    def accept_button_tap(self, offer: PushedButtons, message_id: str, waiting: Container[str], now: float) -> str:
+    def accept_button_tap(
+        self, offer: PushWithButtonsRecord, message_id: str, waiting: Container[str], now: float
+    ) -> str:
         """Mark a push's buttons as used. Return "" if the tap is accepted, or else the reason why it is not.
 
         A tap is refused if the buttons were already used or have expired, or if the request is gone. After an accepted
-        tap, the caller must act on it and then call `finish_button_tap`.
+        tap, the caller must act on it and then call `mark_button_tap_handled`.
         """
         is_fresh = abs(now - offer.made) <= BUTTON_TTL_SECS
         reason = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED
@@ -146,11 +150,11 @@ class PushedButtonRegistry:
         for related in [offer] if reason else [related for related in self.all if related.need == offer.need]:
             related.used, related.stands = True, False
             related.awaits_confirmation &= bool(reason)
-        self.finish_button_tap(offer, reason)
+        self.mark_button_tap_handled(offer, reason)
         offer.under_way = not reason
         return reason
 
-    def finish_button_tap(self, offer: PushedButtons, note: str) -> None:
+    def mark_button_tap_handled(self, offer: PushWithButtonsRecord, note: str) -> None:
         """Record that a button tap has been handled. A non-empty `note` is queued as feedback for the user's phone."""
         offer.under_way = False
         self.notes += [(offer.title, note)] if note else []

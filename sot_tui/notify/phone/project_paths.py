@@ -78,7 +78,9 @@ class ProjectPathChecker:
         real = PurePath(_normalize_case_and_unicode(os.path.realpath(path)))
         has_other_names = os.path.isfile(path) and os.stat(path).st_nlink > 1
         return (
-            has_other_names or not path.isprintable() or any(map(real.is_relative_to, self._indirectly_protected_files))
+            has_other_names
+            or not path.isprintable()
+            or any(map(real.is_relative_to, self._files_referenced_by_protected_files))
         )
 
     def _list_given_and_resolved_paths(self, path: str) -> list[str]:
@@ -97,7 +99,7 @@ class ProjectPathChecker:
         return None
 
     @cached_property
-    def _indirectly_protected_files(self) -> list[str]:
+    def _files_referenced_by_protected_files(self) -> list[str]:
         """The files that a protected file links to or runs, which are therefore protected too."""
         candidates = [paths.settings_file(self._environ), *filter(None, map(self._environ.get, _FOLDER_VARIABLES))]
         for folder in (self._real_root, self._home):
@@ -135,4 +137,4 @@ def _glob_paths(folder: str, *patterns: str) -> list[str]:
 def _find_pattern_matches_in_files(files: list[str], pattern: str) -> Iterator[str]:
     """Yield the pattern matches found in each file. Raises OSError if a file cannot be read."""
     for file in filter(os.path.isfile, files):
-        yield from re.findall(pattern, Disk().read_up_to(file, _FILE_BYTES).decode(errors="replace"))
+        yield from re.findall(pattern, Disk().read_with_size_limit(file, _FILE_BYTES).decode(errors="replace"))

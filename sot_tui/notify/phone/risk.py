@@ -14,7 +14,7 @@ from sot_tui.notify.phone.warning_signs import CREDENTIALS, DELETE, OUTSIDE
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.fleet.values import Request
+    from sot_tui.fleet.values import PendingAgentRequest
     from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 
@@ -45,7 +45,9 @@ _EDIT_DIALOG = re.compile(
 )
 
 
-def assess_risk(request: Request, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()) -> RiskAssessment:
+def assess_risk(
+    request: PendingAgentRequest, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()
+) -> RiskAssessment:
     """Decide how risky it is to allow a permission request from the phone. Reads the disk, so it may block."""
     if sum(map(len, (request.command, *request.lines))) > MAX_CHARS:
         return RiskAssessment(PhoneApprovalLevel.DESK_ONLY)
@@ -63,7 +65,7 @@ def assess_risk(request: Request, project: ProjectPathChecker, user_allow_list: 
         return RiskAssessment(PhoneApprovalLevel.DESK_ONLY, "its paths could not be checked")
 
 
-def _assess_file_access_risk(request: Request, project: ProjectPathChecker) -> RiskAssessment:
+def _assess_file_access_risk(request: PendingAgentRequest, project: ProjectPathChecker) -> RiskAssessment:
     files = [os.path.join(request.folder, path) for path in request.paths]
     if not all(map(os.path.isabs, files)):
         return _UNKNOWN
@@ -80,7 +82,7 @@ def _assess_file_access_risk(request: Request, project: ProjectPathChecker) -> R
 
 
 def _assess_command_risk(
-    request: Request, project: ProjectPathChecker, user_allow_list: Sequence[str]
+    request: PendingAgentRequest, project: ProjectPathChecker, user_allow_list: Sequence[str]
 ) -> RiskAssessment:
     command, folder = request.command, request.folder
     is_placed = os.path.isabs(folder) and project.is_safe_to_read(folder) and not project.contains_home_directory
@@ -102,7 +104,7 @@ def _assess_risk_from_warning_signs(signs: list[str], *, is_outside: bool) -> Ri
     return RiskAssessment(PhoneApprovalLevel.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
 
 
-def _extract_dialog_body_text(request: Request) -> str:
+def _extract_dialog_body_text(request: PendingAgentRequest) -> str:
     """Return a permission dialog's text for risk checks, without its options and hints, which name unrelated paths.
 
     The result holds the text twice: as shown, and joined into one line. The second copy restores a command that the

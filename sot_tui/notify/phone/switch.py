@@ -37,7 +37,7 @@ class PhoneAnswerSettings(NamedTuple):
         login = "&".join(pair for pair in parts.query.split("&") if pair.startswith("auth"))
         return pushes._replace(url=parts._replace(path=path, query=login, fragment="").geturl())
 
-    def build_topic_to_embed_in_buttons(self, pushes: PushTarget) -> PushTarget:
+    def build_ntfy_topic_for_push_buttons(self, pushes: PushTarget) -> PushTarget:
         """Return the ntfy topic for button taps, in the form that is embedded in a push's buttons.
 
         Anyone who reads a push can see it, so credentials are left out unless the user agreed to share them.

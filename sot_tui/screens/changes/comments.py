@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from sot_tui.base.text import short_hash
-from sot_tui.engine.client import HEAD_CHARS, MarkChangesSeen, MarkFileViewed, ReadInbox, SaveReviewComment
+from sot_tui.engine.client import HEAD_CHARS, MarkChangesReviewed, MarkFileViewed, ReadInbox, SaveReviewComment
 from sot_tui.screens import show
 from sot_tui.screens.messages import message_list
 from sot_tui.screens.prompts.sending import describe_successful_send, send_prompt_or_message
@@ -35,7 +35,7 @@ class ReviewComments:
         self.send_task: asyncio.Task[None] | None = None
 
     @property
-    def finished_unsent_comments(self) -> list[ReviewComment]:
+    def comments_ready_to_send(self) -> list[ReviewComment]:
         """The comments that are finished and not yet sent."""
         return [comment for comment in self.by_id.values() if not comment.sent and not comment.draft]
 
@@ -59,19 +59,19 @@ class ReviewComments:
     def save_comment(self, comment: ReviewComment) -> None:
         """Add or replace a comment, and save it in the background."""
         self.by_id[comment.id] = comment
-        self._queue_review_write(comment.id, SaveReviewComment(self._folder, comment))
+        self._queue_comment_save_command(comment.id, SaveReviewComment(self._folder, comment))
 
     def mark_diff_version_seen(self, version: ReviewedVersion) -> None:
         """Record which version of the diff the user has seen, and save that in the background."""
-        self._queue_review_write("seen", MarkChangesSeen(self._folder, version))
+        self._queue_comment_save_command("seen", MarkChangesReviewed(self._folder, version))
 
     def toggle_file_viewed_mark(self, fingerprint: str) -> None:
         """Set or clear the viewed mark of a file's change, and save it in the background."""
         self.viewed ^= {fingerprint}
         command = MarkFileViewed(self._folder, fingerprint, fingerprint in self.viewed)
-        self._queue_review_write(f"viewed {fingerprint}", command)
+        self._queue_comment_save_command(f"viewed {fingerprint}", command)
 
-    def _queue_review_write(self, key: str, write: Command[CommandOutcome]) -> None:
+    def _queue_comment_save_command(self, key: str, write: Command[CommandOutcome]) -> None:
         self._unsaved[key] = write
         if self._save_task is None or self._save_task.done():
             self._save_task = asyncio.create_task(self._flush_review_writes())
@@ -103,7 +103,7 @@ class ReviewComments:
 
     async def send(self, recipient: str, name: str) -> None:
         """Send the finished comments to the agent. On success, delete the comments from previous sends."""
-        ready = self.finished_unsent_comments
+        ready = self.comments_ready_to_send
         text = format_comments(ready)
         outcome = await send_prompt_or_message(
             self._window_state, recipient, text, " ".join(comment.id for comment in ready)

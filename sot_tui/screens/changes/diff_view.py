@@ -20,7 +20,7 @@ from textual import work
 from sot_tui.base.errors import SotError
 from sot_tui.screens import show
 from sot_tui.screens.changes.threads import run_in_daemon_thread
-from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, LineSpan
+from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
 from sot_tui.work import diff, summary
 from sot_tui.work.review.comments import find_comment_anchor
 
@@ -133,13 +133,17 @@ class DiffView(LineList):
         self._runs_cache: dict[DiffScreenRow, list[tuple[str, str, bool]]] = {}
 
     @property
-    def cursor_index(self) -> int:
+    def cursor_screen_row_index(self) -> int:
         """The index of the screen row under the cursor."""
-        return int(self.selected or 1) - 1
+        return int(self.selected_key or 1) - 1
 
     @property
-    def cursor_row(self) -> DiffScreenRow | None:
-        return self.screen_rows[self.cursor_index] if self.cursor_index < len(self.screen_rows) else None
+    def screen_row_at_cursor(self) -> DiffScreenRow | None:
+        return (
+            self.screen_rows[self.cursor_screen_row_index]
+            if self.cursor_screen_row_index < len(self.screen_rows)
+            else None
+        )
 
     @property
     def gutter_width(self) -> int:
@@ -150,14 +154,14 @@ class DiffView(LineList):
     def code_width(self) -> int:
         return max(8, self._layout_width - self.gutter_width - 1)
 
-    def diff_row_at(self, spot: DiffScreenRow | None) -> diff.DiffLine | None:
+    def get_diff_line_for_screen_row(self, spot: DiffScreenRow | None) -> diff.DiffLine | None:
         """Return the diff row shown on a screen row, or None for a file header or a gap."""
         rows = self.rows[self.files[spot.file].path] if spot else []
         return rows[spot.row] if spot and 0 <= spot.row < len(rows) else None
 
     def selected_code_rows(self) -> list[diff.DiffLine]:
         """Return the code rows in the selected range, or the one under the cursor."""
-        spot = self.cursor_row
+        spot = self.screen_row_at_cursor
         if spot is None or (self.range_from or spot).file != spot.file:
             return []
         first, last = sorted((spot.row, (self.range_from or spot).row))
@@ -167,7 +171,7 @@ class DiffView(LineList):
             if row.sign in diff.CODE_SIGNS
         ]
 
-    def find_screen_row(self, file: int, row: int) -> int:
+    def find_screen_row_of_diff_line(self, file: int, row: int) -> int:
         """Return the index of the first screen row that shows a given diff row."""
         return bisect_left(self.screen_rows, (file, row), key=lambda spot: spot[:2])
 
@@ -175,7 +179,7 @@ class DiffView(LineList):
         """Move the cursor to a screen row. With `above`, scroll so that this many rows are visible above the cursor."""
         if above is not None:
             self.scroll_to(y=max(0, at - above), animate=False, immediate=True, force=True)
-        self.select(str(min(at + 1, len(self.screen_rows))))
+        self.select_key(str(min(at + 1, len(self.screen_rows))))
 
     def find_screen_rows_of_comment(self, comment: str) -> list[int]:
         """Return the indices of the screen rows that show a comment."""
@@ -184,13 +188,15 @@ class DiffView(LineList):
         file, row = self._anchors[comment]
         return [
             at
-            for at in range(self.find_screen_row(file, row), self.find_screen_row(file, row + 1))
+            for at in range(
+                self.find_screen_row_of_diff_line(file, row), self.find_screen_row_of_diff_line(file, row + 1)
+            )
             if self.screen_rows[at].comment == comment
         ]
 
     def get_path_and_line_at_cursor(self) -> tuple[str, int]:
         """Return the path and line number under the cursor. A removed line maps to the nearest remaining line."""
-        spot = self.screen_rows[self.cursor_index]
+        spot = self.screen_rows[self.cursor_screen_row_index]
         path, at = self.files[spot.file].path, max(0, spot.row)
         rows = chain(self.rows[path][at:], reversed(self.rows[path][:at]))
         return path, next((row.new for row in rows if row.new), 1)
@@ -199,12 +205,14 @@ class DiffView(LineList):
         """Move to the start of the next change (`direction` 1) or previous one (-1). Return False if there is none."""
 
         def is_changed_line(at: int) -> bool:
-            return (row := self.diff_row_at(self.screen_rows[at])) is not None and row.sign not in {
+            return (row := self.get_diff_line_for_screen_row(self.screen_rows[at])) is not None and row.sign not in {
                 diff.SAME,
                 diff.FOLD,
             }
 
-        for at in range(self.cursor_index + direction, len(self.screen_rows) if direction > 0 else 0, direction):
+        for at in range(
+            self.cursor_screen_row_index + direction, len(self.screen_rows) if direction > 0 else 0, direction
+        ):
             if is_changed_line(at) and not is_changed_line(at - 1):
                 self.move_cursor(at, self.size.height // 3)
                 return True
@@ -239,7 +247,7 @@ class DiffView(LineList):
 
     def insert_comments_under_lines(self, comments: list[ReviewComment]) -> None:
         """Insert each comment under its line, or under the file header if that line is no longer in the diff."""
-        old_spot, self._anchors = self.cursor_row, {}
+        old_spot, self._anchors = self.screen_row_at_cursor, {}
         self.screen_rows, numbers = (
             self._code_rows[:-1],
             {comment.path: number for number, comment in enumerate(self.files)},
@@ -247,36 +255,43 @@ class DiffView(LineList):
         for comment in (comment for comment in comments if comment.path in numbers):
             row = None if comment.path in self.collapsed else find_comment_anchor(comment, self.rows[comment.path])
             file, row = self._anchors[comment.id] = numbers[comment.path], HEADER_ROW if row is None else row
-            at, count = self.find_screen_row(file, row + 1), len(self._wrap_comment(comment.id, self.code_width))
+            at, count = (
+                self.find_screen_row_of_diff_line(file, row + 1),
+                len(self._wrap_comment(comment.id, self.code_width)),
+            )
             self.screen_rows[at:at] = [DiffScreenRow(file, row, part, None, comment.id) for part in range(count)]
-        self.show(LineNumberKeys(len(self.screen_rows)))
-        if old_spot and old_spot != self.cursor_row:
+        self.set_line_keys(LineNumberKeys(len(self.screen_rows)))
+        if old_spot and old_spot != self.screen_row_at_cursor:
             self.move_cursor(
                 self.screen_rows.index(old_spot)
                 if old_spot in self.screen_rows
-                else self.find_screen_row(*old_spot[:2])
+                else self.find_screen_row_of_diff_line(*old_spot[:2])
             )
 
     # -- painting ------------------------------------------------------------------------------------------------------
 
-    def _paint_row(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_row(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         spot = self.screen_rows[int(key) - 1]
         file, row, bar = (
             self.files[spot.file],
-            self.diff_row_at(spot),
-            LineSpan("▌" if selected and self.has_focus else " ", "bar"),
+            self.get_diff_line_for_screen_row(spot),
+            StyledTextSpan("▌" if selected and self.has_focus else " ", "bar"),
         )
         if spot.comment:
             text = "".join(self._wrap_comment(spot.comment, self.code_width)[spot.start : spot.start + 1])
-            edge = LineSpan("▌ ".rjust(self.gutter_width - 1), "remark bar")
-            return bar, edge, LineSpan(show.fit_to_width(text, width), "remark" if spot.start else "remark second")
+            edge = StyledTextSpan("▌ ".rjust(self.gutter_width - 1), "remark bar")
+            return (
+                bar,
+                edge,
+                StyledTextSpan(show.fit_to_width(text, width), "remark" if spot.start else "remark second"),
+            )
         if spot.row == HEADER_ROW:
             name = "▸ " * (file.path in self.collapsed) + show.sanitize(diff.reveal_hidden_characters(file.path))
             about = ", ".join(filter(None, (summary.describe_file_change(file), self.labels.get(file.path))))
             return (
                 bar,
-                LineSpan(name, "strong"),
-                LineSpan(f"  {show.sanitize(diff.reveal_hidden_characters(about))}", "dim"),
+                StyledTextSpan(name, "strong"),
+                StyledTextSpan(f"  {show.sanitize(diff.reveal_hidden_characters(about))}", "dim"),
             )
         if row is None:
             return (bar,)
@@ -286,24 +301,24 @@ class DiffView(LineList):
                 if row.hidden_count
                 else "▸ to the end of the file"
             )
-            return bar, LineSpan(" " * (self.gutter_width - 1) + (show.sanitize(row.text.strip()) or fold), "dim")
+            return bar, StyledTextSpan(" " * (self.gutter_width - 1) + (show.sanitize(row.text.strip()) or fold), "dim")
         background = _BACKGROUNDS.get(row.sign, "")
         word = f"{background}-word"
-        ends = sorted(end[:2] for end in (self.range_from, self.cursor_row) if end)
+        ends = sorted(end[:2] for end in (self.range_from, self.screen_row_at_cursor) if end)
         if self.range_from and ends[0] <= spot[:2] <= ends[-1]:
-            bar, background = LineSpan("▌", "bar"), "range"
+            bar, background = StyledTextSpan("▌", "bar"), "range"
         elif selected and self.has_focus:
             background = ""
         numbers = "".join(f"{'' if spot.start else number or '':>{self._digits}} " for number in (row.old, row.new))
         return (
             bar,
-            LineSpan(numbers, f"{background} dim"),
-            LineSpan(f"{row.sign} ", f"{background} {'added' if row.sign == diff.ADDED else 'removed'}"),
+            StyledTextSpan(numbers, f"{background} dim"),
+            StyledTextSpan(f"{row.sign} ", f"{background} {'added' if row.sign == diff.ADDED else 'removed'}"),
             *(
-                LineSpan(text, f"{word if marked else background} {part}")
+                StyledTextSpan(text, f"{word if marked else background} {part}")
                 for text, part, marked in self._split_into_styled_runs(spot, row)
             ),
-            LineSpan(" " * width, background),
+            StyledTextSpan(" " * width, background),
         )
 
     def _split_into_styled_runs(self, spot: DiffScreenRow, row: diff.DiffLine) -> list[tuple[str, str, bool]]:
@@ -345,8 +360,8 @@ class DiffView(LineList):
     def watch_has_focus(self, _has_focus: bool) -> None:
         """Skip Textual's restyling on focus change: this widget has many styles, and none depends on focus."""
 
-    def _resolve_style(self, base: str, part: str) -> Style:
+    def _combine_line_and_span_styles(self, base: str, part: str) -> Style:
         names = part.split()
         if base and self.get_component_styles(base).text_style.reverse:
-            return super()._resolve_style(base, "")
+            return super()._combine_line_and_span_styles(base, "")
         return self.get_visual_style(*filter(None, [base]), *(f"lines--{name}" for name in names)).rich_style

@@ -7,8 +7,8 @@ from itertools import groupby
 from typing import TYPE_CHECKING
 
 from sot_tui.screens import show
-from sot_tui.screens.changes.status_text import format_file_stats
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.changes.status_text import format_line_counts_or_git_status
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.work import diff
 
 if TYPE_CHECKING:
@@ -21,20 +21,20 @@ class ChangedFileList(LineList):
 
     def __init__(self) -> None:
         super().__init__(self._paint_row, id="files")
-        self._spans_by_key: dict[str, list[LineSpan]] = {}
+        self._spans_by_key: dict[str, list[StyledTextSpan]] = {}
 
-    def populate(self, files: tuple[FileDiff, ...], comments: ReviewComments, editing_id: str) -> None:
+    def list_files_and_comments(self, files: tuple[FileDiff, ...], comments: ReviewComments, editing_id: str) -> None:
         """List the files and comments, except the comment that is being edited."""
         spans, last_folder = {}, ""
         for number, entry in enumerate(files):
             folder, name = os.path.split(diff.reveal_hidden_characters(entry.file.path))
             if folder != last_folder:
-                spans[f"folder:{number}"], last_folder = [LineSpan(folder, "dim")], folder
+                spans[f"folder:{number}"], last_folder = [StyledTextSpan(folder, "dim")], folder
             is_viewed = entry.fingerprint in comments.viewed
-            label = LineSpan(
+            label = StyledTextSpan(
                 "  " * bool(folder) + "✓ " * is_viewed + name, "dim" if is_viewed or entry.generated else ""
             )
-            spans[f"file:{number}"] = [label, *format_file_stats(entry.file)]
+            spans[f"file:{number}"] = [label, *format_line_counts_or_git_status(entry.file)]
         listed = sorted(
             (item for item in comments.by_id.values() if item.id != editing_id),
             key=comments.get_delivery_status_label,
@@ -42,27 +42,27 @@ class ChangedFileList(LineList):
         )
         for state, group in groupby(listed, comments.get_delivery_status_label):
             members = list(group)
-            spans[f"gap:{members[0].id}"] = [LineSpan("")]
+            spans[f"gap:{members[0].id}"] = [StyledTextSpan("")]
             heading = f"{state.removeprefix('Delivered, ').removeprefix('agent ').capitalize()} ({len(members)})"
-            spans[f"heading:{members[0].id}"] = [LineSpan(heading, "dim")]
+            spans[f"heading:{members[0].id}"] = [StyledTextSpan(heading, "dim")]
             for comment in members:
                 spans[f"comment:{comment.id}"] = [
-                    LineSpan(f"{os.path.basename(comment.path)}, {comment.line_range}", "second")
+                    StyledTextSpan(f"{os.path.basename(comment.path)}, {comment.line_range}", "second")
                 ]
-                spans[f"text:{comment.id}"] = [LineSpan(" ".join(comment.text.split()))]
+                spans[f"text:{comment.id}"] = [StyledTextSpan(" ".join(comment.text.split()))]
         self._spans_by_key = spans
-        self.show(list(spans), "file:0")
+        self.set_line_keys(list(spans), "file:0")
 
-    def _paint_row(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_row(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         (text, part), *tail = self._spans_by_key[key]
         name = show.fit_to_width(show.sanitize(text), width - 2 - sum(len(piece.text) for piece in tail))
-        return LineSpan("▌" if selected and self.has_focus else " ", "bar"), LineSpan(name, part), *tail
+        return StyledTextSpan("▌" if selected and self.has_focus else " ", "bar"), StyledTextSpan(name, part), *tail
 
     def move_by_lines(self, lines: int) -> None:
         """Move the selection, skipping rows that are not a file or a comment."""
-        stops = [at for at, key in enumerate(self.keys) if key.startswith(("file:", "comment:"))][
+        stops = [at for at, key in enumerate(self.line_keys) if key.startswith(("file:", "comment:"))][
             :: 1 if lines > 0 else -1
         ]
-        target = self._index_by_key.get(self.selected or "", 0) + lines
+        target = self._index_by_key.get(self.selected_key or "", 0) + lines
         if stops:
-            self.select(self.keys[next((at for at in stops if (at - target) * lines >= 0), stops[-1])])
+            self.select_key(self.line_keys[next((at for at in stops if (at - target) * lines >= 0), stops[-1])])

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.base.git.status import sum_changes
+from sot_tui.base.git.status import sum_changed_files_and_lines
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.work import summary
@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.loading import LoadedDiff
 
 
-def format_title(agent_name: str, loaded: LoadedDiff, cells: int) -> Content:
+def format_agent_name_and_line_counts(agent_name: str, loaded: LoadedDiff, cells: int) -> Content:
     """Return the agent's name with the numbers of lines added and removed in this diff."""
-    totals = sum_changes(tuple(entry.file for entry in loaded.diff.files))
+    totals = sum_changed_files_and_lines(tuple(entry.file for entry in loaded.diff.files))
     plus, minus = summary.format_line_counts(totals.added, totals.removed)
     size = Content.assemble((f" {plus}", "$state-done"), (f" {minus:>3}", "$state-error"))
     return Content.styled(show.fit_to_width(show.sanitize(agent_name), cells - len(size)), "b") + size
@@ -50,7 +50,7 @@ def format_branch_status_line(loaded: LoadedDiff, viewed_marks: Collection[str],
     parts = (
         status.branch,
         f"{viewed} of {len(files)} viewed" * bool(viewed),
-        *summary.describe_git_status_notes(status),
+        *summary.list_git_status_notes_for_display(status),
         *summary.describe_branch_status(status),
         f"updated {summary.format_age(status.at, now)}",
     )

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.git.status import GitStatus
-from sot_tui.engine.client import ReadDiff, ReadFileLines
+from sot_tui.engine.client import ReadDiff, ReadFileLinesForDiff
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.work import diff
 from sot_tui.work.review.values import DiffRange, ReviewDiff, ReviewedVersion
@@ -59,7 +59,7 @@ class DiffLoader:
 
     async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
         """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""
-        result = await self._client.run_command(ReadFileLines(self._folder, blob, start, count))
+        result = await self._client.run_command(ReadFileLinesForDiff(self._folder, blob, start, count))
         if result.fault:
             raise UnreadableError(result.fault)
         return result.lines

@@ -27,7 +27,7 @@ from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
 from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
-from sot_tui.screens.changes.search import DiffSearchLine
+from sot_tui.screens.changes.search import DiffSearchBar
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.merging.opening import open_merge_dialog
@@ -66,7 +66,7 @@ class ChangesScreen(BaseScreen[None]):
         self.comments, self.files = ReviewComments(window_state, folder), ChangedFileList()
         self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
         self._editor = CommentEditor(self.comments, self.diff, self._show_comments)
-        self.search = DiffSearchLine(self.diff, self._go_to_row)
+        self.search = DiffSearchBar(self.diff, self._go_to_row)
         self._shown = make_empty_diff_with_note("Reading the changes …")
         self._loading_lock = asyncio.Lock()
         self._folded_by_user: dict[tuple[str, str], bool] = {}
@@ -86,9 +86,13 @@ class ChangesScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         yield StuckLockBanner(self.window_state)
-        above = (show.Buttons(id="changes-views"), show.SafeText(id="changes-facts"), show.SafeText(id="changes-note"))
+        above = (
+            show.ClickableButtonLine(id="changes-views"),
+            show.SanitizedTextWidget(id="changes-facts"),
+            show.SanitizedTextWidget(id="changes-note"),
+        )
         yield Container(
-            Vertical(show.SafeText(id="changes-name"), self.files, id="changes-side"),
+            Vertical(show.SanitizedTextWidget(id="changes-name"), self.files, id="changes-side"),
             Vertical(*above, Container(self.diff, self._editor.field, id="changes-code"), self.search),
             id="changes",
         )
@@ -171,20 +175,26 @@ class ChangesScreen(BaseScreen[None]):
     def _show_review_diff(self, loaded: LoadedDiff, *, by_user: bool = True) -> None:
         """Display a newly loaded diff, keeping the cursor on the same line of code."""
         self._close_comment_editor("back")
-        view, spot, row = self.diff, self.diff.cursor_row, self.diff.diff_row_at(self.diff.cursor_row)
-        path, above = view.files[spot.file].path if spot else "", view.cursor_index - view.scroll_offset.y
+        view, spot, row = (
+            self.diff,
+            self.diff.screen_row_at_cursor,
+            self.diff.get_diff_line_for_screen_row(self.diff.screen_row_at_cursor),
+        )
+        path, above = view.files[spot.file].path if spot else "", view.cursor_screen_row_index - view.scroll_offset.y
         self._shown, view.range_from, view.screen_rows = loaded, None, []
         view.files, view.rows = tuple(entry.file for entry in loaded.diff.files), loaded.rows
         self._rewrap_diff()
         if path in loaded.rows:
             rows = enumerate(() if path in view.collapsed else loaded.rows[path])
             near = (at for at, item in rows if row and (item.new >= row.new if row.new else item.old >= row.old))
-            view.move_cursor(view.find_screen_row(list(loaded.rows).index(path), next(near, HEADER_ROW)), above)
+            view.move_cursor(
+                view.find_screen_row_of_diff_line(list(loaded.rows).index(path), next(near, HEADER_ROW)), above
+            )
         elif view.files:
             first = next((at for at, file in enumerate(view.files) if file.path not in view.collapsed), 0)
             rows = enumerate(() if view.files[first].path in view.collapsed else loaded.rows[view.files[first].path])
             changed = (at for at, item in rows if item.sign in "+-")
-            view.move_cursor(view.find_screen_row(first, next(changed, HEADER_ROW)), len(view.screen_rows))
+            view.move_cursor(view.find_screen_row_of_diff_line(first, next(changed, HEADER_ROW)), len(view.screen_rows))
         self._mark_shown_diff_seen(by_user=by_user)
         self.refresh_on_clock_tick()
 
@@ -195,7 +205,7 @@ class ChangesScreen(BaseScreen[None]):
 
     def refresh_from_agent_snapshot(self) -> None:
         """Update the delivery status of sent comments, and reload if the agent has made new changes."""
-        fleet, line = self.window_state.fleet, self.window_state.find_entry(self._key)
+        fleet, line = self.window_state.fleet, self.window_state.find_agent_list_entry(self._key)
         if not self.is_open or not self._shown.status.at:
             return
         if line and self._last_delivery_state != (
@@ -234,12 +244,15 @@ class ChangesScreen(BaseScreen[None]):
         if not self.diff.is_attached:
             return
         shown, now, width, sidebar = self._shown, self.window_state.now(), self.app.size.width, self._sidebar_width
-        self.set_widget_text("changes-name", header.format_title(self._agent_name, shown, (sidebar or width + 1) - 3))
+        self.set_widget_text(
+            "changes-name",
+            header.format_agent_name_and_line_counts(self._agent_name, shown, (sidebar or width + 1) - 3),
+        )
         tabs = header.format_diff_range_tabs(shown.status, self._loader.range, width - sidebar - 2)
-        self.get_cached_child("changes-views", show.Buttons).set_buttons(tabs, 3)
+        self.get_cached_child("changes-views", show.ClickableButtonLine).set_buttons(tabs, 3)
         self.set_widget_text("changes-facts", header.format_branch_status_line(shown, self.comments.viewed, now))
         notes = header.list_notices_above_diff(shown, self._loader.range, self._loader.seen.at, now)
-        self.get_cached_child("changes-note", show.SafeText).display = bool(notes)
+        self.get_cached_child("changes-note", show.SanitizedTextWidget).display = bool(notes)
         self.set_widget_text("changes-note", Content("\n").join(map(show.make_sanitized_content, notes)))
 
     def on_screen_resume(self, event: ScreenResume) -> None:
@@ -270,7 +283,7 @@ class ChangesScreen(BaseScreen[None]):
     def _show_comments(self) -> None:
         if self.diff.is_attached:
             self.diff.insert_comments_under_lines(list(self.comments.by_id.values()))
-            self.files.populate(self._shown.diff.files, self.comments, self._editor.editing_id)
+            self.files.list_files_and_comments(self._shown.diff.files, self.comments, self._editor.editing_id)
             self._editor.place_over_comment()
             self.update_key_hint_line()
 
@@ -281,20 +294,20 @@ class ChangesScreen(BaseScreen[None]):
 
     @on(LineList.Moved, "#diff")
     def _sync_sidebar_to_cursor(self) -> None:
-        if self.diff.cursor_row and self.focused is not self.files:
-            self.files.select(f"file:{self.diff.cursor_row.file}")
+        if self.diff.screen_row_at_cursor and self.focused is not self.files:
+            self.files.select_key(f"file:{self.diff.screen_row_at_cursor.file}")
 
     @on(LineList.Moved, "#files")
     def _scroll_to_sidebar_selection(self, event: LineList.Moved) -> None:
         kind, _, target = event.key.partition(":")
         if self.focused is self.files and kind in {"file", "folder"}:
-            self.diff.move_cursor(self.diff.find_screen_row(int(target), HEADER_ROW), 0)
+            self.diff.move_cursor(self.diff.find_screen_row_of_diff_line(int(target), HEADER_ROW), 0)
         elif self.focused is self.files and (rows := self.diff.find_screen_rows_of_comment(target)):
             self.diff.move_cursor(rows[0], self.diff.size.height // 2)
 
     @on(LineList.Clicked, "#diff")
     def _handle_click(self) -> None:
-        if (row := self.diff.diff_row_at(self.diff.cursor_row)) and row.sign == diff.FOLD:
+        if (row := self.diff.get_diff_line_for_screen_row(self.diff.screen_row_at_cursor)) and row.sign == diff.FOLD:
             self.action_fold()
 
     @on(LineList.Opened, "#diff")
@@ -320,7 +333,11 @@ class ChangesScreen(BaseScreen[None]):
     @work(group=OPENING, exit_on_error=False)
     async def action_fold(self) -> None:
         """Expand hidden context lines or, on a file header, collapse or expand the file."""
-        view, spot, row = self.diff, self.diff.cursor_row, self.diff.diff_row_at(self.diff.cursor_row)
+        view, spot, row = (
+            self.diff,
+            self.diff.screen_row_at_cursor,
+            self.diff.get_diff_line_for_screen_row(self.diff.screen_row_at_cursor),
+        )
         if spot is None or self.focused is self.files:
             self.action_to_diff()
         elif row and row.sign == diff.FOLD:
@@ -342,7 +359,10 @@ class ChangesScreen(BaseScreen[None]):
 
     def action_mark(self) -> None:
         """Mark the current file as viewed, fold it and go to the next unviewed file. If it is viewed, unmark it."""
-        files, number = self._shown.diff.files, self.diff.cursor_row.file if self.diff.cursor_row else 0
+        files, number = (
+            self._shown.diff.files,
+            self.diff.screen_row_at_cursor.file if self.diff.screen_row_at_cursor else 0,
+        )
         if not files[number].fingerprint:
             self.window_state.show_error("This file was not read, so a later change in it would go unnoticed")
             return
@@ -352,8 +372,8 @@ class ChangesScreen(BaseScreen[None]):
         self._rewrap_diff()
         order = (*range(number, len(files)), *range(number))
         target = next((at for at in order if files[at].fingerprint not in self.comments.viewed), number)
-        self.diff.move_cursor(self.diff.find_screen_row(target, HEADER_ROW), self.diff.size.height // 3)
-        self.files.select(f"file:{target}")
+        self.diff.move_cursor(self.diff.find_screen_row_of_diff_line(target, HEADER_ROW), self.diff.size.height // 3)
+        self.files.select_key(f"file:{target}")
         self.refresh_on_clock_tick()
 
     def action_search(self) -> None:
@@ -365,12 +385,12 @@ class ChangesScreen(BaseScreen[None]):
         if row != HEADER_ROW and entry.file.path in self.diff.collapsed:
             self._folded_by_user[_make_file_collapse_state_key(entry)] = False
             self._rewrap_diff()
-        self.diff.move_cursor(self.diff.find_screen_row(file, row), self.diff.size.height // 3)
+        self.diff.move_cursor(self.diff.find_screen_row_of_diff_line(file, row), self.diff.size.height // 3)
 
     def action_range(self) -> None:
         """Start a range selection at the cursor, or cancel the current one."""
         self.action_to_diff()
-        self.diff.range_from = None if self.diff.range_from else self.diff.cursor_row
+        self.diff.range_from = None if self.diff.range_from else self.diff.screen_row_at_cursor
         self.diff.repaint()
 
     def action_back(self) -> None:
@@ -391,7 +411,7 @@ class ChangesScreen(BaseScreen[None]):
     # -- available actions ---------------------------------------------------------------------------------------------
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        line = self.window_state.find_entry(self._key)
+        line = self.window_state.find_agent_list_entry(self._key)
         reasons = {
             "There are no changes here": name in _NEEDS_DIFF and not self.diff.files,
             (
@@ -401,7 +421,7 @@ class ChangesScreen(BaseScreen[None]):
             "Select a comment first": name == "delete" and not self._selected_comment(),
             f"No comment is ready. Press {key_label_for('comment', KeyContext.CHANGES)} to write or finish one": name
             in {"send", "copy"}
-            and not self.comments.finished_unsent_comments,
+            and not self.comments.comments_ready_to_send,
             f"{self._agent_name} is no longer in the list": name in {"send", "merge"} and line is None,
             (
                 f"{self._agent_name} cannot get messages until it runs sot-tui join. Press "
@@ -445,15 +465,17 @@ class ChangesScreen(BaseScreen[None]):
         self.action_reload(by_user=False)
 
     def action_merge(self) -> None:
-        if line := self.window_state.find_entry(self._key):
+        if line := self.window_state.find_agent_list_entry(self._key):
             open_merge_dialog(self.app, self.window_state, [line])
 
     # -- comments ------------------------------------------------------------------------------------------------------
 
     def _selected_comment(self) -> ReviewComment | None:
         if self.focused is self.files:
-            return self.comments.by_id.get((self.files.selected or "").partition(":")[2])
-        return self.comments.by_id.get(self.diff.cursor_row.comment) if self.diff.cursor_row else None
+            return self.comments.by_id.get((self.files.selected_key or "").partition(":")[2])
+        return (
+            self.comments.by_id.get(self.diff.screen_row_at_cursor.comment) if self.diff.screen_row_at_cursor else None
+        )
 
     def action_comment(self) -> None:
         """Start a comment on the current line or range, or edit the unsent comment that is already there."""
@@ -476,7 +498,7 @@ class ChangesScreen(BaseScreen[None]):
         self._editor.save_typed_text()
 
     @on(ActionKeyTextArea.Acted)
-    async def _handle_editor_action(self, event: ActionKeyTextArea.Acted) -> None:
+    async def _handle_comment_editor_action(self, event: ActionKeyTextArea.Acted) -> None:
         self.action_typed(event.action)
         if event.action == "send":
             await self.action_act("send")
@@ -521,13 +543,13 @@ class ChangesScreen(BaseScreen[None]):
 
     def action_copy(self) -> None:
         """Copy the comments as the message that would be sent."""
-        self.app.copy_to_clipboard(show.sanitize_for_editing(format_comments(self.comments.finished_unsent_comments)))
+        self.app.copy_to_clipboard(show.sanitize_for_editing(format_comments(self.comments.comments_ready_to_send)))
         self.window_state.show_success(show.format_clipboard_notice("the comments"))
 
     @work(group="send", exit_on_error=False)
     async def action_send(self) -> None:
         """Send the comments. Sending continues if the screen is closed."""
-        if line := self.window_state.find_entry(self._key):
+        if line := self.window_state.find_agent_list_entry(self._key):
             self._mark_shown_diff_seen()
             self.comments.send_task = asyncio.create_task(
                 self.comments.send(recipient_for_agent(self.window_state.fleet, line), line.name)

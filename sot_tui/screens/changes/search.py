@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.diff_view import DiffView
 
 
-class DiffSearchLine(Horizontal):
+class DiffSearchBar(Horizontal):
     """Searches a diff as the user types. Case matters only if the text has a capital letter."""
 
     def __init__(self, view: DiffView, go_to: Callable[[int, int], None]) -> None:
@@ -34,7 +34,7 @@ class DiffSearchLine(Horizontal):
         self.field = TextField(placeholder="Search", compact=True, max_length=200)
         self.field.intercepted_keys = frozenset({"escape", "enter", "up", "down"})
         self.field.key_handler = self._handle_key
-        self._count = show.SafeText(id="changes-found")
+        self._count = show.SanitizedTextWidget(id="changes-found")
         self._start = (0, HEADER_ROW)
 
     def compose(self) -> ComposeResult:
@@ -42,7 +42,7 @@ class DiffSearchLine(Horizontal):
         yield self._count
 
     def open(self) -> None:
-        self.display, self._start = True, self._cursor_position()
+        self.display, self._start = True, self._get_file_and_row_at_diff_cursor()
         self.screen.set_focus(self.field)
         self._highlight_matches()
 
@@ -54,7 +54,7 @@ class DiffSearchLine(Horizontal):
 
     def go_to_next_match(self, direction: int) -> None:
         """Move to the match after the cursor (`direction` 1) or before it (-1), wrapping around at the ends."""
-        matches, here = self._highlight_matches(), self._cursor_position()
+        matches, here = self._highlight_matches(), self._get_file_and_row_at_diff_cursor()
         self._show_match(matches, bisect_right(matches, here) if direction > 0 else bisect_left(matches, here) - 1)
 
     @on(Input.Changed)
@@ -73,8 +73,8 @@ class DiffSearchLine(Horizontal):
             self.go_to_next_match(1 if key == "down" else -1)
         return True
 
-    def _cursor_position(self) -> tuple[int, int]:
-        spot = self._view.cursor_row
+    def _get_file_and_row_at_diff_cursor(self) -> tuple[int, int]:
+        spot = self._view.screen_row_at_cursor
         return (spot.file, spot.row) if spot else (0, HEADER_ROW)
 
     def _highlight_matches(self) -> list[tuple[int, int]]:

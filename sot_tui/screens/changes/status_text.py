@@ -11,7 +11,7 @@ from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.values import State
 from sot_tui.github import status_text as pull_request_text
 from sot_tui.screens import show
-from sot_tui.screens.widgets.lines import LineSpan
+from sot_tui.screens.widgets.lines import StyledTextSpan
 from sot_tui.work import summary
 
 if TYPE_CHECKING:
@@ -38,16 +38,16 @@ def find_git_status(fleet: Fleet, line: AgentListEntry | None) -> GitStatus | No
     return fleet.git.get(find_agent_folder(fleet, line)) if fleet.git else None
 
 
-def format_line_counts(added: int | None, removed: int | None) -> list[LineSpan]:
+def format_line_counts(added: int | None, removed: int | None) -> list[StyledTextSpan]:
     """Format the counts of added and removed lines as two columns."""
     plus, minus = summary.format_line_counts(added, removed)
-    return [LineSpan(f" {plus:>3}", "added"), LineSpan(f" {minus:>3}", "removed")] if plus or minus else []
+    return [StyledTextSpan(f" {plus:>3}", "added"), StyledTextSpan(f" {minus:>3}", "removed")] if plus or minus else []
 
 
-def format_file_stats(file: ChangedFile) -> list[LineSpan]:
+def format_line_counts_or_git_status(file: ChangedFile) -> list[StyledTextSpan]:
     """Return the styled text after a file's name: its added and removed line counts, or else its git status."""
     sized = format_line_counts(file.added, file.removed) if file.note != "submodule" else []
-    return sized or [LineSpan(f" {show.sanitize(file.note or file.status)}", "dim")]
+    return sized or [StyledTextSpan(f" {show.sanitize(file.note or file.status)}", "dim")]
 
 
 def _get_conflicts_unless_agent_is_busy(
@@ -57,29 +57,33 @@ def _get_conflicts_unless_agent_is_busy(
     return status.conflicts if status and line.state not in {State.WORKING, State.BLOCKED} else ()
 
 
-def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int) -> list[LineSpan]:
+def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int) -> list[StyledTextSpan]:
     """Return the words in an agent's list entry that warn of a merge conflict, if one is predicted."""
     conflicts = _get_conflicts_unless_agent_is_busy(find_git_status(fleet, line), line)
     if not conflicts or list_width < _NAMES_BRANCH_FROM:
-        return [LineSpan(" conflicts", "removed")] * bool(conflicts)
+        return [StyledTextSpan(" conflicts", "removed")] * bool(conflicts)
     branch = show.fit_to_width(show.sanitize(conflicts[0].branch), _MAX_BRANCH_CELLS).rstrip()
     others = f" and {len(conflicts) - 1} more" if len(conflicts) > 1 and list_width >= _COUNTS_OTHERS_FROM else ""
-    return [LineSpan(f"  conflicts with {branch}{others}", "removed")]
+    return [StyledTextSpan(f"  conflicts with {branch}{others}", "removed")]
 
 
-def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list[LineSpan]:
+def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
     """Return the end of an agent's list entry: its pull request number and its added and removed line counts."""
     status = find_git_status(fleet, line)
     counts = format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
-    if line.state is State.SHELL or rules.describe_pull_request_news(fleet, line.agent, line.state):
+    if line.state is State.SHELL or rules.describe_pull_request_updates(fleet, line.agent, line.state):
         return counts  # the summary names the pull request already
-    badge = pull_request_text.format_badge(rules.find_pull_request_status(fleet, line.agent))
-    return [LineSpan(f" {show.sanitize(badge)}", "removed" if "✗" in badge else "dim"), *counts] if badge else counts
+    badge = pull_request_text.format_pull_request_badge(rules.find_pull_request_status(fleet, line.agent))
+    return (
+        [StyledTextSpan(f" {show.sanitize(badge)}", "removed" if "✗" in badge else "dim"), *counts] if badge else counts
+    )
 
 
 def describe_pull_request(fleet: Fleet, line: AgentListEntry, now: float, *, detailed: bool = False) -> str:
     """Describe an agent's pull request. `detailed` adds its failed checks, its link and any error from GitHub."""
-    return pull_request_text.describe_status(rules.find_pull_request_status(fleet, line.agent), now, detailed=detailed)
+    return pull_request_text.describe_pull_request_status(
+        rules.find_pull_request_status(fleet, line.agent), now, detailed=detailed
+    )
 
 
 def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
@@ -116,9 +120,11 @@ def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, message
     rows = [Content.styled(show.fit_to_width(summary.format_change_totals(status.totals), cells), "$faint")]
     styles = {"added": "$state-done", "removed": "$state-error", "dim": "$faint"}
     conflicts = _get_conflicts_unless_agent_is_busy(status, line)
-    stats_by_path = {path: [LineSpan(" conflict", "removed")] for conflict in conflicts for path in conflict.paths}
+    stats_by_path = {
+        path: [StyledTextSpan(" conflict", "removed")] for conflict in conflicts for path in conflict.paths
+    }
     for file in status.largest_files:
-        stats_by_path.setdefault(file.path, format_file_stats(file))
+        stats_by_path.setdefault(file.path, format_line_counts_or_git_status(file))
     for path, stats in list(stats_by_path.items())[:_PANEL_FILES]:
         tail = Content.assemble(*((text, styles[part]) for text, part in stats), "    ")
         rows.append(Content(show.fit_to_width(show.sanitize(path), cells - len(tail))) + tail)

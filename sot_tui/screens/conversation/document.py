@@ -24,7 +24,7 @@ from sot_tui.agents.transcripts.reading.entries import (
     normalize_for_search,
 )
 from sot_tui.screens.conversation.rendering import BLANK, EntryRenderer
-from sot_tui.screens.conversation.values import ConversationFrame
+from sot_tui.screens.conversation.values import VisibleConversationLines
 from sot_tui.screens.conversation.window import ConversationBlock, EntryKey, LoadedConversationRange
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ class ConversationDocument:
         """`remote` reads the log if it is on another machine."""
         self._transcript, self._options = transcript, options
         self._window = LoadedConversationRange(remote or _open_local_log(transcript))
-        self._last_frame: ConversationFrame | None = None
+        self._last_frame: VisibleConversationLines | None = None
         self._renderer = EntryRenderer(options, transcript.agent_display_name)
         self._rendered: dict[ConversationBlock, list[Strip]] = {}
         self._is_following = True
@@ -164,10 +164,10 @@ class ConversationDocument:
     def _show_entry(self, entry: TranscriptEntry, direction: int) -> _Steps[bool]:
         """Scroll to the search match in a conversation entry. Return False if the entry is hidden as a duplicate."""
         yield from self._ensure_entry_loaded(entry.key)
-        block = self._block_for_key(entry.key)
+        block = self._get_block_containing_entry(entry.key)
         if block.group and not block.is_open:
             self._window.toggle_tool_call_group(block)
-        if self._block_for_key(entry.key).entry.key != entry.key:
+        if self._get_block_containing_entry(entry.key).entry.key != entry.key:
             return False
         self._show_match(entry.key, self._find_lines_matching_search(entry.key)[::direction][0])
         return True
@@ -191,7 +191,7 @@ class ConversationDocument:
         if not self._window.blocks:
             raise LogReplacedError
 
-    def _block_for_key(self, key: EntryKey) -> ConversationBlock:
+    def _get_block_containing_entry(self, key: EntryKey) -> ConversationBlock:
         return self._window.blocks[self._window.find_block_index_of_entry(key)]
 
     def _find_lines_matching_search(self, key: EntryKey) -> list[int]:
@@ -199,7 +199,7 @@ class ConversationDocument:
 
         A phrase that wraps across lines is located by its first word.
         """
-        block = self._block_for_key(key)
+        block = self._get_block_containing_entry(key)
         texts = list(enumerate(normalize_for_search(line.text) for line in self._render_block(block)))
         texts = texts[1:] if block.group or not (block.is_open or block.entry.kind == NOTE) else texts  # skip heading
         for needle in (*self._search_terms[:1], *" ".join(self._search_terms).split()[:1]):
@@ -214,30 +214,30 @@ class ConversationDocument:
 
     # -- drawing -------------------------------------------------------------------------------------------------------
 
-    def render_frame(self) -> ConversationFrame:
+    def render_frame(self) -> VisibleConversationLines:
         """Load new log entries, continue any search, and return the visible lines."""
         self._deadline = monotonic() + SLICE_SECS
         try:
             self._last_frame = self._build_frame_or_error_notice()
         except PageNotReadyError:
-            frame = self._last_frame or self._build_notice_frame("Loading …")
+            frame = self._last_frame or self._build_frame_showing_only_notice("Loading …")
             return frame._replace(search_state=self._search_state, is_partial=False)
         return self._last_frame
 
-    def _build_frame_or_error_notice(self) -> ConversationFrame:
+    def _build_frame_or_error_notice(self) -> VisibleConversationLines:
         try:
-            return self._build_frame()
+            return self._build_visible_frame()
         except OSError as error:
             self._window.reset_to_log_position(None)
             self._is_following, self._task, self._match, self._visible, self._search_state = True, None, None, [], ""
             if isinstance(error, LogReplacedError):
-                return ConversationFrame(is_partial=True)
+                return VisibleConversationLines(is_partial=True)
             is_missing = isinstance(error, FileNotFoundError)
-            return self._build_notice_frame(
+            return self._build_frame_showing_only_notice(
                 f"Its log {'is missing' if is_missing else f'cannot be read: {error.strerror}'}."
             )
 
-    def _build_frame(self) -> ConversationFrame:
+    def _build_visible_frame(self) -> VisibleConversationLines:
         window, height = self._window, self._options.height
         is_waiting: bool | None = False
         while self._task is not None and not is_waiting and monotonic() < self._deadline:
@@ -246,7 +246,7 @@ class ConversationDocument:
         if self._task is not None and self._task is self._opening:
             if is_waiting:
                 raise PageNotReadyError
-            return ConversationFrame(is_partial=True)
+            return VisibleConversationLines(is_partial=True)
         if self._is_following:
             window.load_later_page()
             if window.has_later:  # so much was appended that it is quicker to start at the end again
@@ -260,7 +260,11 @@ class ConversationDocument:
             is_complete = self._fill_viewport_from_end(height)
         is_partial = not is_complete or (self._task is not None and not is_waiting)
         if not window.blocks:
-            return ConversationFrame(is_partial=True) if is_partial else self._build_notice_frame(EMPTY_NOTICE)
+            return (
+                VisibleConversationLines(is_partial=True)
+                if is_partial
+                else self._build_frame_showing_only_notice(EMPTY_NOTICE)
+            )
         del self._visible[height:]
         lines = tuple(self._render_block(block)[y] for block, y in self._visible)
         if is_complete:
@@ -268,13 +272,15 @@ class ConversationDocument:
         positions = [(block.entry.key, y) for block, y in self._visible]
         match_line = positions.index(self._match) if self._query and self._match in positions else None
         answer = next((block.entry.text for block, _ in reversed(self._visible) if block.entry.kind == ANSWER), "")
-        return ConversationFrame(
+        return VisibleConversationLines(
             lines, self._is_following, answer, self._search_terms, match_line, self._search_state, is_partial
         )
 
-    def _build_notice_frame(self, text: str) -> ConversationFrame:
+    def _build_frame_showing_only_notice(self, text: str) -> VisibleConversationLines:
         state = "No matches" if self._query else ""
-        return ConversationFrame(tuple(self._renderer.render_message(TranscriptEntry(NOTE, text))), search_state=state)
+        return VisibleConversationLines(
+            tuple(self._renderer.render_message(TranscriptEntry(NOTE, text))), search_state=state
+        )
 
     def _render_block(self, block: ConversationBlock) -> list[Strip]:
         if block not in self._rendered:

@@ -177,15 +177,15 @@ class RemoteTranscriptReader(TranscriptReader):
             self._pending.discard(request)
             try:
                 if identity in {"", self.file_identity}:  # otherwise it is about a file that has been replaced
-                    self._store_reply(request, reply)
+                    self._cache_fetched_page(request, reply)
             except OSError as error:
                 self._error, self._last_page, self.file_identity = error, None, ""
                 self._pages.clear()
                 self._replies.clear()
         self._on_arrival()
 
-    def _store_reply(self, request: ReadConversationPage, reply: ConversationPage) -> None:
-        page = _validate_reply(request, reply)
+    def _cache_fetched_page(self, request: ReadConversationPage, reply: ConversationPage) -> None:
+        page = _validate_and_extract_page(request, reply)
         if self.file_identity not in {"", reply.file_identity}:
             raise LogReplacedError
         self.file_identity = reply.file_identity
@@ -200,7 +200,7 @@ class RemoteTranscriptReader(TranscriptReader):
             self._last_page = page if is_last else None
 
 
-def _validate_reply(request: ReadConversationPage, reply: ConversationPage) -> TranscriptPage:
+def _validate_and_extract_page(request: ReadConversationPage, reply: ConversationPage) -> TranscriptPage:
     """Validate another machine's reply and return its page of the conversation.
 
     Raises OSError if the reply reports a failure, or if its positions in the log do not fit the request.

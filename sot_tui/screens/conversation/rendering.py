@@ -103,7 +103,7 @@ class EntryRenderer:
         self._width, self._styles = max(4, options.width - len(INDENT)), options.styles
         self._speakers = {entries.PROMPT: "You", entries.ANSWER: speaker, entries.MAIL: "Message"}
         self._console = Console(
-            file=StringIO(), width=self._width, theme=_build_theme(options.styles), legacy_windows=False
+            file=StringIO(), width=self._width, theme=_build_markdown_theme(options.styles), legacy_windows=False
         )
 
     def render_message(self, entry: TranscriptEntry) -> list[Strip]:
@@ -167,7 +167,7 @@ def _format_time_suffix(at: float) -> str:
     return time.strftime(", %H:%M" if local[:3] == time.localtime()[:3] else ", %Y-%m-%d %H:%M", local)
 
 
-def _build_theme(styles: Mapping[str, Style]) -> Theme:
+def _build_markdown_theme(styles: Mapping[str, Style]) -> Theme:
     bold, note = Style(bold=True), styles["note"]
     markdown_styles = {f"h{level}": bold for level in range(2, 7)} | {
         "code": styles["literal"],

@@ -42,18 +42,20 @@ class Transcript(NamedTuple):
         return catalog.get_agent_definition(self.agent).name
 
 
-def get_remote_client(machine: WindowState) -> EngineClient | None:
+def get_client_if_machine_is_remote(machine: WindowState) -> EngineClient | None:
     """Return the client through which a machine's conversation logs are read, or None if they are on this disk."""
     return machine.client if machine.machine else None
 
 
 def transcript_for_agent(window_state: WindowState, line: AgentListEntry | None) -> Transcript | None:
     """Return an agent's conversation, or None if it has no log in a supported format."""
-    machine = window_state.local.machine_state_for_entry(line)
+    machine = window_state.local_machine_state.machine_state_for_entry(line)
     session = rules.find_session(machine.fleet, line.agent) if line else None
     if session is None or not session.transcript or not logs.has_transcript_reader(session.agent):
         return None
-    return Transcript(session.agent, session.transcript, session.id, remote_client=get_remote_client(machine))
+    return Transcript(
+        session.agent, session.transcript, session.id, remote_client=get_client_if_machine_is_remote(machine)
+    )
 
 
 class RenderOptions(NamedTuple):
@@ -64,7 +66,7 @@ class RenderOptions(NamedTuple):
     styles: Mapping[str, Style]
 
 
-class ConversationFrame(NamedTuple):
+class VisibleConversationLines(NamedTuple):
     """The rendered lines that are currently visible, with the scroll and search state."""
 
     lines: tuple[Strip, ...] = ()

@@ -18,7 +18,7 @@ from textual.widget import Widget
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader
-from sot_tui.screens.conversation.values import ConversationFrame, RenderOptions
+from sot_tui.screens.conversation.values import RenderOptions, VisibleConversationLines
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def _apply_commands_and_render(
     remote: RemoteTranscriptReader | None,
     options: RenderOptions,
     commands: list[Command],
-) -> tuple[ConversationDocument, ConversationFrame]:
+) -> tuple[ConversationDocument, VisibleConversationLines]:
     from sot_tui.screens.conversation.document import ConversationDocument  # noqa: PLC0415  (too slow to import at startup)
 
     document = document or ConversationDocument(transcript, options, remote)
@@ -69,7 +69,7 @@ def _load_renderer() -> None:
 class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     """A conversation, newest at the bottom. It follows new messages unless the user has scrolled up."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LISTS)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_key_bindings_for_context(actions.KeyContext.LISTS)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {f"conversation--{role}" for role in (*_ROLES, *_WITHOUT_COLOUR)}
     DEFAULT_CSS = """
     ConversationView { height: 1fr; width: 1fr; }
@@ -95,7 +95,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id)
         self.transcript: Transcript | None = None
-        self.frame = ConversationFrame()
+        self.frame = VisibleConversationLines()
         self.unfolded = False
         self._document: ConversationDocument | None = None
         self._remote: RemoteTranscriptReader | None = None
@@ -104,14 +104,16 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         self._role_styles: dict[str, Style] = {}
         self._poll_timer: Timer | None = None
 
-    def show(self, transcript: Transcript | None, *, is_growing: bool = False) -> None:
+    def show_transcript(self, transcript: Transcript | None, *, is_growing: bool = False) -> None:
         """Show a conversation, or check the current one for new messages. With `is_growing`, keep polling its log."""
         if transcript != self.transcript:
             self.transcript, self._document, self._commands = transcript, None, []
             self._close_remote_log()
             if transcript and transcript.remote_client:
-                self._remote = RemoteTranscriptReader(transcript.remote_client, transcript, self._request_frame)
-            self._set_frame(ConversationFrame())
+                self._remote = RemoteTranscriptReader(
+                    transcript.remote_client, transcript, self._queue_commands_and_request_redraw
+                )
+            self._display_frame(VisibleConversationLines())
             if unfolded := self.unfolded:
                 self._commands.append(lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded))
         if transcript and is_growing:
@@ -121,12 +123,12 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
             self._poll_timer = None
         if self._remote:
             self._remote.mark_cache_stale_if_engine_changed()
-        self._request_frame()
+        self._queue_commands_and_request_redraw()
 
     def _poll_log(self) -> None:
         if self._remote:
             self._remote.mark_cache_stale()
-        self._request_frame()
+        self._queue_commands_and_request_redraw()
 
     def _close_remote_log(self) -> None:
         if self._remote:
@@ -142,7 +144,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
             self._is_preloaded = True
             self.set_timer(PRELOAD_SECS, lambda: self.run_worker(_load_renderer, thread=True, exit_on_error=False))
 
-    def _request_frame(self, *commands: Command) -> None:
+    def _queue_commands_and_request_redraw(self, *commands: Command) -> None:
         if self.transcript is None:
             return
         self._commands += commands
@@ -156,18 +158,18 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         try:
             while self._is_stale and (transcript := self.transcript) and self.size.area:
                 self._is_stale, commands, self._commands = False, self._commands, []
-                options, before = RenderOptions(*self.size, self._styles_by_role()), self._document
+                options, before = RenderOptions(*self.size, self._get_text_styles_by_name()), self._document
                 document, frame = await asyncio.to_thread(
                     _apply_commands_and_render, before, transcript, self._remote, options, commands
                 )
                 if transcript is self.transcript and before is self._document:
                     self._document = document
                     self._is_stale |= frame.is_partial
-                    self._set_frame(frame)
+                    self._display_frame(frame)
         finally:
             self._is_updating = False
 
-    def _set_frame(self, frame: ConversationFrame) -> None:
+    def _display_frame(self, frame: VisibleConversationLines) -> None:
         before, self.frame = self.frame, frame
         if frame != before:
             if self.is_attached and self.text_selection is not None and frame.lines[:1] != before.lines[:1]:
@@ -176,7 +178,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         if (frame.at_end, frame.search_state) != (before.at_end, before.search_state):
             self.post_message(self.Changed())
 
-    def _styles_by_role(self) -> dict[str, Style]:
+    def _get_text_styles_by_name(self) -> dict[str, Style]:
         if not self._role_styles:
             for role in (*_ROLES, *_WITHOUT_COLOUR):
                 style = self.get_component_rich_style(f"conversation--{role}", partial=True)
@@ -187,17 +189,17 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         """Render again with the new theme's colours."""
         super().notify_style_update()
         self._role_styles = {}
-        self._request_frame()
+        self._queue_commands_and_request_redraw()
 
     def on_resize(self) -> None:
-        self._request_frame()
+        self._queue_commands_and_request_redraw()
 
     on_show = on_resize
 
     # -- painting ------------------------------------------------------------------------------------------------------
 
     @property
-    def text(self) -> str:
+    def visible_text(self) -> str:
         return "\n".join(line.text.rstrip() for line in self.frame.lines)
 
     def render_line(self, y: int) -> Strip:
@@ -207,14 +209,14 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
             return Strip.blank(width, base)
         line = self.frame.lines[y].apply_style(base)
         text = line.text
-        for start, end, role in self._highlight_spans(text, y):
+        for start, end, role in self._find_highlighted_spans(text, y):
             left, right = show.cell_width(text[:start]), show.cell_width(text[:end])
-            highlight = self._styles_by_role()[role]
+            highlight = self._get_text_styles_by_name()[role]
             marked = [part._replace(style=(part.style or base) + highlight) for part in line.crop(left, right)]
             line = Strip.join([line.crop(0, left), Strip(marked), line.crop(right)])
         return line.adjust_cell_length(width, base).apply_offsets(0, y)
 
-    def _highlight_spans(self, text: str, y: int) -> list[tuple[int, int, str]]:
+    def _find_highlighted_spans(self, text: str, y: int) -> list[tuple[int, int, str]]:
         role = "current" if y == self.frame.match_line else "match"
         matches = (
             match for word in self.frame.search_terms for match in re.finditer(re.escape(word), text, re.IGNORECASE)
@@ -225,7 +227,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         return spans
 
     def get_selection(self, selection: Selection) -> tuple[str, str] | None:
-        spans = ((line, selection.get_span(y)) for y, line in enumerate(self.text.split("\n")))
+        spans = ((line, selection.get_span(y)) for y, line in enumerate(self.visible_text.split("\n")))
         return "\n".join(line[span[0] : None if span[1] == -1 else span[1]] for line, span in spans if span), "\n"
 
     def selection_updated(self, selection: Selection | None) -> None:
@@ -241,7 +243,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def text_to_copy(self) -> str:
         """The selected text, or else the Markdown source of the last visible answer, or else all visible text."""
-        return self.selected_text or show.sanitize_for_editing(self.frame.answer) or self.text
+        return self.selected_text or show.sanitize_for_editing(self.frame.answer) or self.visible_text
 
     # -- keys and mouse ------------------------------------------------------------------------------------------------
 
@@ -249,13 +251,13 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         """Scroll down, or up for a negative number."""
         if lines > 0 and self.frame.at_end and not self._commands:
             self.post_message(self.ScrolledPastEnd())
-        self._request_frame(lambda document: document.scroll(lines))
+        self._queue_commands_and_request_redraw(lambda document: document.scroll(lines))
 
     def action_first(self) -> None:
-        self._request_frame(lambda document: document.go_to_start())
+        self._queue_commands_and_request_redraw(lambda document: document.go_to_start())
 
     def action_last(self) -> None:
-        self._request_frame(lambda document: document.go_to_end())
+        self._queue_commands_and_request_redraw(lambda document: document.go_to_end())
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
         event.stop()
@@ -268,16 +270,18 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     def on_click(self, event: events.Click) -> None:
         """Unfold or fold the tool calls that were clicked."""
         if not self.selected_text and (offset := event.get_content_offset(self)):
-            self._request_frame(lambda document: document.toggle_tool_calls_at_line(offset.y))
+            self._queue_commands_and_request_redraw(lambda document: document.toggle_tool_calls_at_line(offset.y))
 
     def toggle_tool_calls(self) -> None:
         unfolded = self.unfolded = not self.unfolded
-        self._request_frame(lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded))
+        self._queue_commands_and_request_redraw(
+            lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded)
+        )
 
     def search(self, query: str) -> None:
         """Search the conversation for `query`, and scroll to its last match. An empty query ends the search."""
-        self._request_frame(lambda document: document.search(query))
+        self._queue_commands_and_request_redraw(lambda document: document.search(query))
 
     def go_to_next_match(self, direction: int) -> None:
         """Scroll to the next search match if `direction` is 1, or to the previous one if it is -1."""
-        self._request_frame(lambda document: document.go_to_next_match(direction))
+        self._queue_commands_and_request_redraw(lambda document: document.go_to_next_match(direction))

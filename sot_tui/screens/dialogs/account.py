@@ -13,7 +13,7 @@ from sot_tui.fleet import state as rules, usage
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class AccountPicker(Dialog[str]):
         self._line, self._accounts = line, accounts
         session, plans = (
             rules.find_session(window_state.fleet, line.agent),
-            usage.most_used_rate_limit_windows(window_state.fleet, window_state.now()),
+            usage.find_highest_usage_window_per_plan(window_state.fleet, window_state.now()),
         )
         self._current = self._account_name(session.account) if session else ""
         self._usage_by_account = {
@@ -49,11 +49,11 @@ class AccountPicker(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.make_sanitized_content(f"Account for {self._line.name}", "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content(f"Account for {self._line.name}", "b"))
             yield LineList(self._paint_entry, id="accounts")
             yield KeyHintLine(KeyContext.ACCOUNT)
 
-    def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         usage_text = (
             usage.format_rate_limit_usage(self._usage_by_account[name], self.window_state.now())
             if name in self._usage_by_account
@@ -61,19 +61,19 @@ class AccountPicker(Dialog[str]):
         )
         label = show.fit_to_width(show.sanitize(name) + " (now)" * (name == self._current), 16)
         return (
-            LineSpan("▌ " if selected else "  ", "bar"),
-            LineSpan(label),
-            LineSpan(show.fit_to_width(f" {usage_text}", width - 18), "dim"),
+            StyledTextSpan("▌ " if selected else "  ", "bar"),
+            StyledTextSpan(label),
+            StyledTextSpan(show.fit_to_width(f" {usage_text}", width - 18), "dim"),
         )
 
     def on_mount(self) -> None:
         """Preselect the first account that is not the current one. An unknown current account counts as the default."""
         other = next(name for name in self._accounts if name != (self._current or self._accounts[0]))
-        self.get_cached_child("accounts", LineList).show(self._accounts, first=other)
+        self.get_cached_child("accounts", LineList).set_line_keys(self._accounts, first=other)
 
     @on(LineList.Opened)
     def action_accept(self) -> None:
-        self.dismiss(self.get_cached_child("accounts", LineList).selected)
+        self.dismiss(self.get_cached_child("accounts", LineList).selected_key)
 
     def action_back(self) -> None:
         self.dismiss("")

@@ -55,9 +55,9 @@ class ConfirmDialog(YesNoDialog[int]):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="confirm"):
-            yield show.SafeText(show.make_sanitized_content(self._question, "b"), id="confirm-question")
+            yield show.SanitizedTextWidget(show.make_sanitized_content(self._question, "b"), id="confirm-question")
             with VerticalScroll(id="confirm-body", can_focus=False):
-                yield show.SafeText(id="confirm-lines")
+                yield show.SanitizedTextWidget(id="confirm-lines")
             with Horizontal(id="confirm-buttons", classes="three" if self._other_verb else ""):
                 yield ConfirmationButton("Cancel", "back", id="confirm-no")
                 yield ConfirmationButton(self._verb, "confirm", id="confirm-yes", variant="error")
@@ -80,7 +80,7 @@ class ConfirmDialog(YesNoDialog[int]):
             text = self._format_consequences(width - 1)
         self.set_widget_text("confirm-lines", text)
         self._scrollable_body.styles.max_height = room
-        self.get_cached_child("keys", KeyHintLine).show(
+        self.get_cached_child("keys", KeyHintLine).show_hints(
             action for action in list_actions_for_key_hints(self.WHERE) if scrolls or action.name != "down"
         )
 
@@ -111,11 +111,11 @@ class ConfirmDialog(YesNoDialog[int]):
         self.dismiss(0)
 
     @on(Button.Pressed, "#confirm-yes")
-    def _choose_main_action(self) -> None:
+    def _dismiss_with_primary_choice(self) -> None:
         self.dismiss(1)
 
     @on(Button.Pressed, "#confirm-other")
-    def _choose_other_action(self) -> None:
+    def _dismiss_with_secondary_choice(self) -> None:
         self.dismiss(2)
 
     def action_confirm(self) -> None:

@@ -34,11 +34,15 @@ class AgentDetailsDialog(Dialog[None]):
 
     def compose(self) -> ComposeResult:
         with VerticalScroll(classes="frame"):
-            yield show.SafeText(id="details")
+            yield show.SanitizedTextWidget(id="details")
             yield KeyHintLine(KeyContext.DETAILS)
 
     def refresh_on_clock_tick(self) -> None:
-        fleet, now, line = self.window_state.fleet, self.window_state.now(), self.window_state.find_entry(self._key)
+        fleet, now, line = (
+            self.window_state.fleet,
+            self.window_state.now(),
+            self.window_state.find_agent_list_entry(self._key),
+        )
         if line is None:
             self.set_widget_text("details", Content("It is no longer in the list.\n"))
             return

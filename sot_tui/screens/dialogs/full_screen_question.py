@@ -17,7 +17,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.requests import guards, rows, sending
 from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
-from sot_tui.screens.requests.view import RequestView
+from sot_tui.screens.requests.view import AgentQuestionView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ _OTHER_ROWS = 4
 """Rows used by the top bar, the heading, the message line and the key hints."""
 
 
-class FullScreenQuestion(BaseScreen[str]):
+class FullScreenQuestionScreen(BaseScreen[str]):
     """Shows a long question.
 
     Returns the chosen answer's key, `TERMINAL_KEY` to open the agent's terminal instead, or "" if cancelled.
@@ -39,19 +39,21 @@ class FullScreenQuestion(BaseScreen[str]):
 
     WHERE = KeyContext.QUESTION
     DEFAULT_CSS = """
-    FullScreenQuestion > #whole-head { height: 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
-    FullScreenQuestion > #whole-text { height: 1fr; text-wrap: nowrap; }
-    FullScreenQuestion > StatusMessageLine { height: 1; }
+    FullScreenQuestionScreen > #whole-head {
+        height: 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis;
+    }
+    FullScreenQuestionScreen > #whole-text { height: 1fr; text-wrap: nowrap; }
+    FullScreenQuestionScreen > StatusMessageLine { height: 1; }
     """
 
     def __init__(self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> None:
         super().__init__(window_state)
         self._line, self._question = line, question
-        self._view = RequestView(id="whole-text")
+        self._view = AgentQuestionView(id="whole-text")
         self._refused_at = 0.0
 
     def compose(self) -> ComposeResult:
-        yield show.SafeText(id="whole-head")
+        yield show.SanitizedTextWidget(id="whole-head")
         yield self._view
         yield StatusMessageLine(self.window_state)
         yield KeyHintLine(KeyContext.QUESTION)
@@ -65,14 +67,14 @@ class FullScreenQuestion(BaseScreen[str]):
         self.window_state.show_command_result(CommandOutcome(good, words))
         return True
 
-    @on(RequestView.Scrolled)
+    @on(AgentQuestionView.Scrolled)
     def _draw_question(self) -> None:
         view, question = self._view, self._question
         if not view.is_attached or not self.size:
             return
-        ticks = self.window_state.ticks.ticked_keys(question)
+        ticks = self.window_state.ticks.list_ticked_option_keys(question)
         view.show_question(question, self.size.width, self.size.height - _OTHER_ROWS, ticks)
-        view.mark_seen()
+        view.mark_visible_rows_seen()
         scrolls = view.total_rows > view.page_rows
         position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
         asks = (
@@ -86,7 +88,7 @@ class FullScreenQuestion(BaseScreen[str]):
         actions = (
             action for action in list_actions_for_key_hints(KeyContext.QUESTION) if offered.get(action.name, True)
         )
-        self.get_cached_child("keys", KeyHintLine).show(
+        self.get_cached_child("keys", KeyHintLine).show_hints(
             actions, rows.build_answer_key_hints(question, "" if view.all_seen else "read on", can_submit=bool(ticks))
         )
 
@@ -108,12 +110,12 @@ class FullScreenQuestion(BaseScreen[str]):
         elif answer.effect == TICK and (view.are_all_answers_visible or view.all_seen):
             window_state.ticks.toggle(self._question, key)
             self._draw_question()
-        elif key == SUBMIT_KEY and not window_state.ticks.ticked_keys(self._question):
+        elif key == SUBMIT_KEY and not window_state.ticks.list_ticked_option_keys(self._question):
             window_state.show_error(guards.NOTHING_TICKED)
         elif view.all_seen or key == NO_KEY or (view.are_all_answers_visible and answer.effect in {DENY, FREE_TEXT}):
             self.dismiss(key)
         else:
-            view.scroll_to_unseen()
+            view.scroll_to_first_unseen_row()
 
     def action_open(self) -> None:
         """Submit the checked options, or open the agent's terminal if this dialog cannot answer the question."""

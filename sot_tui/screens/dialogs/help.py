@@ -88,7 +88,7 @@ class HelpScreen(Dialog[None]):
 
     def compose(self) -> ComposeResult:
         with VerticalScroll(id="help"):
-            yield show.SafeText(id="help-text")
+            yield show.SanitizedTextWidget(id="help-text")
 
     def on_mount(self) -> None:
         frame = self.query_one("#help", VerticalScroll)
@@ -103,7 +103,7 @@ class HelpScreen(Dialog[None]):
 
     def on_click(self, event: Click) -> None:
         """Run the action of the clicked key. A click on or outside the border closes the dialog."""
-        text = self.get_cached_child("help-text", show.SafeText)
+        text = self.get_cached_child("help-text", show.SanitizedTextWidget)
         x, y = event.screen_offset - text.content_region.offset
         line = "".join(str(text.content).split("\n")[y : y + 1])
         if not self.query_one("#help", VerticalScroll).region.shrink(_BORDER).contains_point(event.screen_offset):

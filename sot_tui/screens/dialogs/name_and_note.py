@@ -34,16 +34,16 @@ class NameAndNoteDialog(Dialog[None]):
 
     def compose(self) -> ComposeResult:
         key = self.window_state.prefix_key_with_machine(self._key)
-        entry = self.window_state.find_entry(key)
-        mark = entry.mark if entry else self.window_state.marks.for_agent(key)
+        entry = self.window_state.find_agent_list_entry(key)
+        mark = entry.mark if entry else self.window_state.marks.get_agent_annotations(key)
         with Vertical(classes="frame"):
-            yield show.SafeText(
+            yield show.SanitizedTextWidget(
                 show.fill_markup_template(
                     "[b]Name[/] [$second]for $name; it replaces the title[/]", name=self._agent_name
                 )
             )
             yield TextField(show.sanitize(mark.name), "Leave empty for the default", id="name", compact=True)
-            yield show.SafeText(Content.styled("Note", "b"))
+            yield show.SanitizedTextWidget(Content.styled("Note", "b"))
             yield TextField(show.sanitize(mark.note), "Text or #tags", id="note", compact=True, select_on_focus=False)
             yield KeyHintLine(KeyContext.RENAME)
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Request
+    from sot_tui.fleet.values import PendingAgentRequest
     from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.window_state import WindowState
 
@@ -37,7 +37,7 @@ class TextAnswerDialog(Dialog[bool]):
     AUTO_FOCUS = "#own-text"
 
     def __init__(
-        self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion, request: Request
+        self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion, request: PendingAgentRequest
     ) -> None:
         super().__init__(window_state)
         self._line, self._question, self._request = line, question, request
@@ -50,20 +50,20 @@ class TextAnswerDialog(Dialog[bool]):
         options = [f"{number}  {label}" for number, label in enumerate(request.options, 1) if request.several]
         meaning = "Numbers like 1,3, or your own words" if request.several else request.words
         with Vertical(id="own"):
-            yield show.SafeText(
+            yield show.SanitizedTextWidget(
                 show.make_sanitized_content(f"{self._line.name}: {request.title}", "b"), id="own-question"
             )
-            yield show.SafeText(
+            yield show.SanitizedTextWidget(
                 Content("\n").join(map(show.make_sanitized_content, (*options, f"{meaning}:"))), id="own-meaning"
             )
             yield TextField(self.window_state.unsent_answers.get(request.id, ""), id="own-text", compact=True)
-            yield show.SafeText(id="own-fault")
+            yield show.SanitizedTextWidget(id="own-fault")
             yield KeyHintLine(KeyContext.ANSWER)
 
     def on_mount(self) -> None:
         """For a permission request, label the send key "refuse and send", because a text answer denies the request."""
         if self._request.kind == PERMISSION:
-            self.get_cached_child("keys", KeyHintLine).show(
+            self.get_cached_child("keys", KeyHintLine).show_hints(
                 action._replace(label="refuse and send") if action.name == "send" else action
                 for action in list_actions_for_key_hints(KeyContext.ANSWER)
             )

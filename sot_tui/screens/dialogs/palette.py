@@ -18,7 +18,7 @@ from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
@@ -61,7 +61,9 @@ class ActionAndAgentProvider(Provider):
         for number, (name, run, description) in enumerate(
             sorted(self._iter_entries(MAX_INITIAL_AGENTS), key=lambda entry: entry[2].startswith(_NOT_NOW))
         ):
-            yield DiscoveryHit(_format_entry(show.make_sanitized_content(name), description), run, f"{number:05}")
+            yield DiscoveryHit(
+                _format_palette_entry(show.make_sanitized_content(name), description), run, f"{number:05}"
+            )
 
     async def search(self, query: str) -> Hits:
         """Yield fuzzy matches on names and, with a lower score, substring matches on descriptions."""
@@ -69,19 +71,24 @@ class ActionAndAgentProvider(Provider):
         screen = self.screen
         context = screen.active_context if isinstance(screen, BaseScreen) else KeyContext.EVERYWHERE
         # Settings and messages call an action by its name, which may differ from its label.
-        named = [_format_title(action) for action in _list_actions(context) if action.name == query.strip()]
+        named = [
+            _format_action_name_and_keys(action) for action in _list_actions(context) if action.name == query.strip()
+        ]
         for name, run, description in self._iter_entries(None):
             score, offsets = matcher.fuzzy_search.match(query, name)
             if name in named:
-                yield Hit(math.inf, _format_entry(show.make_sanitized_content(name), description), run, name)
+                yield Hit(math.inf, _format_palette_entry(show.make_sanitized_content(name), description), run, name)
             elif score > 0:
                 label = show.make_sanitized_content(name)
                 for offset in offsets:
                     label = label.stylize(self.match_style or "b", offset, offset + 1)
-                yield Hit(score, _format_entry(label, description), run, name)
+                yield Hit(score, _format_palette_entry(label, description), run, name)
             elif query.casefold() in description.casefold():
                 yield Hit(
-                    _DESCRIPTION_MATCH_SCORE, _format_entry(show.make_sanitized_content(name), description), run, name
+                    _DESCRIPTION_MATCH_SCORE,
+                    _format_palette_entry(show.make_sanitized_content(name), description),
+                    run,
+                    name,
                 )
 
     def _iter_entries(self, max_agents: int | None) -> Iterator[tuple[str, Callable[[], None], str]]:
@@ -90,7 +97,11 @@ class ActionAndAgentProvider(Provider):
         if not isinstance(screen, BaseScreen):
             return
         for action in _list_actions(screen.active_context):
-            yield _format_title(action), self._make_action_callback(action), _describe_action(screen, action)
+            yield (
+                _format_action_name_and_keys(action),
+                self._make_action_callback(action),
+                _get_action_help_or_refusal_reason(screen, action),
+            )
         if not isinstance(screen, Dialog):
             window_state = screen.window_state
             for key, line in list(window_state.all_agents.entries.items())[:max_agents]:
@@ -106,7 +117,7 @@ class ActionAndAgentProvider(Provider):
         return partial(_run_action, self.app, actions.to_namespaced_action_string(action))
 
 
-def _format_entry(name: Content, description: str) -> Content:
+def _format_palette_entry(name: Content, description: str) -> Content:
     """Build a palette entry as `Content`, because the palette would parse a string as markup."""
     return Content("\n").join([name, show.make_sanitized_content(description, "not bold $faint")])
 
@@ -122,12 +133,12 @@ def _list_actions(context: KeyContext) -> list[UserAction]:
     return [action for action in (*own, *general) if not action.takes_key]
 
 
-def _format_title(action: UserAction) -> str:
+def _format_action_name_and_keys(action: UserAction) -> str:
     name = action.label or _NAMES.get(action.name) or action.name.replace("_", " ")
     return f"{name}  ({actions.format_keys(action) or 'no key'})"
 
 
-def _describe_action(screen: BaseScreen[object], action: UserAction) -> str:
+def _get_action_help_or_refusal_reason(screen: BaseScreen[object], action: UserAction) -> str:
     reason = screen.explain_why_action_unavailable(action.name) if action.where is screen.active_context else ""
     return _NOT_NOW + show.sanitize(reason) if reason else action.help
 
@@ -138,5 +149,5 @@ def _run_action(app: App[object], call: str) -> None:
 
 def _go_to_agent(screen: BaseScreen[object], handle: str) -> None:
     nav = screen.app.screen_stack[0]
-    if isinstance(nav, NavScreen):
+    if isinstance(nav, AgentListScreen):
         nav.go_to(handle)

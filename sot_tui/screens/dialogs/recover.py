@@ -18,13 +18,13 @@ from textual.widgets import Button
 from sot_tui.base.clock import format_age
 from sot_tui.engine.client import (
     ANOTHER_WRITER,
+    ClearStaleRegistryLock,
     CommandOutcome,
     InspectRegistryLock,
     LockRecoveryStatus,
     PauseRegistryWrites,
-    RecoverLock,
 )
-from sot_tui.fleet.values import EngineRole, LockPhase, LockState
+from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryLockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
@@ -46,7 +46,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
     WHERE = KeyContext.CLEAR_LOCK
     AUTO_FOCUS = "#recover-cancel"
 
-    def __init__(self, window_state: WindowState, lock: LockState) -> None:
+    def __init__(self, window_state: WindowState, lock: RegistryLockState) -> None:
         super().__init__(window_state)
         self._lock = lock
         self._busy = False
@@ -55,9 +55,9 @@ class LockRecoveryDialog(YesNoDialog[None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="recover"):
-            yield show.SafeText(id="recover-title")
-            yield show.SafeText(id="recover-record")
-            yield show.SafeText(id="recover-what")
+            yield show.SanitizedTextWidget(id="recover-title")
+            yield show.SanitizedTextWidget(id="recover-record")
+            yield show.SanitizedTextWidget(id="recover-what")
             with Horizontal(id="recover-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="recover-cancel")
                 yield ConfirmationButton("Clear lock", "confirm", id="recover-go", variant="error")
@@ -65,7 +65,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
 
     def on_mount(self) -> None:
         """Show the lock, pause the engine's own registry writes, and inspect the lock again."""
-        self._update_display()
+        self._redraw_lock_details_and_buttons()
         self._pause_registry_writes()
         self._inspect_lock()
 
@@ -81,37 +81,37 @@ class LockRecoveryDialog(YesNoDialog[None]):
 
     def refresh_from_agent_snapshot(self) -> None:
         """Report when another process has released or taken over the lock."""
-        self._handle_lock_state(self.window_state.fleet.lock)
+        self._update_for_new_lock_state(self.window_state.fleet.lock)
 
     def refresh_on_clock_tick(self) -> None:
         """Refresh the lock's age."""
         if self.is_open:
-            self._update_display()
+            self._redraw_lock_details_and_buttons()
 
     @work(group="look", exclusive=True, exit_on_error=False)
     async def _inspect_lock(self) -> None:
-        self._handle_lock_state(await self.window_state.client.run_command(InspectRegistryLock()))
+        self._update_for_new_lock_state(await self.window_state.client.run_command(InspectRegistryLock()))
 
-    def _handle_lock_state(self, lock: LockState) -> None:
-        if self._busy or not self.is_open or lock.phase is LockPhase.UNKNOWN:
+    def _update_for_new_lock_state(self, lock: RegistryLockState) -> None:
+        if self._busy or not self.is_open or lock.phase is RegistryLockPhase.UNKNOWN:
             return
-        if lock.phase is LockPhase.FREE:
-            self._show_final_message(f"{ANOTHER_WRITER}: the address book is no longer locked")
+        if lock.phase is RegistryLockPhase.FREE:
+            self._show_recovery_result(f"{ANOTHER_WRITER}: the address book is no longer locked")
         elif (lock.phase, lock.record) == (self._lock.phase, self._lock.record):
             if not self._final_message:
                 self._lock = lock
-                self._update_display()
+                self._redraw_lock_details_and_buttons()
         else:
-            self._show_final_message(f"{ANOTHER_WRITER}: {lock.holder or 'another program'} took the lock after that")
+            self._show_recovery_result(f"{ANOTHER_WRITER}: {lock.holder or 'another program'} took the lock after that")
 
-    def _show_final_message(self, message: str) -> None:
+    def _show_recovery_result(self, message: str) -> None:
         self._final_message = message
-        self._update_display()
+        self._redraw_lock_details_and_buttons()
         self.get_cached_child("recover-cancel", Button).focus()
 
     # -- display -------------------------------------------------------------------------------------------------------
 
-    def _update_display(self) -> None:
+    def _redraw_lock_details_and_buttons(self) -> None:
         lock = self._lock
         can_clear = self._can_clear_lock()
         title = "Clear the dead lock on the address book?" if can_clear else "Address book lock"
@@ -127,7 +127,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
             show.format_with_hanging_indent(label, value, width, _LABEL_CELLS, _FIELD_LINES) for label, value in fields
         ]
         self.set_widget_text("recover-record", Content("\n").join(lines))
-        self.set_widget_text("recover-what", self._format_explanation())
+        self.set_widget_text("recover-what", self._format_recovery_status_or_advice())
         clear_button, cancel = (
             self.get_cached_child("recover-go", Button),
             self.get_cached_child("recover-cancel", ConfirmationButton),
@@ -135,11 +135,11 @@ class LockRecoveryDialog(YesNoDialog[None]):
         clear_button.display = can_clear
         clear_button.disabled = self._busy
         cancel.set_text("Cancel" if can_clear else "Close")
-        self.get_cached_child("keys", KeyHintLine).show(
+        self.get_cached_child("keys", KeyHintLine).show_hints(
             action for action in list_actions_for_key_hints(KeyContext.CLEAR_LOCK) if action.name != "confirm"
         )
 
-    def _format_explanation(self) -> Content:
+    def _format_recovery_status_or_advice(self) -> Content:
         if self._final_message:
             return show.make_sanitized_content(self._final_message, "b $state-done")
         if self._busy:
@@ -177,12 +177,12 @@ class LockRecoveryDialog(YesNoDialog[None]):
         """Ask the engine to recheck the lock's holder, and to clear the lock only if that process is proven dead."""
         if self._can_clear_lock() and not self._busy:
             self._busy = True
-            self._update_display()
+            self._redraw_lock_details_and_buttons()
             self.app.run_worker(self._clear_lock(), group="recover", exit_on_error=False)
 
     async def _clear_lock(self) -> None:
         try:
-            answer = await self.window_state.client.run_command(RecoverLock(self._lock.record))
+            answer = await self.window_state.client.run_command(ClearStaleRegistryLock(self._lock.record))
         finally:
             self._busy = False
         self.window_state.show_command_result(
@@ -193,9 +193,9 @@ class LockRecoveryDialog(YesNoDialog[None]):
         if answer.what is LockRecoveryStatus.CLEARED:
             self.dismiss()
         elif answer.what is LockRecoveryStatus.ANOTHER:
-            self._show_final_message(answer.sentence)
+            self._show_recovery_result(answer.sentence)
         else:
             # The second check did not prove the holder dead. Show the reason in place of the button.
             self._lock = self._lock._replace(dead=False, recovery=answer.sentence)
-            self._update_display()
+            self._redraw_lock_details_and_buttons()
             self.get_cached_child("recover-cancel", Button).focus()

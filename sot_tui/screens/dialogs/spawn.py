@@ -59,7 +59,7 @@ _LOCATION_OPTIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a 
 
 
 def _build_form_row(name: str, *widgets: Widget, label: bool = True) -> Horizontal:
-    label_widget = show.SafeText(Content(name.capitalize() if label else ""), classes="spawn-label")
+    label_widget = show.SanitizedTextWidget(Content(name.capitalize() if label else ""), classes="spawn-label")
     return Horizontal(label_widget, *widgets, classes="spawn-line", id=f"spawn-{name}-line")
 
 
@@ -76,7 +76,7 @@ class StartAgentDialog(Dialog[str]):
         super().__init__(window_state)
         self._form = window_state.form = window_state.form or StartAgentForm()
         self._form.select_machine(window_state.machine, folder)
-        self._form.prefill(folder)
+        self._form.prefill_folder(folder)
         self._machines = {} if window_state.only_machine else dict(window_state.machines)
         self._terminal_size = size
         self._suggestions = StartFormSuggestions(
@@ -89,7 +89,7 @@ class StartAgentDialog(Dialog[str]):
     def compose(self) -> ComposeResult:
         form = self._form
         with Vertical(id="spawn"):
-            yield show.SafeText(form.format_title(""), id="spawn-title")
+            yield show.SanitizedTextWidget(form.format_title(""), id="spawn-title")
             if len(self._machines) > 1:
                 machines = [RadioOption(name, name or "this machine") for name in self._machines]
                 yield _build_form_row(
@@ -124,14 +124,14 @@ class StartAgentDialog(Dialog[str]):
                     id="spawn-where",
                 ),
             )
-            prefix = show.SafeText(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix")
+            prefix = show.SanitizedTextWidget(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix")
             yield _build_form_row("branch", prefix, TextField(form.branch, id="spawn-branch", compact=True))
             yield _build_form_row("base", TextField(form.base, id="spawn-base", compact=True))
             yield _build_form_row("bases", LineList(paint_suggestion, id="spawn-bases"), label=False)
             yield _build_form_row(
                 "name", TextField(form.name, "Optional; only you see it", id="spawn-name", compact=True)
             )
-            yield show.SafeText(id="spawn-result")
+            yield show.SanitizedTextWidget(id="spawn-result")
             with Horizontal(id="spawn-buttons"):
                 yield Button(Content("Start"), id="spawn-start", variant="primary", compact=True)
                 yield Button(Content("Close"), id="spawn-close", compact=True)
@@ -167,7 +167,7 @@ class StartAgentDialog(Dialog[str]):
         with folder.prevent(Input.Changed):
             folder.value = self._form.folder
         self._show_error("")
-        self._show_folder_defaults()
+        self._show_defaults_for_chosen_folder()
         self._suggestions.load_folders_in_background(folder.value)
 
     # -- folder and suggestions ----------------------------------------------------------------------------------------
@@ -178,9 +178,9 @@ class StartAgentDialog(Dialog[str]):
 
     def _handle_folders_loaded(self) -> None:
         self._form.preselect_last_used_agent(self._folder_suggestions)
-        self._show_folder_defaults()
+        self._show_defaults_for_chosen_folder()
 
-    def _show_folder_defaults(self) -> None:
+    def _show_defaults_for_chosen_folder(self) -> None:
         """Show the agent programs, default arguments and path suggestions that the engine reported for the folder."""
         form, group = self._form, self.get_cached_child("spawn-agent", RadioGroup)
         options = [*AGENTS, *(RadioOption(*agent) for agent in self._folder_suggestions.agents)]
@@ -196,7 +196,7 @@ class StartAgentDialog(Dialog[str]):
 
     def _show_suggestions(self) -> None:
         if self.is_open:
-            self._suggestions.update_lists()
+            self._suggestions.refresh_suggestion_lists()
             self._show_progress_or_problem()
 
     def action_suggestion_up(self) -> None:
@@ -206,7 +206,7 @@ class StartAgentDialog(Dialog[str]):
         self._suggestions.active_autocomplete.select_next()
 
     def action_complete(self) -> None:
-        self._suggestions.accept_or_advance_in_background()
+        self._suggestions.accept_suggestion_or_focus_next_field()
 
     @on(LineList.Clicked)
     def _accept_clicked_suggestion(self, event: LineList.Clicked) -> None:
@@ -350,9 +350,9 @@ class StartAgentDialog(Dialog[str]):
             self.set_focus(self.query_one(f"#spawn-{field}"))
 
     def _show_progress_or_problem(self) -> None:
-        result = self.get_cached_child("spawn-result", show.SafeText)
+        result = self.get_cached_child("spawn-result", show.SanitizedTextWidget)
         listing = self._folder_suggestions.fault if self.get_cached_child("spawn-folder", TextField).has_focus else ""
-        starts_in_parent_repo = self._form.get_parent_repo(self._folder_suggestions.project)
+        starts_in_parent_repo = self._form.get_main_repo_for_new_worktree(self._folder_suggestions.project)
         if outage := self.window_state.outage:
             listing = outage.format_headline_and_reason(self.window_state.local_machine_time())
         elif not starts_in_parent_repo and (name := self._find_agent_working_in_folder()):
@@ -458,12 +458,12 @@ class StartAgentDialog(Dialog[str]):
 
     async def _handle_agent_started(self, result: StartRowResult, folder: str) -> None:
         row = result.row
-        window_state, key = self.window_state, rules.terminal_list_key(row)
+        window_state, key = self.window_state, rules.make_agent_key_for_terminal(row)
         window_state.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
         if name := self._form.name.strip():
             window_state.update_agent_marks(key, name=name)
         await window_state.wait_until_terminal_listed(row)
-        line = window_state.find_entry(key)
+        line = window_state.find_agent_list_entry(key)
         started = f"Started {line.name if line else 'an agent'}"
         if result.warnings:
             window_state.show_error(f"{started} from {result.base}; {'; '.join(result.warnings)}")

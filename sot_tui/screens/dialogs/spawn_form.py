@@ -14,7 +14,7 @@ from textual.content import Content
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.git.worktree_paths import split_worktree_path
-from sot_tui.base.user_input import RemoteEnvironment, parse_path, split_command as command_words
+from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
@@ -41,7 +41,7 @@ def get_known_env_vars_of_machine(machine: WindowState) -> Mapping[str, str]:
     """Return the environment variables for expanding typed paths and commands. For another machine, only HOME."""
     if not machine.machine:
         return os.environ
-    return RemoteEnvironment({"HOME": home} if (home := machine.fleet.user_home) else {})
+    return RemoteEnvironmentVariables({"HOME": home} if (home := machine.fleet.user_home) else {})
 
 
 def to_absolute_path(text: str, environ: Mapping[str, str] = os.environ) -> str:
@@ -51,10 +51,10 @@ def to_absolute_path(text: str, environ: Mapping[str, str] = os.environ) -> str:
     folder. This cannot be left to the daemon, which has a different working directory.
     """
     try:
-        base = environ.get("HOME", "") if isinstance(environ, RemoteEnvironment) else os.getcwd()
+        base = environ.get("HOME", "") if isinstance(environ, RemoteEnvironmentVariables) else os.getcwd()
     except OSError:  # the working directory was deleted
         base = ""
-    resolved = parse_path(text, environ, base)
+    resolved = resolve_typed_path(text, environ, base)
     return os.path.normpath(resolved) if text.strip() in {".", ".."} else resolved.replace("/./", "/")
 
 
@@ -109,7 +109,7 @@ class StartAgentForm:
         """Return the extra arguments for the chosen agent: the typed ones, or else those remembered for the project."""
         return self.typed_arguments.get(self.agent, shlex.join(dict(folders.arguments).get(self.agent, ())))
 
-    def prefill(self, folder: str) -> None:
+    def prefill_folder(self, folder: str) -> None:
         """Prefill the folder, defaulting to the working directory. A form that the user has edited keeps its folder."""
         untouched = self.folder == self.prefilled and not (self.task or self.name or self.command or self.branch)
         if untouched or not self.folder:
@@ -136,7 +136,7 @@ class StartAgentForm:
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location
 
-    def get_parent_repo(self, project: str) -> str:
+    def get_main_repo_for_new_worktree(self, project: str) -> str:
         """Return the main repository of `project`, if `project` is a worktree and the agent is to get a new one.
 
         Otherwise return "".
@@ -145,7 +145,9 @@ class StartAgentForm:
 
     def format_title(self, project: str) -> Content:
         """Return the form's title, such as "Start an agent in shop". An empty `project` means the typed folder."""
-        name = os.path.basename((self.get_parent_repo(project) or project or self.folder.strip()).rstrip("/"))
+        name = os.path.basename(
+            (self.get_main_repo_for_new_worktree(project) or project or self.folder.strip()).rstrip("/")
+        )
         place = f"{name}@{self.machine}" if name and self.machine else name
         title = Content.styled("Start an agent" + " in " * bool(place), "b")
         return title + show.make_sanitized_content(place, "b $primary")
@@ -187,7 +189,7 @@ class StartAgentForm:
                 return FormError("command", f"Check the command: {error}")
             if not command:
                 return FormError("command", "Type the command to run")
-            if self.task.strip() and not arguments.detect_interactive_agent(command, catalog.BUILT_IN):
+            if self.task.strip() and not arguments.find_interactive_agent_in_command(command, catalog.BUILT_IN):
                 return FormError("task", "This command is not a known agent, so it cannot take a task. Leave it empty")
         try:
             extra = (
@@ -216,7 +218,7 @@ def find_name_of_agent_using_folder(machine: WindowState, project: str, *, count
     Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.
     """
     fleet = machine.fleet
-    for line in machine.overview.entries.values():
+    for line in machine.agents_on_this_machine.entries.values():
         if row := rules.find_terminal(fleet, line.agent):
             root = "" if row.beside or rules.describe_how_program_ended(row) else row.root
         else:

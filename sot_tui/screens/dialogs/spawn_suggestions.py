@@ -17,7 +17,7 @@ from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, get_known_env_vars_of_machine, to_absolute_path
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.suggestions import Autocomplete
 
 if TYPE_CHECKING:
@@ -34,15 +34,15 @@ _LIST_OF_FIELD = {"folder": "known", "account": "accounts", "base": "bases"}
 """The name of each field's list of suggestions, as used in the widgets' ids."""
 
 
-def paint_suggestion(suggestion: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+def paint_suggestion(suggestion: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
     text = show.sanitize(suggestion)
     if show.cell_width(text) > width - 3:  # truncate the start: paths differ at the end
         while show.cell_width(text) > width - 4:
             text = text[1:]
         text = show.ELLIPSIS + text
     return (
-        LineSpan("▌ " if selected else "  ", "bar"),
-        LineSpan(show.fit_to_width(text, width - 3), "strong" if selected else ""),
+        StyledTextSpan("▌ " if selected else "  ", "bar"),
+        StyledTextSpan(show.fit_to_width(text, width - 3), "strong" if selected else ""),
     )
 
 
@@ -133,19 +133,19 @@ class StartFormSuggestions:
         self._branches = await self._dialog.window_state.client.run_command(ListBranches(project))
         if self._dialog.is_open:
             self._get_text_field("base").placeholder = show.sanitize(self._branches.default)
-            self.update_lists()
+            self.refresh_suggestion_lists()
 
     # -- display -------------------------------------------------------------------------------------------------------
 
-    def update_lists(self) -> None:
+    def refresh_suggestion_lists(self) -> None:
         max_lines = _SHORT_WINDOW_MAX_LINES if self._dialog.app.size.height < 30 else _MAX_LINES
-        self._autocompletes["folder"].show(self._suggest_folders(), max_lines)
-        self._autocompletes["account"].show(self._suggest_accounts(), max_lines)
-        self._autocompletes["base"].show(self._suggest_base_branches(), max_lines)
+        self._autocompletes["folder"].show_suggestions(self._suggest_folders(), max_lines)
+        self._autocompletes["account"].show_suggestions(self._suggest_accounts(), max_lines)
+        self._autocompletes["base"].show_suggestions(self._suggest_base_branches(), max_lines)
 
     def select_best_base_branch(self) -> None:
         if suggestions := self._suggest_base_branches():
-            self._get_suggestion_list("base").select(suggestions[0])
+            self._get_suggestion_list("base").select_key(suggestions[0])
 
     def _suggest_folders(self) -> tuple[str, ...]:
         """Return the completions for the folder field, or the recent projects if the user has not edited it."""
@@ -184,7 +184,7 @@ class StartFormSuggestions:
     def accept_clicked(self, clicked_list_id: str) -> None:
         for name, autocomplete in self._autocompletes.items():
             if self._get_suggestion_list(name).id == clicked_list_id:
-                autocomplete.accept_clicked()
+                autocomplete.accept_clicked_suggestion()
 
     def _store_accepted_suggestion(self, field_name: str, suggestion: str) -> str:
         """Store an accepted suggestion. A folder gets a trailing slash, so that completion continues inside it."""
@@ -194,7 +194,7 @@ class StartFormSuggestions:
         setattr(self._form, field_name, suggestion)
         return suggestion
 
-    def accept_or_advance_in_background(self) -> None:
+    def accept_suggestion_or_focus_next_field(self) -> None:
         """Start a worker that accepts the selected suggestion once the suggestions have loaded.
 
         If there is no suggestion, it moves focus to the next field.
@@ -207,13 +207,13 @@ class StartFormSuggestions:
             await self.load_folders(typed)
             if not self._dialog.is_open or folder.value != typed:
                 return
-        if keeps or not self.active_autocomplete.accept_selected():
+        if keeps or not self.active_autocomplete.accept_selected_suggestion():
             self._focus_next_field()
 
     def _is_prefilled_folder_selected(self) -> bool:
         """Return whether the folder field has focus and is still prefilled, with no other suggestion selected."""
         field = self._get_text_field("folder")
-        is_first = self._get_suggestion_list("folder").selected == field.value or self.listed_path != field.value
+        is_first = self._get_suggestion_list("folder").selected_key == field.value or self.listed_path != field.value
         return field.has_focus and field.value == self._form.prefilled != REMOTE_HOME and is_first
 
     def _handle_key(self, key: str) -> bool:
@@ -224,10 +224,10 @@ class StartFormSuggestions:
             case "down":
                 self.active_autocomplete.select_next()
             case "tab":
-                self.accept_or_advance_in_background()
+                self.accept_suggestion_or_focus_next_field()
             case _:
                 if self._form.folder.strip() in {"", self._form.prefilled} and not self._is_prefilled_folder_selected():
-                    self._autocompletes["folder"].accept_selected()
+                    self._autocompletes["folder"].accept_selected_suggestion()
                 self._focus_next_field()
         return True
 
@@ -238,7 +238,7 @@ class StartFormSuggestions:
         """
         if key in {"up", "down"}:
             return self._handle_key(key)
-        if self._form.base or self._get_suggestion_list("base").selected != self._branches.default:
-            self._autocompletes["base"].accept_selected()
+        if self._form.base or self._get_suggestion_list("base").selected_key != self._branches.default:
+            self._autocompletes["base"].accept_selected_suggestion()
         self._focus_next_field()
         return True

@@ -12,7 +12,7 @@ from sot_tui.fleet.user_marks import SCREEN
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
@@ -31,16 +31,17 @@ class ThemePicker(Dialog[None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(Content.styled("Theme", "b"))
+            yield show.SanitizedTextWidget(Content.styled("Theme", "b"))
             yield LineList(
-                lambda name, _, chosen: (LineSpan("▌ " if chosen else "  ", "bar"), LineSpan(name)), id="themes"
+                lambda name, _, chosen: (StyledTextSpan("▌ " if chosen else "  ", "bar"), StyledTextSpan(name)),
+                id="themes",
             )
             yield KeyHintLine(KeyContext.THEME)
 
     def on_mount(self) -> None:
         self._original_theme = self.app.theme
         names = sorted(self.app.available_themes, key=lambda name: (not name.startswith("sot-"), name))
-        self.get_cached_child("themes", LineList).show(names, first=self._original_theme)
+        self.get_cached_child("themes", LineList).set_line_keys(names, first=self._original_theme)
 
     @on(LineList.Moved)
     def _preview_theme(self, event: LineList.Moved) -> None:

@@ -62,7 +62,7 @@ class ConfirmationButton(Button):
             return  # the dialog is closing
         key = actions.format_shortest_key(self.action_name, screen.WHERE)
         label = f"{self._text} ({key})" if key else self._text
-        if len(key) == 1 and screen.is_in_text_field:
+        if len(key) == 1 and screen.is_text_field_focused:
             label = self._text.center(len(label))
         if str(self.label) != label:
             self.label = Content(label)
@@ -80,13 +80,13 @@ class YesNoDialog(Dialog[T]):
         """When the last character was typed, and the last one that means nothing in this dialog or follows such."""
         self._delayed_yes: Timer | None = None
 
-    def before_key(self, event: Key) -> None:
+    def observe_key_before_dispatch(self, event: Key) -> None:
         """Record when letters are typed, so that a `y` in the middle of a word is not taken as confirmation."""
         if self._delayed_yes is not None:
             self._delayed_yes.stop()
             self._delayed_yes, self._stray_text_at = None, event.time
             self._ask_to_press_again()
-        if event.is_printable and event.character and not self.is_in_text_field:
+        if event.is_printable and event.character and not self.is_text_field_focused:
             self._letter_at = event.time
             name = actions.find_action_name_for_character(event.character, self.WHERE)
             if name is None or (name != "confirm" and event.time - self._stray_text_at < PAUSE_SECS):
@@ -106,16 +106,16 @@ class YesNoDialog(Dialog[T]):
             self._stray_text_at = -math.inf  # so that pressing it again works at once
             self._ask_to_press_again()
         elif guards.is_too_soon_to_answer(state, shown_at):
-            self._delayed_yes = self.set_timer(NEXT_LETTER_SECS, self._confirm_after_pause)
+            self._delayed_yes = self.set_timer(NEXT_LETTER_SECS, self._confirm_unless_more_was_typed)
         else:
-            await self._confirm()
+            await self._run_confirm_action()
 
-    async def _confirm_after_pause(self) -> None:
+    async def _confirm_unless_more_was_typed(self) -> None:
         if self._delayed_yes is not None and self.is_active:
             self._delayed_yes = None
-            self.call_later(self._confirm)
+            self.call_later(self._run_confirm_action)
 
-    async def _confirm(self) -> None:
+    async def _run_confirm_action(self) -> None:
         self._set_border_subtitle("")
         await super().action_act("confirm")
 
@@ -128,7 +128,7 @@ class YesNoDialog(Dialog[T]):
 
     def should_show_key_hint(self, name: str) -> bool:
         """Leave the confirm key to its button, except in a text field, where the button's letter would be typed."""
-        return (name != "confirm" or self.is_in_text_field) and super().should_show_key_hint(name)
+        return (name != "confirm" or self.is_text_field_focused) and super().should_show_key_hint(name)
 
     def update_key_hint_line(self) -> None:
         """Update the key hints and the keys in the button labels. Remove the buttons' padding if they do not fit."""

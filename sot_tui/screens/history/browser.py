@@ -24,7 +24,7 @@ from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.history import resuming
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
 
-    from sot_tui.engine.client import FoundConversation
+    from sot_tui.engine.client import ConversationSearchHit
     from sot_tui.screens.window_state import WindowState
 
 DEBOUNCE_SECS = 0.12
@@ -57,21 +57,21 @@ class HistoryBrowser(BaseScreen[None]):
     ) -> None:
         super().__init__(window_state)
         self.terminal, self.go_to = terminal, go_to
-        self.hits: dict[str, FoundConversation] = {}
+        self.hits: dict[str, ConversationSearchHit] = {}
         self._initial_query, self.search_terms = query, text_search.parse_query(query)
         self.shows_headless = False
         self._is_starting = False
 
     def compose(self) -> ComposeResult:
         """Build the screen's widgets. They have the same ids as in the message screens, to share their style sheet."""
-        yield show.SafeText(id="mail-title")
+        yield show.SanitizedTextWidget(id="mail-title")
         field = TextField(self._initial_query, id="search-words", placeholder=self.HINT, compact=True, max_length=200)
         field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._move_focus_to_result_list
         yield field
         with SplitView(id="mail"):
             yield LineList(self.paint_result, id="index")
             with Vertical(id="letter"):
-                yield show.SafeText(id="letter-head")
+                yield show.SanitizedTextWidget(id="letter-head")
                 yield ConversationView(id="letter-text")
         yield StatusMessageLine(self.window_state)
         yield KeyHintLine(KeyContext.HISTORY)
@@ -86,7 +86,7 @@ class HistoryBrowser(BaseScreen[None]):
         """Return the transcript to preview for a result."""
         raise NotImplementedError
 
-    def paint_result(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def paint_result(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         """Return the styled pieces of text for one entry in the result list."""
         raise NotImplementedError
 
@@ -102,7 +102,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def show_notice_in_preview(self, text: str) -> None:
         """Show a notice in the preview pane instead of a conversation."""
-        self.preview_pane.show(Transcript("", excerpt=(TranscriptEntry(NOTE, text),)))
+        self.preview_pane.show_transcript(Transcript("", excerpt=(TranscriptEntry(NOTE, text),)))
 
     def show_title(self, state: str, hidden: int = 0) -> None:
         """Update the title with the search status and the number of hidden headless (scripted) conversations."""
@@ -140,8 +140,8 @@ class HistoryBrowser(BaseScreen[None]):
 
     def _restart_search(self, delay: float) -> None:
         self.hits = {}  # clear now, so that a quick Enter cannot resume a result of the previous search
-        self.result_list.show(())
-        self.preview_pane.show(None)
+        self.result_list.set_line_keys(())
+        self.preview_pane.show_transcript(None)
         self.show_title("searching …")
         self._preview_selected_result()
         self._search_after_delay(delay)
@@ -153,7 +153,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     @on(LineList.Moved)
     def _preview_selected_result(self) -> None:
-        key, head = self.result_list.selected or "", Content("")
+        key, head = self.result_list.selected_key or "", Content("")
         if hit := self.hits.get(key):
             agent, now = (
                 catalog.get_agent_definition(hit.agent).name,
@@ -169,14 +169,14 @@ class HistoryBrowser(BaseScreen[None]):
             )
         self.set_widget_text("letter-head", head)
         if key:
-            self.preview_pane.show(self.get_transcript_for_result(key))
+            self.preview_pane.show_transcript(self.get_transcript_for_result(key))
 
     # -- actions -------------------------------------------------------------------------------------------------------
 
     def explain_why_action_unavailable(self, name: str) -> str:
         if reason := super().explain_why_action_unavailable(name):
             return reason
-        if name in {"resume", "fork", "copy"} and self.result_list.selected not in self.hits:
+        if name in {"resume", "fork", "copy"} and self.result_list.selected_key not in self.hits:
             return "Select a conversation first"
         if name in {"resume", "fork"} and self._is_starting:
             return "Starting …"
@@ -249,7 +249,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def action_copy(self) -> None:
         """Copy the selected conversation's id."""
-        conversation = show.sanitize(self.hits[self.result_list.selected or ""].id)
+        conversation = show.sanitize(self.hits[self.result_list.selected_key or ""].id)
         self.app.copy_to_clipboard(conversation)
         self.window_state.show_success(show.format_clipboard_notice(conversation))
 
@@ -263,10 +263,10 @@ class HistoryBrowser(BaseScreen[None]):
     def action_resume(self, *, fork: bool = False) -> None:
         """Resume or fork the selected conversation, in a worker that keeps running if this screen closes."""
         self._is_starting = True
-        hit = self.hits[self.result_list.selected or ""]
+        hit = self.hits[self.result_list.selected_key or ""]
         self.app.run_worker(self._resume_conversation(hit, fork=fork), group=OPENING, exit_on_error=False)
 
-    async def _resume_conversation(self, hit: FoundConversation, *, fork: bool) -> None:
+    async def _resume_conversation(self, hit: ConversationSearchHit, *, fork: bool) -> None:
         try:
             if (key := await resuming.resume_conversation(self, hit, self.terminal, fork=fork)) and self.is_open:
                 self.go_to(self.window_state.prefix_key_with_machine(key))

@@ -12,12 +12,12 @@ from sot_tui.engine.client import CONVERSATIONS_LIMIT, SearchConversations
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.conversation.values import Transcript, get_remote_client
+from sot_tui.screens.conversation.values import Transcript, get_client_if_machine_is_remote
 from sot_tui.screens.history.browser import HistoryBrowser
-from sot_tui.screens.widgets.lines import LineNumberKeys, LineSpan
+from sot_tui.screens.widgets.lines import LineNumberKeys, StyledTextSpan
 
 
-class ConversationsScreen(HistoryBrowser):
+class ConversationHistoryScreen(HistoryBrowser):
     """Lists matching conversations, one per line."""
 
     NAME, HEADING, HINT = "history", "Conversations", 'Search for words, or "a phrase"'
@@ -38,7 +38,7 @@ class ConversationsScreen(HistoryBrowser):
                 return
             for found in results.found[: CONVERSATIONS_LIMIT - len(hits)]:
                 hits[str(len(hits) + 1)] = found
-            self.result_list.show(LineNumberKeys(len(hits)))
+            self.result_list.set_line_keys(LineNumberKeys(len(hits)))
             if not results.has_more:
                 break
         self.window_state.show_error(results.warning)
@@ -61,13 +61,13 @@ class ConversationsScreen(HistoryBrowser):
 
     def get_transcript_for_result(self, key: str) -> Transcript:
         """Return a conversation positioned at the match, or at its end if there are no search terms."""
-        hit, terms, client = self.hits[key], self.search_terms, get_remote_client(self.window_state)
+        hit, terms, client = self.hits[key], self.search_terms, get_client_if_machine_is_remote(self.window_state)
         if not logs.has_transcript_reader(hit.agent):  # a newer version on another machine may know more agents
             return Transcript("", excerpt=(TranscriptEntry(NOTE, hit.text),), search_terms=terms)
         line = hit.line if terms else 0
         return Transcript(hit.agent, hit.path, hit.id, line=line, search_terms=terms, remote_client=client)
 
-    def paint_result(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def paint_result(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         """Return the spans of a result: its age, its project, and the matching text in context."""
         hit, project_width = self.hits[key], min(20, width // 5)
         text_width = width - project_width - 9
@@ -78,12 +78,12 @@ class ConversationsScreen(HistoryBrowser):
         start = text.lower().find(self.search_terms[0]) if self.search_terms else -1
         start, end = (start, start + len(self.search_terms[0])) if start >= 0 else (0, 0)
         return (
-            LineSpan("▌" if selected else " ", "bar"),
-            LineSpan(show.align_right(show.format_age(hit.modified_at, self.window_state.now()), 4) + " ", "dim"),
-            LineSpan(
+            StyledTextSpan("▌" if selected else " ", "bar"),
+            StyledTextSpan(show.align_right(show.format_age(hit.modified_at, self.window_state.now()), 4) + " ", "dim"),
+            StyledTextSpan(
                 show.fit_to_width(show.sanitize(os.path.basename(hit.folder).replace("-wt-", "/")), project_width)
                 + "  ",
                 "second",
             ),
-            *(LineSpan(text[:start]), LineSpan(text[start:end], "count"), LineSpan(text[end:])),
+            *(StyledTextSpan(text[:start]), StyledTextSpan(text[start:end], "count"), StyledTextSpan(text[end:])),
         )

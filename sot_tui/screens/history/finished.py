@@ -13,10 +13,10 @@ from sot_tui.engine.client import ListFinishedWork
 from sot_tui.screens import show
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.history.browser import HistoryBrowser
-from sot_tui.screens.widgets.lines import LineSpan
+from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import FinishedTask, FinishedTaskGroup, FinishedWork
+    from sot_tui.engine.client import FinishedTask, FinishedTaskGroup, FinishedTasksThisWeek
 
 _FILES_CHARS = 20_000
 
@@ -30,7 +30,7 @@ class FinishedWorkScreen(HistoryBrowser):
     NAME, HEADING, HINT = "finished_work", "Finished work", 'Filter by project, file, "not merged"'
     AUTO_FOCUS = "#index"
 
-    _work: FinishedWork | None = None
+    _work: FinishedTasksThisWeek | None = None
     _groups: tuple[FinishedTaskGroup, ...] = ()
 
     def action_reload(self) -> None:
@@ -50,7 +50,9 @@ class FinishedWorkScreen(HistoryBrowser):
             self._work = work
             self.window_state.show_error(work.warning)
         filtered = (
-            candidate._replace(tasks=tuple(turn for turn in candidate.tasks if self._matches_filter(candidate, turn)))
+            candidate._replace(
+                tasks=tuple(turn for turn in candidate.tasks if self._does_task_match_filter(candidate, turn))
+            )
             for candidate in work.groups
         )
         self._groups, keys = tuple(group for group in filtered if group.tasks), []
@@ -58,7 +60,7 @@ class FinishedWorkScreen(HistoryBrowser):
             hits = {f"{number}/{index}": turn.conversation for index, turn in enumerate(group.tasks)}
             self.hits |= hits
             keys += [str(number), *hits]
-        self.result_list.show(keys, "0/0")
+        self.result_list.set_line_keys(keys, "0/0")
         today = sum(len(group.tasks) for group in self._groups if group.is_today)
         headless = {turn.conversation.path for group in work.groups for turn in group.tasks if turn.is_headless}
         left_out = f", {work.left_out:,} more not listed" if work.left_out else ""
@@ -68,7 +70,7 @@ class FinishedWorkScreen(HistoryBrowser):
         if not keys:
             self.show_notice_in_preview("Nothing matches." if work.groups else "Nothing was finished since Monday.")
 
-    def _matches_filter(self, group: FinishedTaskGroup, turn: FinishedTask) -> bool:
+    def _does_task_match_filter(self, group: FinishedTaskGroup, turn: FinishedTask) -> bool:
         if not self.shows_headless and turn.is_headless:
             return False
         parts = (
@@ -93,7 +95,8 @@ class FinishedWorkScreen(HistoryBrowser):
         entries = [
             TranscriptEntry(
                 NOTE,
-                f"{_format_totals(group)}\n{paths.abbreviate_home(group.project, self.window_state.fleet.user_home)}",
+                f"{_format_finished_work_totals(group)}\n"
+                f"{paths.abbreviate_home(group.project, self.window_state.fleet.user_home)}",
             )
         ]
         if turn:
@@ -110,30 +113,30 @@ class FinishedWorkScreen(HistoryBrowser):
             agent, excerpt=tuple(entry for entry in entries if entry.text), search_terms=self.search_terms
         )
 
-    def paint_result(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def paint_result(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         """Return the spans of a heading, or of a turn: end time, prompt, duration and git state."""
-        (group, turn), bar = self._get_group_and_task_for_list_key(key), LineSpan("▌" if selected else " ", "bar")
+        (group, turn), bar = self._get_group_and_task_for_list_key(key), StyledTextSpan("▌" if selected else " ", "bar")
         if turn is None:
             name = show.sanitize(os.path.basename(group.project) or "Folder not known")
             return (
                 bar,
-                LineSpan(f"{show.sanitize(group.period)} · {name}  ", "strong"),
-                LineSpan(_format_totals(group), "dim"),
+                StyledTextSpan(f"{show.sanitize(group.period)} · {name}  ", "strong"),
+                StyledTextSpan(_format_finished_work_totals(group), "dim"),
             )
         return (
             bar,
-            LineSpan(clock.format_time(turn.ended, " %H:%M " if group.is_today else " %a   "), "dim"),
-            LineSpan(
+            StyledTextSpan(clock.format_time(turn.ended, " %H:%M " if group.is_today else " %a   "), "dim"),
+            StyledTextSpan(
                 show.fit_to_width(
                     show.sanitize(text_search.make_excerpt(turn.conversation.text) or text_search.NO_PROMPT), width - 30
                 )
             ),
-            LineSpan(show.align_right(clock.format_duration(turn.secs), 7) + " ", "dim"),
-            LineSpan(show.sanitize(turn.merge_status), "done" if turn.is_saved else "second"),
+            StyledTextSpan(show.align_right(clock.format_duration(turn.secs), 7) + " ", "dim"),
+            StyledTextSpan(show.sanitize(turn.merge_status), "done" if turn.is_saved else "second"),
         )
 
 
-def _format_totals(group: FinishedTaskGroup) -> str:
+def _format_finished_work_totals(group: FinishedTaskGroup) -> str:
     return (
         f"{show.pluralize(len(group.tasks), 'task')} in {clock.format_duration(sum(turn.secs for turn in group.tasks))}"
     )

@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.base import paths
-from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindResumeFolders, ListFolders
+from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindAlternativeResumeFolders, ListFolders
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.client import FoundConversation
+    from sot_tui.engine.client import ConversationSearchHit
     from sot_tui.fleet.values import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import WindowState
 
 
-def find_open_session(window_state: WindowState, hit: FoundConversation) -> Session | None:
+def find_open_session(window_state: WindowState, hit: ConversationSearchHit) -> Session | None:
     """Return the running session that has this conversation open, preferring one in a dashboard terminal."""
     rows, conversation_id = window_state.fleet.rows, hit.id
     sessions = (
@@ -35,14 +35,14 @@ def find_open_session(window_state: WindowState, hit: FoundConversation) -> Sess
 
 
 async def resume_conversation(
-    screen: BaseScreen[None], hit: FoundConversation, size: tuple[int, int], *, fork: bool
+    screen: BaseScreen[None], hit: ConversationSearchHit, size: tuple[int, int], *, fork: bool
 ) -> str:
     """Resume or fork a conversation. Return the agent's list key, or an empty string if nothing was started."""
     window_state = screen.window_state
     if not fork and (session := find_open_session(window_state, hit)):
         if session.row in window_state.fleet.rows:
             window_state.show_success("This conversation is open here already")
-            return rules.terminal_list_key(session.row)
+            return rules.make_agent_key_for_terminal(session.row)
         lines = (
             ("Where", explanation.describe_where_session_runs(session)),
             ("Fork", "Continues here in a copy."),
@@ -57,14 +57,16 @@ async def resume_conversation(
             return ""
         fork = choice == 1
     past = PastConversation(hit.id, hit.agent_folder, fork)
-    return await _start_agent(screen, CreateRow("", hit.folder, hit.agent, size=size, past=past), past)
+    return await _start_agent_resuming_conversation(
+        screen, CreateRow("", hit.folder, hit.agent, size=size, past=past), past
+    )
 
 
-async def _start_agent(
+async def _start_agent_resuming_conversation(
     screen: BaseScreen[None], original: CreateRow, past: PastConversation, *, may_move: bool = True
 ) -> str:
     window_state = screen.window_state
-    alternatives = await window_state.client.run_command(FindResumeFolders(original.root, past))
+    alternatives = await window_state.client.run_command(FindAlternativeResumeFolders(original.root, past))
     if alternatives.fault:
         window_state.show_error(f"Not started: {alternatives.fault}")
         return ""
@@ -74,7 +76,9 @@ async def _start_agent(
     result = await window_state.client.run_command(request)
     if result.code == "state_root_inside_project" and may_move:
         folder = await _offer_to_create_resume_folder(screen, request.root, alternatives.substitute)
-        return folder and await _start_agent(screen, replace(original, root=folder), past, may_move=False)
+        return folder and await _start_agent_resuming_conversation(
+            screen, replace(original, root=folder), past, may_move=False
+        )
     if not result.good:
         window_state.show_error(result.sentence)
         return ""
@@ -83,7 +87,7 @@ async def _start_agent(
         f"{'Forked' if past.fork else 'Resumed'} the conversation in "
         f"{_abbreviate_home(screen, result.worktree or request.root)}"
     )
-    return rules.terminal_list_key(result.row)
+    return rules.make_agent_key_for_terminal(result.row)
 
 
 async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, repository: str) -> CreateRow | None:
@@ -157,7 +161,11 @@ async def _ask_how_to_start_in_busy_folder(screen: BaseScreen[None], row: RowSna
 
     Return 1 to use a new worktree, 2 to replace the running agent, or 0 to cancel.
     """
-    name = line.name if (line := screen.window_state.find_entry(rules.terminal_list_key(row.id))) else row.label
+    name = (
+        line.name
+        if (line := screen.window_state.find_agent_list_entry(rules.make_agent_key_for_terminal(row.id)))
+        else row.label
+    )
     options = (
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
         ("Replace", f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted."),

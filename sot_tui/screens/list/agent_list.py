@@ -13,20 +13,20 @@ from typing import TYPE_CHECKING
 from textual import events, on
 from textual.message import Message
 
-from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.list import columns, entry_rows, layout
 from sot_tui.screens.list.entry_text import EntryTextCache
-from sot_tui.screens.list.layout import ListRow, ListRowKind
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.list.layout import AgentListRow, ListRowKind
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from sot_tui.fleet.labels import AgentLabel
     from sot_tui.fleet.overview import AgentListEntry, SortKey
-    from sot_tui.screens.list.columns import EntryHeight
+    from sot_tui.screens.list.columns import EntryRowCounts
     from sot_tui.screens.window_state import WindowState
 
 HOLD_SECS = 3.0
@@ -42,7 +42,7 @@ class AgentList(LineList):
     class Counted(Message):
         """Posted when the user clicks a section heading."""
 
-        def __init__(self, section: ListSection) -> None:
+        def __init__(self, section: AgentListSection) -> None:
             super().__init__()
             self.section = section
 
@@ -51,10 +51,10 @@ class AgentList(LineList):
         self._window_state = window_state
         self._lines: Mapping[str, AgentListEntry] = {}
         self._sort_keys: dict[str, SortKey] = {}
-        self._ordered: list[ListRow] = []
-        self._slots: list[ListRow] = []
-        self._arranger, self._texts = layout.RowArranger(), EntryTextCache()
-        self._heights: dict[str, EntryHeight] = {}
+        self._ordered: list[AgentListRow] = []
+        self._slots: list[AgentListRow] = []
+        self._arranger, self._texts = layout.AgentListRowArranger(), EntryTextCache()
+        self._heights: dict[str, EntryRowCounts] = {}
         """The desired height of each entry that needs more than one row."""
         self._labels: list[AgentLabel] = []
         self._longest, self._any_title = 0, False
@@ -65,35 +65,35 @@ class AgentList(LineList):
         self._lines = lines
         previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
         self._sort_keys |= {
-            key: previous[key] for key in self._list_entries_exempt_from_reorder(previous) if key in self._sort_keys
+            key: previous[key] for key in self._list_entries_to_keep_in_place(previous) if key in self._sort_keys
         }
         if previous != self._sort_keys:
             order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
-            self._ordered = [ListRow(ListRowKind.LINE, self._sort_keys[key][0], key) for key in order]
+            self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key][0], key) for key in order]
         if (labels := [line.label for line in lines.values()]) != self._labels:
             self._labels, self._any_title = labels, any(label.title for label in labels)
             self._longest = max((show.cell_width(label.heading) for label in labels), default=0)
         self._arranger.uncounted = self._window_state.fleet.operator
         old_positions = self._layout_snapshot
-        self.show([slot.key for slot in self._ordered], first)
+        self.set_line_keys([slot.key for slot in self._ordered], first)
         if previous != self._sort_keys or self._measure_multi_row_entries() != self._heights:
             self._scroll_to_selection()
-            self._record_layout_change(old_positions)
+            self._remember_previous_line_positions(old_positions)
             self.repaint()
 
-    def _list_entries_exempt_from_reorder(self, previous: dict[str, SortKey]) -> list[str]:
-        key = self.selected
-        if monotonic() - self._pointed_at < HOLD_SECS or self._is_marking:
+    def _list_entries_to_keep_in_place(self, previous: dict[str, SortKey]) -> list[str]:
+        key = self.selected_key
+        if monotonic() - self._pointed_at < HOLD_SECS or self._is_user_marking_agents:
             return list(previous)
         if key is None or key not in previous:
             return []
-        return [key] if previous[key][0] is ListSection.NEEDS or monotonic() - self._stepped_at < HOLD_SECS else []
+        return [key] if previous[key][0] is AgentListSection.NEEDS or monotonic() - self._stepped_at < HOLD_SECS else []
 
     @property
-    def _is_marking(self) -> bool:
+    def _is_user_marking_agents(self) -> bool:
         return bool(self._window_state.marked) and monotonic() - self._marking_at < MARKING_HOLD_SECS
 
-    def hold_order_for_marking(self, *, hold: bool) -> None:
+    def set_order_frozen_while_marking(self, *, hold: bool) -> None:
         """Start or stop keeping every entry in place while the user marks agents."""
         self._marking_at = monotonic() if hold else float("-inf")
 
@@ -119,10 +119,10 @@ class AgentList(LineList):
         narrow = self.size.width < layout.BELOW_FROM
         heights = self._heights = self._measure_multi_row_entries()
         lines = [slot._replace(rows=sum(heights[slot.key])) if slot.key in heights else slot for slot in self._ordered]
-        self._slots = self._arranger.arrange(lines, self.size.height, self.selected, narrow=narrow)
-        self._layout_snapshot = self._snapshot_layout()
+        self._slots = self._arranger.arrange_rows(lines, self.size.height, self.selected_key, narrow=narrow)
+        self._layout_snapshot = self._snapshot_line_positions()
 
-    def _measure_multi_row_entries(self) -> dict[str, EntryHeight]:
+    def _measure_multi_row_entries(self) -> dict[str, EntryRowCounts]:
         """Return the heights of the entries that need more than one row."""
         if len(self._lines) >= self.size.height:
             return {}
@@ -136,14 +136,14 @@ class AgentList(LineList):
                     heights[key] = height
         return heights
 
-    def _list_row_at(self, row: int) -> ListRow:
+    def _list_row_at(self, row: int) -> AgentListRow:
         return self._slots[row] if 0 <= row < len(self._slots) else layout.EMPTY
 
-    def _key_and_spans_at(self, row: int, width: int) -> tuple[str | None, tuple[LineSpan, ...]]:
+    def _get_line_key_and_spans_at_row(self, row: int, width: int) -> tuple[str | None, tuple[StyledTextSpan, ...]]:
         slot = self._list_row_at(row)
         if slot.kind not in _LINES or slot.key not in self._lines:
             text = show.fit_to_width(f"{'   ' if slot.kind is ListRowKind.FOLD else ' '}{slot.text}", width)
-            return None, (LineSpan(text, "blocked" if slot.section is ListSection.NEEDS else "dim"),)
+            return None, (StyledTextSpan(text, "blocked" if slot.section is AgentListSection.NEEDS else "dim"),)
         line = self._lines[slot.key]
         machine = self._window_state.machine_state_for_entry(line)
         appearance = entry_rows.EntryAppearance(
@@ -151,20 +151,20 @@ class AgentList(LineList):
             self._texts.get(machine, line, width),
             self._format_entry_name(row - slot.part, line),
             self._heights.get(slot.key),
-            slot.key == self.selected and self.has_focus,
+            slot.key == self.selected_key and self.has_focus,
             line.identity in self._window_state.marked,
             width,
             columns.compute_shared_heading_width(self._longest, width - 1, titled=self._any_title),
         )
         pieces = entry_rows.render_entry_row(appearance, slot)
         if machine.outage or machine.fleet.registry.reading is RegistryReadStatus.UNREADABLE:  # the last known state
-            pieces = tuple(LineSpan(piece.text, "dim") for piece in pieces)
+            pieces = tuple(StyledTextSpan(piece.text, "dim") for piece in pieces)
         return slot.key, pieces
 
     def _format_entry_name(self, row: int, line: AgentListEntry) -> str:
         """Return the name to show for an entry. An unmarked worktree below its repository reads `├ branch`."""
         branch = line.name.partition("/")[2]
-        if not branch or self._list_row_at(row).section is ListSection.NEEDS:
+        if not branch or self._list_row_at(row).section is AgentListSection.NEEDS:
             return line.name
 
         def iter_entries(rows: range) -> Iterator[AgentListEntry | None]:
@@ -179,7 +179,7 @@ class AgentList(LineList):
         parent = next(
             other for other in iter_entries(range(row - 1, -2, -1)) if not is_branch_entry_in_same_repo(other)
         )
-        if parent is None or not line.is_listed_under(parent) or line.identity in self._window_state.marked:
+        if parent is None or not line.is_worktree_or_shell_of(parent) or line.identity in self._window_state.marked:
             return line.name
         below = next(iter_entries(range(row + 1, len(self._slots) + 1)))
         return f"{'├' if is_branch_entry_in_same_repo(below) else '└'} {branch}"
@@ -189,7 +189,7 @@ class AgentList(LineList):
     def move_by_lines(self, lines: int) -> None:
         """Move the selection down, or up for a negative number."""
         self._stepped_at = monotonic()
-        self.hold_order_for_marking(hold=self._is_marking)
+        self.set_order_frozen_while_marking(hold=self._is_user_marking_agents)
         super().move_by_lines(lines)
 
     def watch_has_focus(self, _has_focus: bool) -> None:
@@ -218,6 +218,6 @@ class AgentList(LineList):
         if slot.kind in {ListRowKind.HEADING, ListRowKind.FOLD}:
             event.prevent_default()
             self._first_click_key = None
-            self.select(slot.key)
+            self.select_key(slot.key)
         if slot.kind is ListRowKind.HEADING:
             self.post_message(self.Counted(slot.section))

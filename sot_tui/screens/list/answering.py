@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.doors.effects import CHANGE_MODE, DENY
 from sot_tui.agents.doors.request_form import PERMISSION
-from sot_tui.engine.client import ReadDialog, ReadWholeDialog
+from sot_tui.engine.client import ReadDialogInEnlargedTerminal, ReadTerminalDialog
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import wording
 from sot_tui.screens.requests import guards, questions, rows, sending
 from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
-from sot_tui.screens.terminal.pane import ShownQuestion
+from sot_tui.screens.terminal.pane import ShownQuestionState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -43,7 +43,7 @@ class QuestionAnswerer:
     ) -> None:
         self._screen, self._window_state, self._selection, self._pane = screen, screen.window_state, selection, pane
         self._is_typing = is_typing
-        self._shown: tuple[str, ShownQuestion, bool] = ("", ShownQuestion(), False)
+        self._shown: tuple[str, ShownQuestionState, bool] = ("", ShownQuestionState(), False)
         """The identity of the entry that was shown last, its question, and whether it was blocked."""
         self._in_flight: set[str] = set()
         """The agents whose answer is being sent."""
@@ -54,7 +54,7 @@ class QuestionAnswerer:
 
         The screen calls this after each update of the agent's pane.
         """
-        line, current = self._selection.entry, self._pane.shown_question
+        line, current = self._selection.selected_entry, self._pane.shown_question
         identity, previous, was_blocked = self._shown
         self._shown = (self._selection.identity, current, line is not None and line.state is State.BLOCKED)
         # A user who selects an entry expects its question. Any other change may come between reading and pressing a
@@ -65,19 +65,21 @@ class QuestionAnswerer:
 
     # -- what the keys would do ----------------------------------------------------------------------------------------
 
-    def key_hints(self) -> list[tuple[Content, str]]:
+    def build_answer_key_hints(self) -> list[tuple[Content, str]]:
         """Return the key hints for the question's answers."""
-        line, asked = self._selection.entry, self._pane.shown_question
+        line, asked = self._selection.selected_entry, self._pane.shown_question
         if (
             line is None
-            or self._selection.machine_state.outage
-            or self._selection.machine_state.fleet.stance is not EngineRole.HOST
-            or self._explain_missing_question(line)
+            or self._selection.selected_agent_machine_state.outage
+            or self._selection.selected_agent_machine_state.fleet.stance is not EngineRole.HOST
+            or self._explain_why_no_question_is_shown(line)
         ):
             return []
         if asked.question is None and self._pane.display:
             return []
-        can_tick = asked.request is not None and asked.request.several and self._are_answers_visible
+        can_tick = (
+            asked.underlying_request is not None and asked.underlying_request.several and self._are_answers_visible
+        )
         step = "" if asked.fully_visible or can_tick else "show question"
         return rows.build_answer_key_hints(asked.question, step, can_submit=self.has_ticked_options)
 
@@ -88,17 +90,17 @@ class QuestionAnswerer:
     @property
     def has_ticked_options(self) -> bool:
         """Whether any option is ticked, so that Enter would submit."""
-        return bool(self._window_state.ticks.ticked_keys(self._pane.shown_question.question))
+        return bool(self._window_state.ticks.list_ticked_option_keys(self._pane.shown_question.question))
 
     @property
     def free_text_key_hint_label(self) -> str:
         """The label of the key hint for a free-text answer. Empty if the shown request accepts none."""
-        request = self._pane.shown_question.request
+        request = self._pane.shown_question.underlying_request
         if request is None or not request.words:
             return ""
         return "no, say why" if request.kind == PERMISSION else "own answer"
 
-    def _explain_missing_question(self, line: AgentListEntry) -> str:
+    def _explain_why_no_question_is_shown(self, line: AgentListEntry) -> str:
         machine = self._window_state.machine_state_for_entry(line)
         fleet, now, asked = machine.fleet, machine.now(), self._pane.shown_question
         if line.state is State.YOU:
@@ -116,15 +118,15 @@ class QuestionAnswerer:
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
         by_mail = rules.get_state_with_source(fleet, line.agent, now).fact == "question" and asked.question is None
-        if asked.request is None and (by_mail or rules.find_terminal(fleet, line.agent) is None):
+        if asked.underlying_request is None and (by_mail or rules.find_terminal(fleet, line.agent) is None):
             return wording.explain_how_to_answer_question(fleet, line, now)
         return ""
 
     def explain_why_cannot_answer(self, line: AgentListEntry) -> str:
         """Return why the number keys cannot answer this agent now, or an empty string if they can."""
-        if reason := self._explain_missing_question(line):
+        if reason := self._explain_why_no_question_is_shown(line):
             return reason
-        if line.key in self._in_flight:
+        if line.key_with_machine_prefix in self._in_flight:
             return "Your answer is on its way"
         return _JUST_APPEARED if self._pane.view.is_opening else ""
 
@@ -173,7 +175,7 @@ class QuestionAnswerer:
 
     def _start_answer_worker(self, question: AgentQuestion | None, key: str) -> None:
         line = self._selection.get_selected_entry_or_raise()
-        self._in_flight.add(line.key)
+        self._in_flight.add(line.key_with_machine_prefix)
         self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)
 
     async def _choose_and_send_answer(self, line: AgentListEntry, question: AgentQuestion | None, key: str) -> None:
@@ -189,28 +191,34 @@ class QuestionAnswerer:
             elif (answer := question.answer_for_key(key)) and await self._send_answer(line, question, answer):
                 self._select_next_agent_after_answer(line, question, key)
         finally:
-            self._in_flight.discard(line.key)
+            self._in_flight.discard(line.key_with_machine_prefix)
             self._screen.update_key_hint_line()
 
     async def _read_question_from_terminal(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
         machine = self._window_state.machine_state_for_entry(line)
         row = rules.find_terminal(machine.fleet, line.agent)
         if row is None:
-            self._window_state.show_command_result(sending.make_question_closed_outcome(line))
+            self._window_state.show_command_result(sending.make_too_late_to_answer_outcome(line))
             return None
-        dialog = await machine.client.run_command(ReadWholeDialog(row.id) if whole else ReadDialog(row.id))
+        dialog = await machine.client.run_command(
+            ReadDialogInEnlargedTerminal(row.id) if whole else ReadTerminalDialog(row.id)
+        )
         if dialog.fault:
             self._window_state.show_error(f"{line.name}: {dialog.fault}")
             return None
         return questions.question_from_dialog(dialog)
 
     async def _ask_for_answer_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
-        from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestion  # noqa: PLC0415  (not in the first frame)
+        from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen  # noqa: PLC0415  (not in the first frame)
 
-        is_still_here = self._screen.is_active and not self._is_typing() and self._selection.entry_key == line.key
+        is_still_here = (
+            self._screen.is_active
+            and not self._is_typing()
+            and self._selection.selected_entry_key == line.key_with_machine_prefix
+        )
         return (
             await self._screen.push_screen_and_await_result(
-                FullScreenQuestion(self._window_state.machine_state_for_entry(line), line, question)
+                FullScreenQuestionScreen(self._window_state.machine_state_for_entry(line), line, question)
             )
             if is_still_here
             else ""
@@ -225,9 +233,9 @@ class QuestionAnswerer:
             return await self._screen.push_screen_and_await_result(
                 TextAnswerDialog(window_state, line, question, question.request)
             )
-        if answer.warning and not await self._ask_user_to_confirm_answer(line, question, answer):
+        if answer.reason_to_confirm and not await self._ask_user_to_confirm_answer(line, question, answer):
             return False
-        keys = window_state.ticks.ticked_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
+        keys = window_state.ticks.list_ticked_option_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
         outcome = await sending.send_answer(window_state, line, question, keys)
         window_state.show_command_result(outcome)
         return outcome.good
@@ -264,7 +272,7 @@ class QuestionAnswerer:
         from sot_tui.wake.dialog import is_startup_dialog  # noqa: PLC0415  (not in the first frame)
 
         window_state, request = self._window_state.machine_state_for_entry(line), question.request
-        current = window_state.find_entry(line.key)
+        current = window_state.find_agent_list_entry(line.key_with_machine_prefix)
         if current is None or key in question.unfinished:
             return
         if question.dialog and is_startup_dialog(question.dialog.lines):
@@ -272,16 +280,16 @@ class QuestionAnswerer:
         if request is None:
             # A question that the agent reports now is a new one. Only the registry lags behind the answer.
             if rules.get_state_with_source(window_state.fleet, current.agent, window_state.now()).fact:
-                window_state.record_answer(current.agent.handle)
+                window_state.record_user_answered_agent(current.agent.handle)
         elif any(
             other.id != request.id
             for other in rules.list_answerable_requests(window_state.fleet, current.agent, window_state.now())
         ):
             return
-        self.select_next_waiting_agent(line.key)
+        self.select_next_waiting_agent(line.key_with_machine_prefix)
 
     def select_next_waiting_agent(self, answered: str) -> None:
         """Select the next agent that needs the user, unless the user has already moved away from the answered agent."""
-        if self._selection.entry_key == answered and self._screen.list_has_focus():
-            self._selection.select_next_after_answer()
+        if self._selection.selected_entry_key == answered and self._screen.list_has_focus():
+            self._selection.select_next_agent_after_answer()
             self._advanced_at = monotonic()

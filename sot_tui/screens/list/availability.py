@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.comm.names import is_handle
+from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
@@ -19,7 +19,7 @@ from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.evidence import DerivedState
+    from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.list.answering import QuestionAnswerer
@@ -81,7 +81,11 @@ class ActionAvailability:
 
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is refused. Empty if it is possible."""
-        window_state, selection, line = self._selection.machine_state, self._selection, self._selection.entry
+        window_state, selection, line = (
+            self._selection.selected_agent_machine_state,
+            self._selection,
+            self._selection.selected_entry,
+        )
         if window_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked_entries):
             return (
                 f"{window_state.outage.format_headline_and_reason(window_state.local_machine_time())}. Nothing was sent"
@@ -112,35 +116,43 @@ class ActionAvailability:
         )
 
     def _why_unavailable_for_marked_agents(self, name: str) -> str:
-        local, marked = self._selection.machine_state.local, self._selection.marked_or_selected_entries
+        local, marked = (
+            self._selection.selected_agent_machine_state.local_machine_state,
+            self._selection.marked_or_selected_entries,
+        )
         if name == "end" and all(reasons := [self.explain_why_agent_cannot_be_ended(line) for line in marked]):
             return f"No marked agent can be ended: {reasons[0]}"
         unreachable = [
-            line.key
+            line.key_with_machine_prefix
             for line in marked
             if name == "reply" and not recipient_for_agent(local.machine_state_for_entry(line).fleet, line)
         ]
         if unreachable:
-            return f"{local.format_names(unreachable)} cannot get messages yet. Press {key_label_for('mark')} to unmark"
+            return (
+                f"{local.format_agent_names(unreachable)} cannot get messages yet. "
+                f"Press {key_label_for('mark')} to unmark"
+            )
         return ""
 
     def explain_why_agent_cannot_be_ended(self, line: AgentListEntry) -> str:
         """Return a sentence that says why this agent can be neither ended nor removed, or "" if it can."""
-        machine = self._selection.machine_state.local.machine_state_for_entry(line)
+        machine = self._selection.selected_agent_machine_state.local_machine_state.machine_state_for_entry(line)
         fleet, agent = machine.fleet, line.agent
         if machine.outage:
             return f"{line.name}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
         if fleet.stance is not EngineRole.HOST:
             return f"{line.name}: {fleet.stance_why}"
-        if rules.find_terminal(fleet, agent) or not (agent.label or rules.is_live(fleet, agent, machine.now())):
+        if rules.find_terminal(fleet, agent) or not (
+            agent.label or rules.has_recent_heartbeat(fleet, agent, machine.now())
+        ):
             return ""
         return wording.describe_where_agent_runs(fleet, line)
 
     def _why_usage_limit_action_unavailable(self, name: str) -> str:
         fleet, now, line = (
-            self._selection.machine_state.fleet,
-            self._selection.machine_state.now(),
-            self._selection.entry,
+            self._selection.selected_agent_machine_state.fleet,
+            self._selection.selected_agent_machine_state.now(),
+            self._selection.selected_entry,
         )
         if name == "continue_agents":
             stopped = self._list_usage_limits() or list_local_interrupted_agents(fleet, now)
@@ -152,15 +164,21 @@ class ActionAvailability:
             else "Select a Claude Code that was started here"
         )
 
-    def _list_usage_limits(self) -> list[DerivedState]:
+    def _list_usage_limits(self) -> list[DerivedAgentState]:
         """Return the state of each agent on the selected machine that a usage limit has stopped."""
-        machine = self._selection.machine_state
-        if State.LIMITED not in {line.state for line in machine.overview.entries.values()}:  # quicker, and usual
+        machine = self._selection.selected_agent_machine_state
+        if State.LIMITED not in {
+            line.state for line in machine.agents_on_this_machine.entries.values()
+        }:  # quicker, and usual
             return []
         return [limit for _, limit in list_local_usage_limited_agents(machine.fleet, machine.now())]
 
     def _why_agent_action_unavailable(self, name: str, line: AgentListEntry) -> str:
-        fleet, now, agent = self._selection.machine_state.fleet, self._selection.machine_state.now(), line.agent
+        fleet, now, agent = (
+            self._selection.selected_agent_machine_state.fleet,
+            self._selection.selected_agent_machine_state.now(),
+            line.agent,
+        )
         if name == "answer":
             return self._answerer.explain_why_cannot_answer(line)
         if name == "feedback":
@@ -182,17 +200,17 @@ class ActionAvailability:
             rules.is_local(fleet, agent) and (agent.root or rules.find_terminal(fleet, agent))
         ):
             return f"{line.name} has no folder on this machine"
-        return "That is not a valid address" if name == "copy" and not is_handle(agent.handle) else ""
+        return "That is not a valid address" if name == "copy" and not is_valid_handle(agent.handle) else ""
 
     def _why_terminal_action_unavailable(self, name: str, line: AgentListEntry) -> str:
-        fleet, agent = self._selection.machine_state.fleet, line.agent
+        fleet, agent = self._selection.selected_agent_machine_state.fleet, line.agent
         row = rules.find_terminal(fleet, agent)
-        if name == "switch_view" and not transcript_for_agent(self._selection.machine_state, line):
+        if name == "switch_view" and not transcript_for_agent(self._selection.selected_agent_machine_state, line):
             return f"{line.name} has no conversation to show"
         if row is None:
             is_possible = (
-                (name == "type" and self._selection.session_in_other_terminal)
-                or (name in _READING and transcript_for_agent(self._selection.machine_state, line))
+                (name == "type" and self._selection.selected_external_session)
+                or (name in _READING and transcript_for_agent(self._selection.selected_agent_machine_state, line))
                 or (name == "end" and not self.explain_why_agent_cannot_be_ended(line))
                 or (name in {"scroll_back", "to_terminal"} and rules.is_terminal_on_other_machine(fleet, agent))
             )
@@ -208,29 +226,29 @@ class ActionAvailability:
 
     def should_show_key_hint(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
         """Return whether to list an action in the key hints. Rarely useful actions work but are not listed."""
-        line = self._selection.entry
-        window_state = self._selection.machine_state
+        line = self._selection.selected_entry
+        window_state = self._selection.selected_agent_machine_state
         match name:
             case "open" if self._answerer.has_ticked_options:
                 return False
-            case "open" | "type" if outside := self._selection.session_in_other_terminal:
+            case "open" | "type" if outside := self._selection.selected_external_session:
                 return jumping.can_jump_to_tmux_pane(self._pane.app, outside)
             case "open":
                 return self._selection.can_type_into_terminal()
             case "next_waiting":
-                return self._selection.find_next_waiting_agent(shown_only=True) != self._selection.entry_key
+                return self._selection.find_next_waiting_agent(shown_only=True) != self._selection.selected_entry_key
             case "wall":
                 fleets = [machine.fleet for machine in window_state.machines.values()]
                 sessions = (session for fleet in fleets for session in fleet.sessions.values())
                 readable = sum(bool(session.transcript and not session.row) for session in sessions)
                 return sum(len(fleet.rows) for fleet in fleets) + readable > 1
             case "switch_view":
-                return not self._selection.session_in_other_terminal
+                return not self._selection.selected_external_session
             case "drafts":
                 return bool(window_state.drafts.list_unsent())
             case "undo":
                 return (
-                    self._seen.is_last_status_about_marking_seen
+                    self._seen.is_showing_marked_seen_message
                 )  # after another message, "undo" would seem to refer to that one
             case "mark_seen":
                 return not (line and line.state is State.BLOCKED)
@@ -242,14 +260,14 @@ class ActionAvailability:
                 pull = line and rules.find_pull_request_status(fleet, line.agent).pull
                 return bool(git and (git.top if name == "changes" else git.can_merge or pull))
             case "continue_agents" if not (
-                line and wording.is_interrupted(window_state.fleet, line, window_state.now())
+                line and wording.was_agent_turn_interrupted(window_state.fleet, line, window_state.now())
             ):
                 return any(limit.until <= window_state.now() for limit in self._list_usage_limits())
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
         """Return the names of the actions that the selected agent's state calls for, the likeliest first."""
-        line = self._selection.entry
+        line = self._selection.selected_entry
         if self._selection.marked_entries:
             return ("reply", "merge", "end", "wall", "mark")
         if line is None:
@@ -260,15 +278,21 @@ class ActionAvailability:
         """Return the label of an action's key hint, adapted to its effect on the selected agent."""
         if action.name == "end" and (marked := self._selection.marked_entries):
             return f"end {len(marked)} marked"
-        if action.name == "end" and self._selection.entry and self._selection.entry.state in {State.ENDED, State.STALE}:
+        if (
+            action.name == "end"
+            and self._selection.selected_entry
+            and self._selection.selected_entry.state in {State.ENDED, State.STALE}
+        ):
             return "remove"
-        if action.name in {"open", "type"} and self._selection.session_in_other_terminal:
+        if action.name in {"open", "type"} and self._selection.selected_external_session:
             return "go to pane"
         if action.name == "switch_view" and self._pane.shows_conversation:
             return "terminal"
         words = self._answerer.free_text_key_hint_label
         if action.name == "reply" and not replying.get_recipients_for_prompt(
-            self._selection.machine_state.local, self._selection, accepts_free_text=bool(words)
+            self._selection.selected_agent_machine_state.local_machine_state,
+            self._selection,
+            accepts_free_text=bool(words),
         ):
             return words if words and not self._selection.marked_entries else "write"
         return action.label

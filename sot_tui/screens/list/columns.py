@@ -22,7 +22,7 @@ _MIN_HEADING_CELLS, _MIN_SUMMARY_CELLS = 18, 24
 """The widths that heading and summary keep before the kind of agent is dropped."""
 
 
-class ListEntryHeading(NamedTuple):
+class AgentNameAndTitle(NamedTuple):
     """An agent's sanitised name and title."""
 
     name: str
@@ -53,7 +53,7 @@ def _shorten_name_keeping_machine_suffix(name: str, cells: int) -> str:
     return show.fit_to_width(project, room) + at + machine
 
 
-class EntryHeight(NamedTuple):
+class EntryRowCounts(NamedTuple):
     """The number of rows that a list entry needs for its heading, and for its summary below that."""
 
     heading: int
@@ -61,8 +61,8 @@ class EntryHeight(NamedTuple):
 
 
 def split_heading_over_two_rows(
-    heading: ListEntryHeading, room: int, *, keep_whole: bool
-) -> tuple[ListEntryHeading, str]:
+    heading: AgentNameAndTitle, room: int, *, keep_whole: bool
+) -> tuple[AgentNameAndTitle, str]:
     """Split an agent's name and title over two rows of the list.
 
     Return the heading for the first row, and the part of the title that goes on the second.
@@ -73,7 +73,7 @@ def split_heading_over_two_rows(
     return heading._replace(title=start), rest
 
 
-def format_location_for_heading_row(label: AgentLabel, heading: ListEntryHeading, room: int, *, narrow: bool) -> str:
+def format_location_for_heading_row(label: AgentLabel, heading: AgentNameAndTitle, room: int, *, narrow: bool) -> str:
     """Return the agent kind and location, with leading spaces, for the first row of a multi-row entry."""
     free = room - heading.width
     forms = ((label.kind_and_location, 0 if narrow else free), (label.short_kind_and_location, free))
@@ -105,7 +105,7 @@ def compute_shared_heading_width(longest: int, width: int, *, titled: bool) -> i
     return max(_NAME_CELLS, min(longest + 1, share))
 
 
-def choose_heading_width(heading: ListEntryHeading, summary: str, column: int, room: int, *, narrow: bool) -> int:
+def choose_heading_width(heading: AgentNameAndTitle, summary: str, column: int, room: int, *, narrow: bool) -> int:
     """Return the width in cells for an agent's heading in a list row.
 
     This is normally `column`, the width shared by all rows. It grows if a long heading fits beside a short summary, and

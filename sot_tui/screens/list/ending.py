@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import CommandOutcome, EndRow, RemoveStaleHandle
+from sot_tui.engine.client import CommandOutcome, RemoveStaleAddress, StopAgentTerminal
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.screens import show
@@ -39,11 +39,11 @@ class _AgentToEnd(NamedTuple):
         return self.terminal is not None and not rules.describe_how_program_ended(self.terminal)
 
     @property
-    def status(self) -> str:
+    def state_and_summary_text(self) -> str:
         return wording.format_agent_state_and_summary(self.machine.fleet, self.entry, self.machine.now())
 
     @property
-    def has_side_shell(self) -> bool:
+    def has_companion_shell(self) -> bool:
         terminal = self.terminal
         return terminal is not None and any(other.beside == terminal.id for other in self.machine.fleet.rows.values())
 
@@ -107,21 +107,27 @@ async def _end_agents_and_show_result(
 
 async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
     if agent.terminal is None:
-        return await agent.machine.client.run_command(RemoveStaleHandle(agent.entry.agent.handle))
+        return await agent.machine.client.run_command(RemoveStaleAddress(agent.entry.agent.handle))
     current = agent.machine.fleet.rows.get(agent.terminal.id)
     if not agent.is_running and agent._replace(terminal=current).is_running:
         return CommandOutcome.failure("It is running again, so it was not removed")
-    return await agent.machine.client.run_command(EndRow(agent.terminal.id, remove))
+    return await agent.machine.client.run_command(StopAgentTerminal(agent.terminal.id, remove))
 
 
 def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
-    facts = [("Now", agent.status)]
+    facts = [("Now", agent.state_and_summary_text)]
     if agent.terminal and agent.is_running:
-        shell = ", including its shell" * agent.has_side_shell
+        shell = ", including its shell" * agent.has_companion_shell
         facts.append(
-            ("End", f"Stops {rules.program_name(agent.terminal)} and all it started{shell}. You can run it again.")
+            (
+                "End",
+                (
+                    f"Stops {rules.get_terminal_program_name(agent.terminal)} and all it started{shell}. "
+                    "You can run it again."
+                ),
+            )
         )
-    shell = ", and closes its shell" * (agent.has_side_shell and not agent.is_running)
+    shell = ", and closes its shell" * (agent.has_companion_shell and not agent.is_running)
     facts += [
         ("Remove", f"Takes it off the list{shell if agent.terminal else ' until it joins again'}."),
         ("On disk", f"Nothing is deleted: {_describe_files_kept_on_disk(agent)}."),
@@ -129,7 +135,7 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
     git = status_text.find_git_status(agent.machine.fleet, agent.entry)
     if git and "-wt-" in os.path.basename(split_worktree_path(git.top)[0]):  # not Claude Code's own worktrees
         facts.append(("Clean up", "Once it is merged, sot-tui worktree-clean removes the worktree."))
-    if records := _describe_kept_records(agent):
+    if records := _describe_data_kept_after_ending(agent):
         facts.append(("Also kept", f"Its {records}."))
     return facts + _describe_queued_prompts([agent])
 
@@ -144,7 +150,7 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
     if running:
         which = "them and all they" if running == len(agents) else f"the {running} still running and all they"
         facts.append(("End", f"Stops {which} started. You can run them again."))
-    shells = ", and closes the shells beside them" * any(agent.has_side_shell for agent in agents)
+    shells = ", and closes the shells beside them" * any(agent.has_companion_shell for agent in agents)
     facts += [
         ("Remove", f"Takes them off the list{shells}."),
         ("On disk", "Nothing is deleted: worktrees, branches, uncommitted files, conversations and messages stay."),
@@ -153,7 +159,7 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
     for number, agent in enumerate(agents):
         git = status_text.find_git_status(agent.machine.fleet, agent.entry)
         branch = [git.branch, "uncommitted files" * (git.clean is False)] if git else []
-        state = agent.status.partition(": ")[0]
+        state = agent.state_and_summary_text.partition(": ")[0]
         facts.append(
             ("" if number else "Agents", f"{agent.entry.label.heading} ({', '.join(filter(None, (state, *branch)))})")
         )
@@ -179,7 +185,7 @@ def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:
     return f"{branch}{files} stay in {'the worktree ' * is_worktree}{folder}"
 
 
-def _describe_kept_records(agent: _AgentToEnd) -> str:
+def _describe_data_kept_after_ending(agent: _AgentToEnd) -> str:
     fleet, listed = agent.machine.fleet, agent.entry.agent
     session, unread = rules.find_session(fleet, listed), fleet.get_mail(listed.handle).unread
     *others, last = [

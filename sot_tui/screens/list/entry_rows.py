@@ -6,13 +6,13 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.list import columns, layout, wording
-from sot_tui.screens.list.columns import EntryHeight, ListEntryHeading
-from sot_tui.screens.list.layout import ListRow, ListRowKind
-from sot_tui.screens.widgets.lines import LineSpan
+from sot_tui.screens.list.columns import AgentNameAndTitle, EntryRowCounts
+from sot_tui.screens.list.layout import AgentListRow, ListRowKind
+from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -35,7 +35,7 @@ class EntryAppearance(NamedTuple):
     text: EntryText
     name: str
     """The name to show, which is shortened for a worktree below its repository."""
-    wanted_height: EntryHeight | None
+    wanted_height: EntryRowCounts | None
     has_cursor: bool
     is_marked: bool
     list_width: int
@@ -43,26 +43,26 @@ class EntryAppearance(NamedTuple):
     """The heading width that single-row entries share."""
 
 
-def _sum_span_widths(pieces: Sequence[LineSpan]) -> int:
+def _sum_span_widths(pieces: Sequence[StyledTextSpan]) -> int:
     return sum(len(piece.text) for piece in pieces)
 
 
 def _title_style(line: AgentListEntry) -> str:
-    return "dim" if line.sort_key[0] is ListSection.QUIET else ""
+    return "dim" if line.sort_key[0] is AgentListSection.QUIET else ""
 
 
 def _summary_style(line: AgentListEntry) -> str:
     return "" if line.why else _title_style(line) or "second"
 
 
-def _build_heading_spans(line: AgentListEntry, heading: ListEntryHeading, cells: int) -> list[LineSpan]:
+def _build_heading_spans(line: AgentListEntry, heading: AgentNameAndTitle, cells: int) -> list[StyledTextSpan]:
     name, title = heading.fit_to_width(cells)
     name_style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else _title_style(line)
-    return [LineSpan(name, name_style), LineSpan(title, _title_style(line))]
+    return [StyledTextSpan(name, name_style), StyledTextSpan(title, _title_style(line))]
 
 
 @lru_cache(_CACHED_ROWS)
-def measure_entry(line: AgentListEntry, text: EntryText, list_width: int) -> EntryHeight | None:
+def measure_entry(line: AgentListEntry, text: EntryText, list_width: int) -> EntryRowCounts | None:
     """Return how many rows an entry's heading and summary need, or None if it fits in one row.
 
     Only an agent that needs the user gets extra rows for its summary, because other summaries change too often.
@@ -79,22 +79,24 @@ def measure_entry(line: AgentListEntry, text: EntryText, list_width: int) -> Ent
         pin, place = " *" * line.mark.pinned, label.kind_and_location if is_wide else label.agent
         wraps = show.cell_width(f"{label.heading}{pin}  {place}".rstrip()) > first_room
     word_rows = len(list(show.wrap_text(summary, room - _sum_span_widths(text.diff_stat)))) if summary else 1
-    return EntryHeight(1 + wraps, min(word_rows, layout.MAX_SUMMARY_ROWS))
+    return EntryRowCounts(1 + wraps, min(word_rows, layout.MAX_SUMMARY_ROWS))
 
 
 @lru_cache(_CACHED_ROWS)
-def render_entry_row(entry: EntryAppearance, slot: ListRow) -> tuple[LineSpan, ...]:
+def render_entry_row(entry: EntryAppearance, slot: AgentListRow) -> tuple[StyledTextSpan, ...]:
     """Render one row of an entry, exactly one cell narrower than the list, whatever untrusted text it contains."""
     line, text, wanted, width = entry.line, entry.text, entry.wanted_height, entry.list_width - 1
-    bar = LineSpan("▌" if entry.has_cursor else " ", "bar")
+    bar = StyledTextSpan("▌" if entry.has_cursor else " ", "bar")
     heading_rows = wanted.heading if wanted and sum(wanted) == slot.rows else 1
     if slot.part >= heading_rows:
         room = width - 3 - _sum_span_widths(text.diff_stat)
         summary = columns.wrap_into_rows(text.summary, room, slot.rows - heading_rows)[slot.part - heading_rows]
-        last = text.diff_stat if slot.part == slot.rows - 1 else [LineSpan(" " * _sum_span_widths(text.diff_stat))]
-        return bar, LineSpan(f"  {show.fit_to_width(summary, room)}", _summary_style(line)), *last
+        last = (
+            text.diff_stat if slot.part == slot.rows - 1 else [StyledTextSpan(" " * _sum_span_widths(text.diff_stat))]
+        )
+        return bar, StyledTextSpan(f"  {show.fit_to_width(summary, room)}", _summary_style(line)), *last
     name, title, pin = show.sanitize(entry.name), show.sanitize(line.label.title), " *" * line.mark.pinned
-    heading = ListEntryHeading(name, title + pin) if title else ListEntryHeading(name + pin, "")
+    heading = AgentNameAndTitle(name, title + pin) if title else AgentNameAndTitle(name + pin, "")
     tail, narrow = list(text.tail), entry.list_width < layout.BELOW_FROM
     tail[-1:-1] = text.diff_stat if slot.kind is ListRowKind.LINE and not narrow else []
     room = width - 3 - _sum_span_widths(tail)
@@ -106,18 +108,21 @@ def render_entry_row(entry: EntryAppearance, slot: ListRow) -> tuple[LineSpan, .
     elif heading_rows > 1:
         rest = columns.split_heading_over_two_rows(heading, room, keep_whole=bool(line.mark.name))[1]
         location = columns.format_location_for_heading_row(
-            line.label, ListEntryHeading(rest, ""), width - 3, narrow=narrow
+            line.label, AgentNameAndTitle(rest, ""), width - 3, narrow=narrow
         )
         rest = show.fit_to_width(rest, width - 3 - show.cell_width(location))
-        return bar, LineSpan(f"  {rest}", _title_style(line)), LineSpan(location, "dim")
+        return bar, StyledTextSpan(f"  {rest}", _title_style(line)), StyledTextSpan(location, "dim")
     else:
         location = columns.format_location_for_heading_row(line.label, heading, room, narrow=narrow)
-        middle = [*_build_heading_spans(line, heading, room - show.cell_width(location)), LineSpan(location, "dim")]
-    marked = LineSpan("+" if entry.is_marked else " ", "count")
-    return bar, LineSpan(*wording.get_state_symbol_and_colour(line)), marked, *middle, *tail
+        middle = [
+            *_build_heading_spans(line, heading, room - show.cell_width(location)),
+            StyledTextSpan(location, "dim"),
+        ]
+    marked = StyledTextSpan("+" if entry.is_marked else " ", "count")
+    return bar, StyledTextSpan(*wording.get_state_symbol_and_colour(line)), marked, *middle, *tail
 
 
-def _render_single_row(entry: EntryAppearance, heading: ListEntryHeading, room: int) -> list[LineSpan]:
+def _render_single_row(entry: EntryAppearance, heading: AgentNameAndTitle, room: int) -> list[StyledTextSpan]:
     """Render an entry's heading, summary and location side by side in `room` cells."""
     line, summary, column, location = entry.line, entry.text.summary, entry.heading_column, ""
     narrow = entry.list_width < layout.BELOW_FROM
@@ -130,5 +135,5 @@ def _render_single_row(entry: EntryAppearance, heading: ListEntryHeading, room: 
         summary = summary if heading.width + _MIN_SUMMARY_CELLS <= room else ""
         column = max(column, heading.width + 1)
     cells = min(room, columns.choose_heading_width(heading, summary, column, room, narrow=narrow))
-    shown = LineSpan(show.fit_to_width(f" {summary}", room - cells), _summary_style(line))
-    return [*_build_heading_spans(line, heading, cells), shown, LineSpan(location, "dim")]
+    shown = StyledTextSpan(show.fit_to_width(f" {summary}", room - cells), _summary_style(line))
+    return [*_build_heading_spans(line, heading, cells), shown, StyledTextSpan(location, "dim")]

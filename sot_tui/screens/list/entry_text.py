@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import state as rules, usage
-from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.prompts import get_prompt_queue
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import MailCountStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.merging import progress_text
-from sot_tui.screens.prompts.wording import format_queue_count
-from sot_tui.screens.widgets.lines import LineSpan
+from sot_tui.screens.prompts.wording import format_queued_prompt_count
+from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -30,9 +30,9 @@ class EntryText(NamedTuple):
     """The sanitised text that follows an agent's name in the list."""
 
     summary: str
-    diff_stat: tuple[LineSpan, ...]
+    diff_stat: tuple[StyledTextSpan, ...]
     """The pull request's number, and the numbers of added and removed lines."""
-    tail: tuple[LineSpan, ...]
+    tail: tuple[StyledTextSpan, ...]
     """Queued prompts, unread messages and age, as far as they fit."""
 
 
@@ -55,40 +55,48 @@ class EntryTextCache:
             machine.outage,
             list_width,
         )
-        cached = self._texts.get(line.key)
+        cached = self._texts.get(line.key_with_machine_prefix)
         if cached is None or cached[0] != inputs:
-            cached = self._texts[line.key] = inputs, collect_entry_text(machine, line, list_width)
+            cached = self._texts[line.key_with_machine_prefix] = inputs, collect_entry_text(machine, line, list_width)
         return cached[1]
 
 
 def collect_entry_text(machine: WindowState, line: AgentListEntry, list_width: int) -> EntryText:
     """Return the current text of an agent that runs on `machine`."""
     fleet, now = machine.fleet, machine.now()
-    answered = machine.answered_at(line.agent.handle) is not None
+    answered = machine.get_time_user_answered_agent(line.agent.handle) is not None
     merge = progress_text.format_merge_summary_for_agent_list(fleet, line, now)
     summary = show.sanitize(merge or wording.format_agent_summary(fleet, line, now, answered=answered))
     diff_stat = [] if line.state is State.BLOCKED else status_text.format_pr_number_and_line_counts(fleet, line)
     if machine.outage:
-        tail = [LineSpan(f" as of {show.format_age(machine.outage.since, machine.local_machine_time())} ago", "dim")]
+        tail = [
+            StyledTextSpan(f" as of {show.format_age(machine.outage.since, machine.local_machine_time())} ago", "dim")
+        ]
     else:
         tail = _format_message_counts_and_age(fleet, line, now, list_width)
     return EntryText(summary, tuple(diff_stat), tuple(tail))
 
 
-def _format_message_counts_and_age(fleet: Fleet, line: AgentListEntry, now: float, list_width: int) -> list[LineSpan]:
+def _format_message_counts_and_age(
+    fleet: Fleet, line: AgentListEntry, now: float, list_width: int
+) -> list[StyledTextSpan]:
     narrow = list_width < layout.BELOW_FROM
-    mail, since = fleet.get_mail(line.agent.handle), display_status(fleet, line.agent, now).since
+    mail, since = fleet.get_mail(line.agent.handle), build_display_status(fleet, line.agent, now).since
     context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
-    tail = [LineSpan(context, "strong")] if context else []
+    tail = [StyledTextSpan(context, "strong")] if context else []
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
-    tail += [LineSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, list_width)
+    tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, list_width)
     if (queue := get_prompt_queue(fleet, line.agent)).prompts:
-        tail.append(LineSpan(f" {format_queue_count(queue, narrow=narrow)}", "strong" if queue.paused else "second"))
+        tail.append(
+            StyledTextSpan(
+                f" {format_queued_prompt_count(queue, narrow=narrow)}", "strong" if queue.paused else "second"
+            )
+        )
     if mail.trust is MailCountStatus.FAULT:
-        tail.append(LineSpan(" !" if narrow else " inbox unreadable", "warn"))
+        tail.append(StyledTextSpan(" !" if narrow else " inbox unreadable", "warn"))
     elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:
-        tail.append(LineSpan(f" {mail.unread:,}{'?' * (mail.trust is MailCountStatus.BUSY)} unread", "dim"))
-    long = since is not None and line.sort_key[0] is ListSection.WORKING and now - since >= _LONG_SECS
+        tail.append(StyledTextSpan(f" {mail.unread:,}{'?' * (mail.trust is MailCountStatus.BUSY)} unread", "dim"))
+    long = since is not None and line.sort_key[0] is AgentListSection.WORKING and now - since >= _LONG_SECS
     if since is not None and (line.why or long or not narrow):
-        tail.append(LineSpan(f" {show.format_age(since, now):>3}", "dim"))
+        tail.append(StyledTextSpan(f" {show.format_age(since, now):>3}", "dim"))
     return tail

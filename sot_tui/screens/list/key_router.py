@@ -15,8 +15,8 @@ from sot_tui.screens.list import terminal_focus
 from sot_tui.screens.terminal import reserved_keys
 
 if TYPE_CHECKING:
-    from sot_tui.screens.list.main_layout import MainLayout
-    from sot_tui.screens.list.terminal_focus import TerminalFocus, TerminalLeaveDestination
+    from sot_tui.screens.list.main_layout import AgentListScreenLayout
+    from sot_tui.screens.list.terminal_focus import TerminalFocusController, TerminalLeaveDestination
 
 
 class _LeaveTerminalKeyPress(NamedTuple):
@@ -35,7 +35,9 @@ class _LeaveTerminalKeyPress(NamedTuple):
 class KeyRouter:
     """Decides where each key goes: to the focused agent terminal, to a dashboard action, to the screen, or nowhere."""
 
-    def __init__(self, screen: BaseScreen[None], focus: TerminalFocus, cockpit: MainLayout) -> None:
+    def __init__(
+        self, screen: BaseScreen[None], focus: TerminalFocusController, cockpit: AgentListScreenLayout
+    ) -> None:
         self._screen, self._window_state, self._focus = screen, screen.window_state, focus
         self._cockpit, self._view = cockpit, cockpit.pane.view
         self._exit: _LeaveTerminalKeyPress | None = None
@@ -57,17 +59,17 @@ class KeyRouter:
             *(screen.workers_awaiting_user for screen in app.screen_stack if isinstance(screen, BaseScreen))
         )
 
-    def record_click(self) -> None:
+    def reset_double_press_after_click(self) -> None:
         """Record a click, so that the keys before and after it do not count as a double press."""
         self._exit = None
 
     def route_key(self, key: KeyPress | str | None) -> bool:
         """Handle a key or pasted text, and return whether it is consumed."""
         window_state, focus, at = self._window_state, self._focus, self._window_state.typed_at
-        reserved_key = None if isinstance(key, str) else window_state.keys.match_key(key)
+        reserved_key = None if isinstance(key, str) else window_state.keys.match_reserved_key(key)
         last, self._exit = self._exit, None
         overdue, self._overdue = self._overdue, self._get_workers_opening_a_screen()
-        if self._overdue - overdue and not (reserved_key or focus.is_typing or key == KeyPress("escape")):
+        if self._overdue - overdue and not (reserved_key or focus.is_typing_into_agent or key == KeyPress("escape")):
             focus.ignore_keys_until_typing_stops()  # these keys timed out waiting for their screen
             window_state.show_error("This is taking a while, so what you typed ahead was ignored")
         if reserved_key and reserved_key == window_state.keys.next_need_key:
@@ -77,18 +79,18 @@ class KeyRouter:
             and last
             and reserved_key == last.key
             and at - last.at <= reserved_keys.DOUBLE_PRESS_SECS
-            and window_state.find_entry(last.agent)
+            and window_state.find_agent_list_entry(last.agent)
         ):
-            focus.go_to_entry(last.agent)
+            focus.close_screens_and_select_entry(last.agent)
             focus.enter_terminal(full_screen=last.full_screen, origin=last.origin)
             self._view.send_input(reserved_key)
         elif reserved_key and focus.agent and self._screen.is_active:
-            if focus.is_typing:
+            if focus.is_typing_into_agent:
                 self._exit = _LeaveTerminalKeyPress(
                     reserved_key, at, focus.agent, self._cockpit.full_screen, focus.origin
                 )
             focus.leave_terminal()
-        elif focus.is_typing:
+        elif focus.is_typing_into_agent:
             if key is not None:
                 self._view.send_input(key)
         elif at < focus.ignores_keys_until:

@@ -16,7 +16,7 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.overview import AgentListSection
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -35,7 +35,7 @@ _ROW_LIMITS = ((5, 3, 3), (4, 2, 2), (4, 2, 1), (2, 2, 1))
 """Maximum rows per entry in each section while groups are separated by blank rows. The most generous comes first."""
 
 
-class WindowSplit(NamedTuple):
+class ListAndPaneLayout(NamedTuple):
     """How the window is divided between the agent list and the terminal pane."""
 
     kind: str
@@ -46,7 +46,7 @@ class WindowSplit(NamedTuple):
     has_typing_room: bool = True
     """Whether the pane is large enough to type in. If not, typing uses the full screen."""
 
-    def with_room_for_prompt_box(self) -> WindowSplit:
+    def with_room_for_prompt_box(self) -> ListAndPaneLayout:
         """Return the layout to use while the user writes a prompt.
 
         In a short window, the agent list shrinks to make room.
@@ -54,7 +54,7 @@ class WindowSplit(NamedTuple):
         is_low = self.kind == "below" and not self.has_typing_room
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
 
-    def terminal_size(self, width: int, height: int) -> tuple[int, int]:
+    def get_focused_terminal_size(self, width: int, height: int) -> tuple[int, int]:
         """Return the (columns, rows) of a focused agent terminal, given the area that it shares with the list."""
         if self.kind == "beside":
             width, height = width - self.list_cells - 2, height - PANEL_ROWS * self.panel
@@ -63,7 +63,7 @@ class WindowSplit(NamedTuple):
         return max(_MIN_TERMINAL_SIZE[0], width), max(_MIN_TERMINAL_SIZE[1], height - 1)  # one row is the pane's header
 
 
-def choose_window_split(width: int, height: int, lines: int, needs: int) -> WindowSplit:
+def choose_window_split(width: int, height: int, lines: int, needs: int) -> ListAndPaneLayout:
     """Decide how to divide the window between the agent list and the terminal pane.
 
     `lines` is the number of list entries, and `needs` the number of agents waiting for the user. In a short window, the
@@ -71,13 +71,13 @@ def choose_window_split(width: int, height: int, lines: int, needs: int) -> Wind
     """
     if width >= BESIDE_FROM:
         cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))
-        return WindowSplit("beside", cells, panel=height >= _PANEL_FROM and cells >= BELOW_FROM)
+        return ListAndPaneLayout("beside", cells, panel=height >= _PANEL_FROM and cells >= BELOW_FROM)
     if width < BELOW_FROM:
-        return WindowSplit("alone", has_typing_room=False)
+        return ListAndPaneLayout("alone", has_typing_room=False)
     if height >= _TALL_ROWS:
-        return WindowSplit("below", height * 2 // 5)
+        return ListAndPaneLayout("below", height * 2 // 5)
     max_rows = max((height - 4) // 2, min(needs + _SCROLLED_ROWS, height - 9))
-    return WindowSplit("below", max(1, min(lines + 3, max_rows)), has_typing_room=False)
+    return ListAndPaneLayout("below", max(1, min(lines + 3, max_rows)), has_typing_room=False)
 
 
 class ListRowKind(Enum):
@@ -92,11 +92,11 @@ class ListRowKind(Enum):
     FOLD = auto()
 
 
-class ListRow(NamedTuple):
+class AgentListRow(NamedTuple):
     """One screen row of the agent list."""
 
     kind: ListRowKind
-    section: ListSection = ListSection.QUIET
+    section: AgentListSection = AgentListSection.QUIET
     key: str = ""
     """The key of the row's entry. For a collapsed group, that of the nearest hidden entry."""
     text: str = ""
@@ -106,45 +106,45 @@ class ListRow(NamedTuple):
     """The index of this row within its entry."""
 
 
-EMPTY = ListRow(ListRowKind.EMPTY)
+EMPTY = AgentListRow(ListRowKind.EMPTY)
 
 
-def _find_tallest_layout_that_fits(sections: Sequence[list[ListRow]], height: int) -> list[ListRow]:
+def _find_tallest_layout_that_fits(sections: Sequence[list[AgentListRow]], height: int) -> list[AgentListRow]:
     """Lay out all entries in `height` rows, giving them as many extra rows and blank separators as fit."""
     for limits in _ROW_LIMITS:
-        if len(slots := _arrange_with_height_limits(sections, limits, spaced=True)) < height:
+        if len(slots := _flatten_sections_with_row_limits(sections, limits, spaced=True)) < height:
             return slots
     needs, working, quiet = sections
     if any(line.rows > 1 for line in working):
         groups = (
-            _arrange_with_height_limits([needs], [2], spaced=False),
-            _arrange_with_height_limits([working, quiet], [2, 1], spaced=False),
+            _flatten_sections_with_row_limits([needs], [2], spaced=False),
+            _flatten_sections_with_row_limits([working, quiet], [2, 1], spaced=False),
         )
         if len(slots := [slot for group in groups if group for slot in (EMPTY, *group)]) <= height:
             return slots
-    if len(slots := _arrange_with_height_limits(sections, (4, 1, 1), spaced=True)) < height:
+    if len(slots := _flatten_sections_with_row_limits(sections, (4, 1, 1), spaced=True)) < height:
         return slots
-    compact = _arrange_with_height_limits(sections, (2, 1, 1), spaced=False)
+    compact = _flatten_sections_with_row_limits(sections, (2, 1, 1), spaced=False)
     limits = (2, 1, 1) if len(compact) <= height else (1, 1, 1)
-    spaced = _arrange_with_height_limits(sections, limits, spaced=True)
-    return spaced if len(spaced) < height else _arrange_with_height_limits(sections, limits, spaced=False)
+    spaced = _flatten_sections_with_row_limits(sections, limits, spaced=True)
+    return spaced if len(spaced) < height else _flatten_sections_with_row_limits(sections, limits, spaced=False)
 
 
-def _arrange_with_height_limits(
-    sections: Sequence[list[ListRow]], limits: Sequence[int], *, spaced: bool
-) -> list[ListRow]:
-    slots: list[ListRow] = []
+def _flatten_sections_with_row_limits(
+    sections: Sequence[list[AgentListRow]], limits: Sequence[int], *, spaced: bool
+) -> list[AgentListRow]:
+    slots: list[AgentListRow] = []
     for section, limit in zip(sections, limits, strict=True):
         for at, line in enumerate(section):
             rows = min(line.rows, limit)
-            if spaced and (at == 0 or (line.section is ListSection.NEEDS and max(rows, slots[-1].rows) > 1)):
+            if spaced and (at == 0 or (line.section is AgentListSection.NEEDS and max(rows, slots[-1].rows) > 1)):
                 slots.append(EMPTY)
             slots.append(line._replace(kind=ListRowKind.FIRST if rows > 1 else line.kind, rows=rows))
             slots += (line._replace(kind=ListRowKind.SECOND, rows=rows, part=part) for part in range(1, rows))
     return slots
 
 
-class RowArranger:
+class AgentListRowArranger:
     """Assigns list entries to screen rows, and remembers the scroll position of each part of the list."""
 
     def __init__(self) -> None:
@@ -152,12 +152,16 @@ class RowArranger:
         self.uncounted = ""
         """The key of the user's own entry, which is not counted as an agent."""
 
-    def arrange(self, lines: Sequence[ListRow], height: int, selected: str | None, *, narrow: bool) -> list[ListRow]:
+    def arrange_rows(
+        self, lines: Sequence[AgentListRow], height: int, selected: str | None, *, narrow: bool
+    ) -> list[AgentListRow]:
         """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
-        needs, working, quiet = ([line for line in lines if line.section is section] for section in ListSection)
+        needs, working, quiet = ([line for line in lines if line.section is section] for section in AgentListSection)
         for part in (working, quiet):
             if count := sum(line.key != self.uncounted for line in part):
-                part.insert(0, ListRow(ListRowKind.HEADING, part[0].section, text=f"{count} {part[0].section.label}"))
+                part.insert(
+                    0, AgentListRow(ListRowKind.HEADING, part[0].section, text=f"{count} {part[0].section.label}")
+                )
         rest = working + quiet
         if len(needs) + len(rest) <= height:
             needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
@@ -169,7 +173,9 @@ class RowArranger:
         pinned = self._choose_visible_rows("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
         return pinned + self._choose_visible_rows("rest", rest, height - len(pinned), selected)
 
-    def _choose_visible_rows(self, part: str, slots: list[ListRow], room: int, selected: str | None) -> list[ListRow]:
+    def _choose_visible_rows(
+        self, part: str, slots: list[AgentListRow], room: int, selected: str | None
+    ) -> list[AgentListRow]:
         if len(slots) <= room or room <= 0:
             return slots[: max(0, room)]
         at = next((at for at, slot in enumerate(slots) if slot.key == selected), 0)
@@ -186,14 +192,17 @@ class RowArranger:
             shown[last:] = [self._build_hidden_entry_count_row(slots[top + last :], "↓")]
         return shown
 
-    def _build_hidden_entry_count_row(self, hidden: list[ListRow], arrow: str) -> ListRow:
+    def _build_hidden_entry_count_row(self, hidden: list[AgentListRow], arrow: str) -> AgentListRow:
         counts = Counter(slot.section for slot in hidden if slot.key and slot.key != self.uncounted)
         parts = []
         for section, count in sorted(counts.items()):
             more = "more " if section is hidden[0].section and hidden[0].key else ""
-            label = f"need{'s' * (count == 1)} you" if section is ListSection.NEEDS else section.label
+            label = f"need{'s' * (count == 1)} you" if section is AgentListSection.NEEDS else section.label
             parts.append(f"{count} {more}{label}")
         nearest = next((slot.key for slot in hidden if slot.key), "")
-        return ListRow(
-            ListRowKind.FOLD, min(counts, default=ListSection.QUIET), nearest, f"{' · '.join(parts) or 'more'} {arrow}"
+        return AgentListRow(
+            ListRowKind.FOLD,
+            min(counts, default=AgentListSection.QUIET),
+            nearest,
+            f"{' · '.join(parts) or 'more'} {arrow}",
         )

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.list.terminal_focus import TerminalFocus
+    from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.window_state import WindowState
 
 
@@ -29,11 +29,11 @@ async def start_agent(
     """Open the "Start an agent" form, preset to the project that the user last chose. Then select the new agent."""
     dialog = StartAgentDialog(*choose_start_folder(screen.window_state, selection, machine), size)
     if row := await screen.push_screen_and_await_result(dialog):
-        selection.select(dialog.window_state.prefix_key_with_machine(rules.terminal_list_key(row)))
+        selection.select_entry(dialog.window_state.prefix_key_with_machine(rules.make_agent_key_for_terminal(row)))
 
 
 async def open_shell(
-    window_state: WindowState, selection: AgentSelection, focus: TerminalFocus, size: tuple[int, int]
+    window_state: WindowState, selection: AgentSelection, focus: TerminalFocusController, size: tuple[int, int]
 ) -> None:
     """Open a shell in the selected agent's folder, and focus it."""
     agent, origin = selection.get_selected_entry_or_raise().agent, TerminalLeaveDestination(line=selection.identity)
@@ -41,7 +41,9 @@ async def open_shell(
     beside = (row.beside or row.id) if row else get_agent_work_folder(window_state.fleet, agent)
     outcome = await window_state.client.run_command(OpenShell(beside, size))
     if outcome.good and await window_state.wait_until_terminal_listed(outcome.row):
-        focus.go_to_entry(window_state.prefix_key_with_machine(rules.terminal_list_key(outcome.row)))
+        focus.close_screens_and_select_entry(
+            window_state.prefix_key_with_machine(rules.make_agent_key_for_terminal(outcome.row))
+        )
         focus.enter_terminal(origin=origin)
     else:
         focus.ignore_keys_until_typing_stops()

@@ -33,10 +33,10 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
     window_state = screen.window_state.machine_state_for_entry(line)
     now = window_state.now()
     limited = list_local_usage_limited_agents(window_state.fleet, now)
-    if line and wording.is_interrupted(window_state.fleet, line, now):
+    if line and wording.was_agent_turn_interrupted(window_state.fleet, line, now):
         window_state.show_success_or_error(
             await window_state.client.run_command(
-                ContinueStoppedAgents(only=window_state.resolve_machine_and_key(identity)[1])
+                ContinueStoppedAgents(only=window_state.split_key_into_machine_state_and_key(identity)[1])
             ),
             f"Told {line.name} to continue",
         )
@@ -44,7 +44,9 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
         ready = [agent for agent, limit in limited if limit.until <= now]
         groups = (("Interrupted", [agent for agent, _ in interrupted]), ("Limit reset", ready))
         names = tuple(
-            (label, window_state.format_names(agent.handle for agent in group)) for label, group in groups if group
+            (label, window_state.format_agent_names(agent.handle for agent in group))
+            for label, group in groups
+            if group
         )
         question = f"Continue {show.pluralize(len(interrupted) + len(ready), 'agent')}?"
         if await screen.push_screen_and_await_result(ConfirmDialog(window_state, question, names, "Continue")):
@@ -62,24 +64,24 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
         )
 
 
-async def change_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:
+async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:
     """Move an agent to another account, alone or with all agents stopped by the same usage limit."""
     accounts = (await screen.window_state.machine_state_for_entry(line).client.run_command(ListFolders(""))).accounts
     if len(accounts) > 1:  # use a second worker, because keys wait for this one and a move is slow
-        screen.start_worker(lambda: _move_to_account(screen, line, identity, accounts))
+        screen.start_worker(lambda: _pick_account_and_move_agents(screen, line, identity, accounts))
     else:
         screen.window_state.show_error(
             f"No other account. Add one: CLAUDE_CONFIG_DIR={catalog.DEFAULT.accounts}/NAME claude"
         )
 
 
-async def _move_to_account(
+async def _pick_account_and_move_agents(
     screen: BaseScreen[None], line: AgentListEntry, identity: str, accounts: tuple[str, ...]
 ) -> None:
     window_state = screen.window_state.machine_state_for_entry(line)
     if not (account := await screen.push_screen_and_await_result(AccountPicker(window_state, line, accounts))):
         return
-    line = window_state.find_entry(identity) or line  # a session may have joined in its terminal meanwhile
+    line = window_state.find_agent_list_entry(identity) or line  # a session may have joined in its terminal meanwhile
     agents = (line.agent, *list_agents_at_same_usage_limit(window_state.fleet, line.agent, window_state.now()))
     rows = [row.id for agent in agents if (row := rules.find_terminal(window_state.fleet, agent))]
     facts = (
@@ -102,5 +104,5 @@ async def _move_to_account(
 
 
 def _is_stopped_by_usage_limit(window_state: WindowState, row: str) -> bool:
-    agent = rules.find_agent(window_state.fleet, rules.terminal_list_key(row))
+    agent = rules.find_agent(window_state.fleet, rules.make_agent_key_for_terminal(row))
     return agent is not None and rules.get_state(window_state.fleet, agent, window_state.now()) is State.LIMITED

@@ -12,23 +12,27 @@ from sot_tui.fleet.values import RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
-from sot_tui.screens.machines.outage import describe_machines_of_unknown_state
+from sot_tui.screens.machines.outage import describe_machines_with_stale_data
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.prompts.bar import PromptBar
+    from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
     from sot_tui.screens.terminal.pane import AgentPane
 
 _KINDS = ("beside", "below", "alone", "whole")
 
 
-class MainLayout:
+class AgentListScreenLayout:
     """Lays out the list, the pane and the prompt bar."""
 
     def __init__(
-        self, screen: BaseScreen[None], selection: AgentSelection, pane: AgentPane, prompt_bar: PromptBar
+        self,
+        screen: BaseScreen[None],
+        selection: AgentSelection,
+        pane: AgentPane,
+        prompt_bar: PromptBoxWithQueueSummary,
     ) -> None:
         self._screen, self._window_state, self._selection = screen, screen.window_state, selection
         self.pane, self.prompt_bar = pane, prompt_bar
@@ -40,7 +44,7 @@ class MainLayout:
 
         Their CSS classes are set up front, because a later change restyles them all.
         """
-        shape = self.window_split
+        shape = self.list_and_pane_layout
         self.pane.set_class(shape.kind == "beside", "beside", update=False)
         side = show.NonPaintingContainer(self.pane, self.prompt_bar, id="side")
         return show.NonPaintingContainer(
@@ -48,24 +52,24 @@ class MainLayout:
         )
 
     @property
-    def window_split(self) -> layout.WindowSplit:
+    def list_and_pane_layout(self) -> layout.ListAndPaneLayout:
         """The current division of the window between list and pane."""
-        glance, line, size = self._window_state.all_agents, self._selection.entry, self._screen.app.size
+        glance, line, size = self._window_state.all_agents, self._selection.selected_entry, self._screen.app.size
         needs = 0 if line and line.state is State.BLOCKED else glance.needs  # a question needs the space more
         shape = (
-            layout.WindowSplit("whole")
+            layout.ListAndPaneLayout("whole")
             if self.full_screen
             else layout.choose_window_split(*size, len(glance.entries), needs)
         )
-        return shape.with_room_for_prompt_box() if self.prompt_bar.draft else shape
+        return shape.with_room_for_prompt_box() if self.prompt_bar.open_draft else shape
 
-    def terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
+    def get_focused_terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
         """Return the (columns, rows) of a focused agent terminal. `filtered` leaves a row for the list filter."""
         width, height = self._screen.app.size
         banners = self._screen.get_cached_child("banners", Vertical).outer_size.height
-        return self.window_split.terminal_size(width, height - 3 - filtered - banners)
+        return self.list_and_pane_layout.get_focused_terminal_size(width, height - 3 - filtered - banners)
 
-    def _refresh_git_on_selection(self, line: AgentListEntry | None) -> None:
+    def _refresh_git_status_of_selected_agent(self, line: AgentListEntry | None) -> None:
         """Have a newly selected agent's git status read again, if its machine's engine tracks git at all."""
         machine = self._window_state.machine_state_for_entry(line)
         folder = status_text.find_agent_folder(machine.fleet, line) if machine.fleet.git else ""
@@ -73,11 +77,11 @@ class MainLayout:
         if folder and previous != self._selected_folder:
             self._screen.start_worker(lambda: machine.client.run_command(RefreshGitStatus(folder)))
 
-    def refresh(self) -> None:
+    def apply_layout_and_show_agent(self) -> None:
         """Apply the layout, and show the selected agent in the pane."""
         window_state, pane, lines = self._window_state, self.pane, self._selection.lines
-        line, shape = self._selection.sync_with_cursor(), self.window_split
-        self._refresh_git_on_selection(line)
+        line, shape = self._selection.remember_entry_under_cursor(), self.list_and_pane_layout
+        self._refresh_git_status_of_selected_agent(line)
         placeholder = Content("")
         if window_state.has_no_agents and window_state.fleet.registry.reading is RegistryReadStatus.NOT_YET:
             line = None
@@ -85,15 +89,15 @@ class MainLayout:
             line, placeholder, shape = (
                 None,
                 wording.format_empty_list_text(
-                    window_state.machine_state_for_entry(None).fleet, describe_machines_of_unknown_state(window_state)
+                    window_state.machine_state_for_entry(None).fleet, describe_machines_with_stale_data(window_state)
                 ),
-                layout.WindowSplit("below", 1),
+                layout.ListAndPaneLayout("below", 1),
             )
             placeholder += f"\n\n{window_state.setup_hint_text}." if window_state.setup_hints else ""
         elif line is None:
             placeholder, shape = (
                 wording.format_no_filter_matches_text(),
-                layout.WindowSplit("below", 1) if shape.kind == "alone" else shape,
+                layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape,
             )
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
         self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)
@@ -102,4 +106,4 @@ class MainLayout:
         lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
         lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
         pane.show_agent(line, placeholder, watched=self._screen.is_current and pane.display)
-        self.prompt_bar.show(None if pane.is_entered else line)
+        self.prompt_bar.show_agent_prompt_queue(None if pane.is_entered else line)

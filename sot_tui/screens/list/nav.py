@@ -15,7 +15,7 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.events import DescendantFocus, Key, TextSelected
 
-from sot_tui.engine.client import CommandOutcome, SetAway, SnoozeWaitingAgent
+from sot_tui.engine.client import CommandOutcome, SetAwayMode, SnoozeWaitingAgent
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue_key
 from sot_tui.fleet.state import get_agent_work_folder
@@ -29,12 +29,12 @@ from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.answering import QuestionAnswerer
 from sot_tui.screens.list.availability import ActionAvailability
 from sot_tui.screens.list.key_router import KeyRouter
-from sot_tui.screens.list.main_layout import MainLayout
+from sot_tui.screens.list.main_layout import AgentListScreenLayout
 from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
-from sot_tui.screens.list.terminal_focus import TerminalFocus
-from sot_tui.screens.prompts.bar import PromptBar
-from sot_tui.screens.prompts.recipients import find_recipient_entry, refresh_recipient
+from sot_tui.screens.list.terminal_focus import TerminalFocusController
+from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
+from sot_tui.screens.prompts.recipients import find_recipient_entry, resolve_current_recipient
 from sot_tui.screens.requests.questions import SUBMIT_KEY
 from sot_tui.screens.terminal import reserved_keys
 from sot_tui.screens.terminal.pane import AgentPane
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-class NavScreen(BaseScreen[None]):
+class AgentListScreen(BaseScreen[None]):
     """The main screen, which shows the agent list. Its actions are described in `actions.TABLE`."""
 
     WHERE = KeyContext.AGENTS
@@ -66,15 +66,20 @@ class NavScreen(BaseScreen[None]):
         self.selection = AgentSelection(
             window_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
         )
-        self.pane, self.prompt_bar = AgentPane(window_state), PromptBar(window_state, self._handle_prompt_box_toggle)
-        self._cockpit = MainLayout(self, self.selection, self.pane, self.prompt_bar)
+        self.pane, self.prompt_bar = (
+            AgentPane(window_state),
+            PromptBoxWithQueueSummary(window_state, self._handle_prompt_box_toggle),
+        )
+        self._cockpit = AgentListScreenLayout(self, self.selection, self.pane, self.prompt_bar)
         self._seen = SeenWorkTracker(self)
-        self.terminal = TerminalFocus(self, self.selection, self._cockpit, self._seen, self._refresh_terminal_pane)
+        self.terminal = TerminalFocusController(
+            self, self.selection, self._cockpit, self._seen, self._refresh_terminal_pane
+        )
         self.router = KeyRouter(self, self.terminal, self._cockpit)
         self.answerer = QuestionAnswerer(self, self.selection, self.pane, self._is_typing_in_terminal_or_prompt)
         self._availability = ActionAvailability(self.selection, self.pane, self._seen, self.answerer)
-        self.select, self.go_to = self.selection.select, self.terminal.go_to_entry
-        self.terminal_size = self._cockpit.terminal_size
+        self.select, self.go_to = self.selection.select_entry, self.terminal.close_screens_and_select_entry
+        self.terminal_size = self._cockpit.get_focused_terminal_size
         window_state.on_answered, window_state.on_open_prompt = (
             self.answerer.select_next_waiting_agent,
             self._open_prompt_draft,
@@ -82,8 +87,8 @@ class NavScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="banners"):
-            yield show.SafeText(id="stance-banner", classes="banner")
-            yield show.SafeText(id="registry-banner", classes="banner")
+            yield show.SanitizedTextWidget(id="stance-banner", classes="banner")
+            yield show.SanitizedTextWidget(id="registry-banner", classes="banner")
             yield StuckLockBanner(self.window_state)
         yield self.selection.filter
         yield self._cockpit.compose()
@@ -94,11 +99,11 @@ class NavScreen(BaseScreen[None]):
 
     @property
     def selected_entry(self) -> AgentListEntry | None:
-        return self.selection.entry
+        return self.selection.selected_entry
 
     @property
     def is_typing_into_agent_terminal(self) -> bool:
-        return self.terminal.is_typing
+        return self.terminal.is_typing_into_agent
 
     @property
     def active_context(self) -> KeyContext:
@@ -113,18 +118,18 @@ class NavScreen(BaseScreen[None]):
         return super().is_current and all(screen.is_modal for screen in self.app.screen_stack[1:])
 
     def list_has_focus(self) -> bool:
-        return not self.terminal.agent and not self.prompt_bar.draft
+        return not self.terminal.agent and not self.prompt_bar.open_draft
 
     def get_text_field_key_context(self) -> KeyContext | None:
-        if self.prompt_bar.draft:
+        if self.prompt_bar.open_draft:
             return KeyContext.PROMPT
         return KeyContext.SEARCH if self.focused is self.pane.search_field else super().get_text_field_key_context()
 
     def _is_typing_in_terminal_or_prompt(self) -> bool:
-        return self.terminal.is_typing or self.prompt_bar.draft is not None
+        return self.terminal.is_typing_into_agent or self.prompt_bar.open_draft is not None
 
     def _get_agent_with_input_focus(self) -> AgentListEntry | None:
-        return None if self.list_has_focus() else self.prompt_bar.recipient_entry or self.selection.entry
+        return None if self.list_has_focus() else self.prompt_bar.recipient_entry or self.selection.selected_entry
 
     # -- drawing -----------------------------------------------------------------------------------------------------
 
@@ -136,9 +141,9 @@ class NavScreen(BaseScreen[None]):
             ("stance", wording.format_read_only_or_away_banner(fleet)),
             ("registry", wording.format_registry_problem_banner(fleet, now)),
         ):
-            self.get_cached_child(f"{name}-banner", show.SafeText).display = bool(text)
+            self.get_cached_child(f"{name}-banner", show.SanitizedTextWidget).display = bool(text)
             self.set_widget_text(f"{name}-banner", text)
-        self.selection.refresh()
+        self.selection.show_entries_matching_filter()
         self._refresh_terminal_pane()
 
     def refresh_from_agent_snapshot(self) -> None:
@@ -147,9 +152,11 @@ class NavScreen(BaseScreen[None]):
     on_mount = on_resize = on_screen_resume = on_screen_suspend = refresh_from_agent_snapshot
 
     def _refresh_terminal_pane(self) -> None:
-        self._cockpit.full_screen |= bool(self.terminal.agent) and not self._cockpit.window_split.has_typing_room
-        self._cockpit.refresh()
-        self.get_cached_child("message", show.SafeText).set_class(self.pane.view.is_typing, "one-line")
+        self._cockpit.full_screen |= (
+            bool(self.terminal.agent) and not self._cockpit.list_and_pane_layout.has_typing_room
+        )
+        self._cockpit.apply_layout_and_show_agent()
+        self.get_cached_child("message", show.SanitizedTextWidget).set_class(self.pane.view.is_typing, "one-line")
         self.terminal.sync_focus_with_terminal_pane()
         if not self.list_has_focus():
             self.selection.remember_entry_as_user_choice()
@@ -165,7 +172,7 @@ class NavScreen(BaseScreen[None]):
     # -- the key line and the help -----------------------------------------------------------------------------------
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        machine = self.selection.machine_state
+        machine = self.selection.selected_agent_machine_state
         is_read_only_there = machine.machine and not machine.outage and machine.fleet.stance is not EngineRole.HOST
         if (
             is_read_only_there
@@ -186,8 +193,8 @@ class NavScreen(BaseScreen[None]):
             return "queue"
         return self._availability.get_key_hint_label(action)
 
-    def get_extra_leading_key_hints(self) -> list[tuple[Content, str]]:
-        return self.answerer.key_hints()
+    def get_key_hints_to_show_first(self) -> list[tuple[Content, str]]:
+        return self.answerer.build_answer_key_hints()
 
     def update_key_hint_line(self) -> None:
         """Update the key hints. While the user types into an agent's terminal, show only the keys that leave it."""
@@ -196,9 +203,13 @@ class NavScreen(BaseScreen[None]):
             return
         keys = " or ".join(map(reserved_keys.format_key, self.window_state.keys.leave_terminal_keys)) or "click here:"
         back = format_key_hint(keys, f"back to the {'grid' if self.terminal.origin.wall else 'list'}")
-        rest = Content.styled(f"every other key goes to the {rules.program_kind(self.pane.view.row)}", "$faint")
+        rest = Content.styled(
+            f"every other key goes to the {rules.classify_terminal_program(self.pane.view.row)}", "$faint"
+        )
         fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
-        self.get_cached_child("keys", KeyHintLine).show((), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits])
+        self.get_cached_child("keys", KeyHintLine).show_hints(
+            (), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits]
+        )
 
     def shows_agent_states(self) -> bool:
         return True
@@ -209,13 +220,13 @@ class NavScreen(BaseScreen[None]):
     # -- events ------------------------------------------------------------------------------------------------------
 
     def on_key(self) -> None:
-        if self.selection.entry_key not in {None, self.window_state.fleet.operator}:
+        if self.selection.selected_entry_key not in {None, self.window_state.fleet.operator}:
             self.selection.stop_auto_selecting_top_entry()
 
     on_mouse_scroll_down = on_key
 
     def on_mouse_down(self) -> None:
-        self.router.record_click()
+        self.router.reset_double_press_after_click()
         self.on_key()
 
     @on(FilterLine.Changed)
@@ -231,7 +242,7 @@ class NavScreen(BaseScreen[None]):
     def _mark_clicked_entry_seen(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
         self.selection.remember_entry_as_user_choice()
-        self._seen.mark_seen(self.window_state.find_entry(event.key))
+        self._seen.mark_seen(self.window_state.find_agent_list_entry(event.key))
 
     @on(LineList.Opened, "#fleet")
     async def _select_and_open_entry(self, event: LineList.Opened) -> None:
@@ -240,21 +251,21 @@ class NavScreen(BaseScreen[None]):
 
     @on(AgentList.Counted)
     def _handle_section_heading_click(self, event: AgentList.Counted) -> None:
-        self.show_items_behind_clicked_count(event.section.label)
+        self.open_view_for_clicked_counter(event.section.label)
 
-    def show_items_behind_clicked_count(self, what: str) -> None:
+    def open_view_for_clicked_counter(self, what: str) -> None:
         """Handle a click on a count: show the inbox, the machines, the drafts or one section of the agent list."""
         self.go_to("")
         if what == "messages":
             machines = self.window_state.machines.values()
-            machine = next((machine for machine in machines if machine.unseen_messages), self.window_state)
+            machine = next((machine for machine in machines if machine.unopened_message_count), self.window_state)
             self._open_inbox(machine, machine.fleet.operator)
         elif what == "machines":
             self.action_machines()
         elif what == "unsent":
             self.action_drafts()
         else:
-            self.selection.filter.toggle(f"is:{what}")
+            self.selection.filter.toggle_filter_text(f"is:{what}")
 
     @on(DescendantFocus)
     def _handle_focus_change(self, event: DescendantFocus) -> None:
@@ -265,7 +276,7 @@ class NavScreen(BaseScreen[None]):
             self.terminal.focus_list()
 
     def _handle_prompt_box_toggle(self) -> None:
-        if not self.prompt_bar.draft and (self.focused is None or self.prompt_bar in self.focused.ancestors):
+        if not self.prompt_bar.open_draft and (self.focused is None or self.prompt_bar in self.focused.ancestors):
             self.set_focus(self.selection.lines)
         self.refresh_on_clock_tick()
         self.update_status_lines()
@@ -309,12 +320,12 @@ class NavScreen(BaseScreen[None]):
     def action_open(self, *, types: bool = True) -> None:
         from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 
-        fleet, line = self.selection.machine_state.fleet, self.selection.get_selected_entry_or_raise()
+        fleet, line = self.selection.selected_agent_machine_state.fleet, self.selection.get_selected_entry_or_raise()
         if rules.is_terminal_on_other_machine(fleet, line.agent):
             self.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.handle))
         elif rules.find_terminal(fleet, line.agent) or not types:
             self.terminal.enter_terminal(types=types)
-        elif session := self.selection.session_in_other_terminal:
+        elif session := self.selection.selected_external_session:
             self._jump_to_tmux_pane(line, session)
         elif not line.agent.label:
             self.action_messages()
@@ -356,9 +367,11 @@ class NavScreen(BaseScreen[None]):
 
         An agent running outside the dashboard has no terminal to show, so its conversation is focused instead.
         """
-        is_outside = self.selection.session_in_other_terminal is not None
+        is_outside = self.selection.selected_external_session is not None
         if not is_outside:
-            self.pane.switch_view(to_conversation=not (self.pane.shows_conversation and self.pane.display))
+            self.pane.show_conversation_or_terminal(
+                to_conversation=not (self.pane.shows_conversation and self.pane.display)
+            )
         if is_outside or not self.pane.display:
             self.terminal.enter_terminal(types=False)
         self._refresh_terminal_pane()
@@ -392,19 +405,19 @@ class NavScreen(BaseScreen[None]):
     async def action_act(self, name: str, key: str = "") -> None:
         """Run an action. One that uses the marks or jumps to another agent ends the marking, so the list may move."""
         if name in {"reply", "wall", "merge", "end", "next_waiting"}:
-            self.selection.lines.hold_order_for_marking(hold=False)
+            self.selection.lines.set_order_frozen_while_marking(hold=False)
         await super().action_act(name, key)
 
     def action_next_waiting(self) -> None:
-        self.go_to(self.selection.advance_to_waiting_agent(shown_only=True))
+        self.go_to(self.selection.step_to_next_waiting_agent(shown_only=True))
 
     def action_filter(self) -> None:
         self.selection.filter.open()
         self.refresh_on_clock_tick()
 
     def action_back(self) -> None:
-        if self.pane.is_scrolled:
-            self.pane.go_to_end()
+        if self.pane.is_scrolled_away_from_end:
+            self.pane.scroll_to_end()
         elif not self.list_has_focus():
             self.terminal.leave_terminal()
         else:
@@ -423,7 +436,7 @@ class NavScreen(BaseScreen[None]):
         self._seen.mark_seen(self.selection.get_selected_entry_or_raise())
 
     def action_undo(self) -> None:
-        identity = self._seen.undo()
+        identity = self._seen.undo_last_mark_seen()
         self.selection.lines.allow_immediate_reordering()
         self.go_to(identity)
         self.window_state.show_success(f"Marked {self.selection.get_selected_entry_or_raise().name} as not seen")
@@ -455,7 +468,7 @@ class NavScreen(BaseScreen[None]):
             self.selection.stop_auto_selecting_top_entry()
             self.prompt_bar.run_box_action("back")
             self.terminal.focus_list()
-            refresh = partial(refresh_recipient, self.window_state)
+            refresh = partial(resolve_current_recipient, self.window_state)
             await self.prompt_bar.open(self.window_state.drafts.get_or_create_prompt_draft(recipients, refresh))
         elif takes_words and not self.selection.marked_entries:
             self.answerer.open_free_text_answer()
@@ -465,23 +478,25 @@ class NavScreen(BaseScreen[None]):
     @work(group=OPENING, exit_on_error=False)
     async def _open_prompt_draft(self, draft: Draft) -> None:
         line = find_recipient_entry(self.window_state, draft.recipients[0])
-        self.go_to(line.key if line else "")
+        self.go_to(line.key_with_machine_prefix if line else "")
         await self.prompt_bar.open(draft)
 
     @work(group="aside", exit_on_error=False)
     async def action_snooze(self) -> None:
         line = self.selection.get_selected_entry_or_raise()
-        snooze = not is_snoozed(self.selection.machine_state.fleet, line.agent)
+        snooze = not is_snoozed(self.selection.selected_agent_machine_state.fleet, line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
         self.window_state.show_success_or_error(
-            await self.selection.machine_state.client.run_command(SnoozeWaitingAgent(line.agent.handle, snooze)),
+            await self.selection.selected_agent_machine_state.client.run_command(
+                SnoozeWaitingAgent(line.agent.handle, snooze)
+            ),
             success,
         )
 
     @work(group="away", exit_on_error=False)
     async def action_away(self) -> None:
         """Turn away mode on or off. It is set on every machine, because each one sends its own notifications."""
-        command, (local, *others) = SetAway(not self.window_state.fleet.away), self.window_state.machines.values()
+        command, (local, *others) = SetAwayMode(not self.window_state.fleet.away), self.window_state.machines.values()
         self.window_state.show_command_result(await local.client.run_command(command))
         outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))
         if failed := [
@@ -514,7 +529,9 @@ class NavScreen(BaseScreen[None]):
     async def action_shell(self) -> None:
         from sot_tui.screens.list import lifecycle
 
-        await lifecycle.open_shell(self.selection.machine_state, self.selection, self.terminal, self.terminal_size())
+        await lifecycle.open_shell(
+            self.selection.selected_agent_machine_state, self.selection, self.terminal, self.terminal_size()
+        )
 
     @work(group="leave", exit_on_error=False)
     async def action_end(self) -> None:
@@ -533,20 +550,22 @@ class NavScreen(BaseScreen[None]):
     def action_continue_agents(self) -> None:
         from sot_tui.screens.list import limits
 
-        line, identity = self.selection.entry, self.selection.identity
+        line, identity = self.selection.selected_entry, self.selection.identity
         self.start_worker(lambda: limits.continue_stopped_agents(self, line, identity))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_account(self) -> None:
         from sot_tui.screens.list import limits
 
-        await limits.change_account(self, self.selection.get_selected_entry_or_raise(), self.selection.identity)
+        await limits.change_agent_account(self, self.selection.get_selected_entry_or_raise(), self.selection.identity)
 
     # -- actions: other screens --------------------------------------------------------------------------------------
 
     def action_messages(self) -> None:
         self._seen.mark_seen(self.selection.get_selected_entry_or_raise(), explicit=False)
-        self._open_inbox(self.selection.machine_state, self.selection.get_selected_entry_or_raise().agent.handle)
+        self._open_inbox(
+            self.selection.selected_agent_machine_state, self.selection.get_selected_entry_or_raise().agent.handle
+        )
 
     def _open_inbox(self, machine: WindowState, handle: str) -> None:
         from sot_tui.screens.messages.mail import InboxScreen
@@ -554,18 +573,20 @@ class NavScreen(BaseScreen[None]):
         self.app.push_screen(InboxScreen(machine, handle))
 
     def action_compose(self) -> AwaitMount:
-        return self.selection.machine_state.open.open_new_message()
+        return self.selection.selected_agent_machine_state.open.open_new_message()
 
     def action_broadcast(self) -> AwaitMount:
-        return self.selection.machine_state.open.open_new_message(to_all=True)
+        return self.selection.selected_agent_machine_state.open.open_new_message(to_all=True)
 
     def action_changes(self) -> None:
         from sot_tui.screens.changes.screen import ChangesScreen
 
         line = self.selection.get_selected_entry_or_raise()
         self._seen.mark_seen(line, explicit=False)
-        folder = get_agent_work_folder(self.selection.machine_state.fleet, line.agent)
-        self.app.push_screen(ChangesScreen(self.selection.machine_state, self.selection.identity, line.name, folder))
+        folder = get_agent_work_folder(self.selection.selected_agent_machine_state.fleet, line.agent)
+        self.app.push_screen(
+            ChangesScreen(self.selection.selected_agent_machine_state, self.selection.identity, line.name, folder)
+        )
 
     def action_merge(self) -> None:
         from sot_tui.screens.merging.opening import open_merge_dialog
@@ -573,9 +594,11 @@ class NavScreen(BaseScreen[None]):
         open_merge_dialog(self.app, self.window_state, self.selection.marked_or_selected_entries)
 
     def action_feedback(self) -> None:
-        from sot_tui.screens.pulls.feedback_dialog import FeedbackDialog
+        from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog
 
-        self.app.push_screen(FeedbackDialog(self.selection.machine_state, self.selection.identity))
+        self.app.push_screen(
+            PullRequestFeedbackDialog(self.selection.selected_agent_machine_state, self.selection.identity)
+        )
 
     def action_merge_queue(self) -> None:
         from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
@@ -585,7 +608,7 @@ class NavScreen(BaseScreen[None]):
     def action_details(self) -> None:
         from sot_tui.screens.dialogs.details import AgentDetailsDialog
 
-        self.app.push_screen(AgentDetailsDialog(self.selection.machine_state, self.selection.identity))
+        self.app.push_screen(AgentDetailsDialog(self.selection.selected_agent_machine_state, self.selection.identity))
 
     def action_rename(self) -> None:
         from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
@@ -597,21 +620,21 @@ class NavScreen(BaseScreen[None]):
         )
 
     def action_queue(self) -> None:
-        from sot_tui.screens.prompts.queue_dialog import QueueDialog
+        from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 
         line = self.selection.get_selected_entry_or_raise()
-        machine = self.selection.machine_state
-        self.app.push_screen(QueueDialog(machine, get_prompt_queue_key(machine.fleet, line.agent), line.name))
+        machine = self.selection.selected_agent_machine_state
+        self.app.push_screen(PromptQueueDialog(machine, get_prompt_queue_key(machine.fleet, line.agent), line.name))
 
     def action_locks(self) -> None:
         from sot_tui.screens.locks import LocksScreen
 
-        self.app.push_screen(LocksScreen(self.selection.machine_state))
+        self.app.push_screen(LocksScreen(self.selection.selected_agent_machine_state))
 
     def action_events(self) -> None:
         from sot_tui.screens.events import EventsScreen
 
-        self.app.push_screen(EventsScreen(self.selection.machine_state))
+        self.app.push_screen(EventsScreen(self.selection.selected_agent_machine_state))
 
     def action_history(self) -> None:
         self._open_history(finished=False)
@@ -620,7 +643,9 @@ class NavScreen(BaseScreen[None]):
         self._open_history(finished=True)
 
     def _open_history(self, *, finished: bool) -> None:
-        self.selection.machine_state.open.open_history(self.terminal_size(), self.go_to, finished=finished)
+        self.selection.selected_agent_machine_state.open.open_history(
+            self.terminal_size(), self.go_to, finished=finished
+        )
 
     def action_set_up_terminals(self) -> None:
         self._open_hook_or_push_setup(hooks=True)
@@ -636,5 +661,5 @@ class NavScreen(BaseScreen[None]):
             self.window_state.show_error("Nothing can be set up from this window")
         else:
             await (set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup)(
-                self.app, self.selection.machine_state
+                self.app, self.selection.selected_agent_machine_state
             )

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-class ListedAgent(NamedTuple):
+class NextAgentCandidate(NamedTuple):
     """One entry of the agent list, reduced to the fields that `choose_next_agent` needs."""
 
     key: str
@@ -24,10 +24,12 @@ class NextAgentChoice(NamedTuple):
 
     key: str = ""
     """Empty if no agent needs the user."""
-    skipped: frozenset[ListedAgent] = frozenset()
+    skipped: frozenset[NextAgentCandidate] = frozenset()
 
 
-def choose_next_agent(agents: Sequence[ListedAgent], selected: str, skipped: frozenset[ListedAgent]) -> NextAgentChoice:
+def choose_next_agent(
+    agents: Sequence[NextAgentCandidate], selected: str, skipped: frozenset[NextAgentCandidate]
+) -> NextAgentChoice:
     """Choose which of the agents that need the user to select next.
 
     Agents with an open question come first. Moving on from a question adds it to `skipped`, and it is not offered again

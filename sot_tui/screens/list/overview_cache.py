@@ -1,6 +1,6 @@
 """Keeps one machine's sorted agent list up to date, rebuilding only the entries whose inputs have changed.
 
-The result always equals `overview.build_overview`. An entry is built from the agent and its own inputs
+The result always equals `overview.build_agent_list_snapshot`. An entry is built from the agent and its own inputs
 (`_get_own_inputs`), from inputs that all agents share (`_get_shared_inputs`), and from the time.
 """
 
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet import labels, overview, state as rules
-from sot_tui.fleet.overview import Overview
+from sot_tui.fleet.overview import AgentListSnapshot
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Fleet, State
 
@@ -77,10 +77,10 @@ class OverviewCache:
         self._shared_inputs: tuple[object, ...] = ()
         self._entries: dict[str, _CachedEntry] = {}
         self._agents_per_project: Counter[str] = Counter()
-        self._overview = Overview({}, 0)
+        self._overview = AgentListSnapshot({}, 0)
         self._valid_seconds = range(0)
 
-    def get(self, fleet: Fleet, marks: UserMarks, now: float) -> Overview:
+    def get_or_build_overview(self, fleet: Fleet, marks: UserMarks, now: float) -> AgentListSnapshot:
         second = int(now)
         if fleet is self._fleet and marks is self._marks and second in self._valid_seconds:
             return self._overview
@@ -118,7 +118,7 @@ class OverviewCache:
                 or (cached.agent is not agent and cached.agent != agent)
                 or (not only_registry_changed and cached.own_inputs != _get_own_inputs(fleet, agent))
             ):
-                project = labels.project_name(fleet, agent)
+                project = labels.get_name_before_disambiguation(fleet, agent)
                 cached = _CachedEntry(agent, _get_own_inputs(fleet, agent), project, old.name if old else "")
                 may_rename |= old is None or old.project != project or self._agents_per_project[project] > 1
             self._entries[agent.handle] = cached

@@ -28,10 +28,14 @@ def get_recipients_for_prompt(
             sorted(recipient_for_agent(window_state.machine_state_for_entry(line).fleet, line) for line in marked)
         )
         return () if all(map(is_mail_recipient, recipients)) else recipients
-    line = selection.entry
-    if line is None or accepts_free_text or _find_question_answerable_by_mail(selection.machine_state, line):
+    line = selection.selected_entry
+    if (
+        line is None
+        or accepts_free_text
+        or _find_question_answerable_by_mail(selection.selected_agent_machine_state, line)
+    ):
         return ()
-    fleet = selection.machine_state.fleet
+    fleet = selection.selected_agent_machine_state.fleet
     return (recipient_for_agent(fleet, line),) if accepts_prompts(fleet, line.agent) else ()
 
 
@@ -42,11 +46,11 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
     """
     from sot_tui.screens.messages import compose  # noqa: PLC0415  (not in the first frame)
 
-    if handles := tuple(sorted(line.key for line in selection.marked_entries)):
+    if handles := tuple(sorted(line.key_with_machine_prefix for line in selection.marked_entries)):
         return compose.compose_to_many_recipients(window_state, handles, "They take no prompts, so this is a message")
-    line, window_state = selection.get_selected_entry_or_raise(), selection.machine_state
+    line, window_state = selection.get_selected_entry_or_raise(), selection.selected_agent_machine_state
     if question := _find_question_answerable_by_mail(window_state, line):
-        return compose.make_compose_dialog_for_answer(window_state, line.agent.handle, question)
+        return compose.make_dialog_quoting_agent_question(window_state, line.agent.handle, question)
     return compose.make_compose_dialog_for_address(
         window_state, line.agent.handle, "It cannot be prompted, so this is a message"
     )

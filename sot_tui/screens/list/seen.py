@@ -30,10 +30,10 @@ class SeenWorkTracker:
     @property
     def can_undo(self) -> bool:
         """Whether the last "seen" mark can be undone, which requires its agent to still be in the list."""
-        return bool(self._history and self._window_state.find_entry(self._history[-1]))
+        return bool(self._history and self._window_state.find_agent_list_entry(self._history[-1]))
 
     @property
-    def is_last_status_about_marking_seen(self) -> bool:
+    def is_showing_marked_seen_message(self) -> bool:
         """Whether the latest status message is still the one that said an agent was marked as seen."""
         return self._window_state.last_outcome is self._last_message
 
@@ -51,9 +51,9 @@ class SeenWorkTracker:
             and self.has_unseen_work(line)
             and (explicit or (fleet.stance is EngineRole.HOST and rules.is_local(fleet, line.agent)))
         ):
-            self._screen.start_worker(lambda: self._apply_seen_mark(line, explicit=explicit))
+            self._screen.start_worker(lambda: self._mark_agent_work_seen(line, explicit=explicit))
 
-    async def _apply_seen_mark(self, line: AgentListEntry, *, explicit: bool) -> None:
+    async def _mark_agent_work_seen(self, line: AgentListEntry, *, explicit: bool) -> None:
         window_state, identity = self._window_state.machine_state_for_entry(line), line.identity
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
@@ -72,7 +72,7 @@ class SeenWorkTracker:
         self._last_message = window_state.last_outcome
         self._screen.update_key_hint_line()
 
-    def undo(self) -> str:
+    def undo_last_mark_seen(self) -> str:
         """Undo the last "seen" mark, and return the id of the agent that it was on.
 
         The list shows the work as unseen again, but the agent's state in the registry is not set back to `done`.

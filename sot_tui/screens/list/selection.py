@@ -14,7 +14,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import layout
 from sot_tui.screens.list.agent_list import AgentList
-from sot_tui.screens.list.next_agent import ListedAgent, NextAgentChoice, choose_next_agent
+from sot_tui.screens.list.next_agent import NextAgentCandidate, NextAgentChoice, choose_next_agent
 from sot_tui.screens.widgets.filter import FilterLine
 
 if TYPE_CHECKING:
@@ -53,46 +53,50 @@ class AgentSelection:
         """The entry that was selected for being on top. The list reports that move later, just like the user's."""
 
     @property
-    def entry_key(self) -> str | None:
+    def selected_entry_key(self) -> str | None:
         """The key of the entry under the list's cursor."""
-        return self.lines.selected
+        return self.lines.selected_key
 
     @property
-    def entry(self) -> AgentListEntry | None:
-        return self._window_state.find_entry(self.entry_key) or self._window_state.find_entry(self.identity)
+    def selected_entry(self) -> AgentListEntry | None:
+        return self._window_state.find_agent_list_entry(
+            self.selected_entry_key
+        ) or self._window_state.find_agent_list_entry(self.identity)
 
     @property
-    def machine_state(self) -> WindowState:
+    def selected_agent_machine_state(self) -> WindowState:
         """The window state of the selected agent's machine, or of the dashboard's own if nothing is selected."""
         has_choice = len(self._window_state.machines) > 1  # the key line asks hundreds of times for each update
-        return self._window_state.machine_state_for_entry(self.entry if has_choice else None)
+        return self._window_state.machine_state_for_entry(self.selected_entry if has_choice else None)
 
     def get_selected_entry_or_raise(self) -> AgentListEntry:
         """Return the selected entry. Raises LookupError if nothing is selected."""
-        if self.entry is None:
+        if self.selected_entry is None:
             raise LookupError("nothing is selected")
-        return self.entry
+        return self.selected_entry
 
     @property
-    def session_in_other_terminal(self) -> Session | None:
+    def selected_external_session(self) -> Session | None:
         """The selected agent's session, if it runs in a terminal outside the dashboard."""
-        fleet, line = self.machine_state.fleet, self.entry
+        fleet, line = self.selected_agent_machine_state.fleet, self.selected_entry
         return rules.find_session(fleet, line.agent) if line and not rules.find_terminal(fleet, line.agent) else None
 
     def can_type_into_terminal(self) -> bool:
         """Return whether the selected agent has a terminal that this window may type into."""
-        row = self.entry and rules.find_terminal(self.machine_state.fleet, self.entry.agent)
+        row = self.selected_entry and rules.find_terminal(
+            self.selected_agent_machine_state.fleet, self.selected_entry.agent
+        )
         return (
             row is not None
-            and not self.machine_state.outage
+            and not self.selected_agent_machine_state.outage
             and not rules.describe_how_program_ended(row)
-            and self.machine_state.fleet.stance is EngineRole.HOST
+            and self.selected_agent_machine_state.fleet.stance is EngineRole.HOST
         )
 
     @property
     def marked_entries(self) -> list[AgentListEntry]:
         """The entries that the user has marked with `+`."""
-        return [line for line in map(self._window_state.find_entry, self._window_state.marked) if line]
+        return [line for line in map(self._window_state.find_agent_list_entry, self._window_state.marked) if line]
 
     @property
     def marked_or_selected_entries(self) -> list[AgentListEntry]:
@@ -101,7 +105,7 @@ class AgentSelection:
 
     def toggle_mark(self) -> None:
         self._window_state.marked ^= {self.identity}
-        self.lines.hold_order_for_marking(hold=True)
+        self.lines.set_order_frozen_while_marking(hold=True)
         self.lines.repaint()
         count = len(self._window_state.marked)
         self._window_state.show_success(
@@ -116,12 +120,12 @@ class AgentSelection:
             self.filter.clear()
         else:
             self._window_state.marked.clear()
-            self.refresh()
+            self.show_entries_matching_filter()
             self.lines.repaint()
 
-    def sync_with_cursor(self) -> AgentListEntry | None:
+    def remember_entry_under_cursor(self) -> AgentListEntry | None:
         """Remember the entry under the cursor as the selected agent, and return it. None if there is no such entry."""
-        line = self._window_state.find_entry(self.entry_key)
+        line = self._window_state.find_agent_list_entry(self.selected_entry_key)
         self.identity = line.identity if line else ""
         return line
 
@@ -129,22 +133,22 @@ class AgentSelection:
         """Stop automatically selecting the top entry of the list, as the dashboard does just after it starts."""
         self._follows_top_until, self._followed_key = 0.0, None
 
-    def refresh(self) -> None:
+    def show_entries_matching_filter(self) -> None:
         """Fill the list with the entries that match the filter."""
         fleet, everyone, in_use = self._window_state.fleet, self._window_state.all_agents.entries, self._in_use()
-        previous = in_use or self.entry
+        previous = in_use or self.selected_entry
         shown = self._apply_filter(everyone)
-        if in_use is not None and in_use.key not in shown:
-            shown = {**shown, in_use.key: in_use}
-        self.lines.set_entries(shown, previous.key if previous else "")
+        if in_use is not None and in_use.key_with_machine_prefix not in shown:
+            shown = {**shown, in_use.key_with_machine_prefix: in_use}
+        self.lines.set_entries(shown, previous.key_with_machine_prefix if previous else "")
         if self._followed_key == fleet.operator:
             self._follows_top_until = float("inf")  # the user's own entry looks like an agent until they have joined
         if shown and monotonic() < self._follows_top_until:
             self._followed_key = next(iter(shown))
-            self.lines.select(self._followed_key)
+            self.lines.select_key(self._followed_key)
             if self._followed_key != fleet.operator:
                 self._follows_top_until = min(self._follows_top_until, monotonic() + _FOLLOW_TOP_SECS)
-        if previous is None or previous.key != self.entry_key:
+        if previous is None or previous.key_with_machine_prefix != self.selected_entry_key:
             self.by_user = False
         if self.filter.display:
             self._show_match_count(shown.values(), len(everyone))
@@ -156,7 +160,8 @@ class AgentSelection:
         for name, machine in self._window_state.machines.items():
             own = (line for line in lines.values() if line.machine == name)
             matching.update(
-                line.key for line in filters.filter_agent_list(machine.fleet, own, self.filter.text, machine.now())
+                line.key_with_machine_prefix
+                for line in filters.filter_agent_list(machine.fleet, own, self.filter.text, machine.now())
             )
         return {key: line for key, line in lines.items() if key in matching}
 
@@ -166,72 +171,72 @@ class AgentSelection:
         error = filters.describe_unknown_filter_field(self.filter.text)
         if self.lines.screen.size.width >= layout.BELOW_FROM:
             text = error or f"{text} · {key_label_for('back')} shows all"
-        self.filter.show_count(
+        self.filter.show_match_count(
             show.make_sanitized_content(text, "$error" if error else "$state-blocked" if hidden else "$second")
         )
 
     def handle_list_cursor_move(self) -> None:
         """Update the selection after the list's cursor has moved."""
-        line = self._window_state.find_entry(self.entry_key)
+        line = self._window_state.find_agent_list_entry(self.selected_entry_key)
         if line is not None and line.identity != self.identity:
-            if self.entry_key != self._followed_key:
+            if self.selected_entry_key != self._followed_key:
                 self.by_user, self.last_chosen = True, line
                 self.stop_auto_selecting_top_entry()
             if self.lines.has_postponed_reordering:
-                self.refresh()
+                self.show_entries_matching_filter()
             self._on_move()
 
-    def select(self, key: str) -> None:
+    def select_entry(self, key: str) -> None:
         """Select the agent with this list key or stable id. If the list filter hides it, clear the filter."""
-        if line := self._window_state.find_entry(key):
+        if line := self._window_state.find_agent_list_entry(key):
             self.stop_auto_selecting_top_entry()
-            self.refresh()
-            if line.key not in self.lines.keys:
+            self.show_entries_matching_filter()
+            if line.key_with_machine_prefix not in self.lines.line_keys:
                 self.filter.clear()
-                self.refresh()
-            self.lines.select(line.key)
+                self.show_entries_matching_filter()
+            self.lines.select_key(line.key_with_machine_prefix)
             self.handle_list_cursor_move()
             self.remember_entry_as_user_choice()
 
     def select_entry_named_by_filter(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""
         lines = self._window_state.all_agents.entries
-        if named := [key for key in self.lines.keys if key in lines and lines[key].name == self.filter.text]:
-            self.select(named[0])
+        if named := [key for key in self.lines.line_keys if key in lines and lines[key].name == self.filter.text]:
+            self.select_entry(named[0])
 
     def remember_entry_as_user_choice(self) -> None:
         """Remember the selected entry in `last_chosen`, because the user has picked it or is working with it."""
-        self.last_chosen = self.entry or self.last_chosen
+        self.last_chosen = self.selected_entry or self.last_chosen
 
     def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the key of the next agent that needs the user, questions first. Empty if there is none."""
         return self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this).key
 
-    def advance_to_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
+    def step_to_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the list key of the next agent that needs the user, and record the selected agent as skipped."""
         self._last_step = self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this)
         return self._last_step.key
 
-    def select_next_after_answer(self) -> None:
+    def select_next_agent_after_answer(self) -> None:
         """After an answer, select the next agent that needs the user. Questions come first, even skipped ones."""
         chosen, self._last_step = self.last_chosen, NextAgentChoice()
-        self.select(self.find_next_waiting_agent(shown_only=True))
+        self.select_entry(self.find_next_waiting_agent(shown_only=True))
         self.by_user, self.last_chosen = False, chosen
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
         lines = self._window_state.all_agents.entries
         waiting = takewhile(attrgetter("why"), lines.values())  # they are sorted to the top
-        candidates = {self.entry_key, *(line.key for line in waiting)}
+        candidates = {self.selected_entry_key, *(line.key_with_machine_prefix for line in waiting)}
         agents = [
-            ListedAgent(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)
-            for key in filter(candidates.__contains__, self.lines.keys if shown_only else lines)
+            NextAgentCandidate(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)
+            for key in filter(candidates.__contains__, self.lines.line_keys if shown_only else lines)
             if (line := lines.get(key))
         ]
-        selected = (after_this and self.entry_key) or ""
+        selected = (after_this and self.selected_entry_key) or ""
         # From anywhere but the end of the last step, the questions that were skipped come first again.
         skipped = self._last_step.skipped if selected == self._last_step.key else frozenset()
         return choose_next_agent(agents, selected, skipped)
 
     def _has_open_question(self, line: AgentListEntry) -> bool:
         machine = self._window_state.machine_state_for_entry(line)
-        return line.why is AttentionReason.BLOCKED and machine.answered_at(line.agent.handle) is None
+        return line.why is AttentionReason.BLOCKED and machine.get_time_user_answered_agent(line.agent.handle) is None

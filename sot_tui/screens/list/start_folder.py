@@ -30,11 +30,13 @@ def choose_start_folder(
     """
     entry = selection.last_chosen
     if entry is None or entry.machine not in window_state.machines:
-        entry = selection.entry if _may_replace_working_folder(window_state, selection.entry) else None
+        entry = (
+            selection.selected_entry if _should_propose_agent_folder(window_state, selection.selected_entry) else None
+        )
     machine = machine or window_state.machine_state_for_entry(entry)
     if entry is None or window_state.machine_state_for_entry(entry) is not machine:
         return machine, ""
-    listed = window_state.find_entry(entry.identity)
+    listed = window_state.find_agent_list_entry(entry.identity)
     agent = (listed or entry).agent
     if entry.state is State.YOU or not rules.is_local(machine.fleet, agent):
         return machine, ""
@@ -42,7 +44,7 @@ def choose_start_folder(
     return machine, agent.root if listed else split_worktree_path(agent.root)[1] or agent.root
 
 
-def _may_replace_working_folder(window_state: WindowState, entry: AgentListEntry | None) -> bool:
+def _should_propose_agent_folder(window_state: WindowState, entry: AgentListEntry | None) -> bool:
     """Return whether the start form may propose this agent's folder rather than the dashboard's working directory.
 
     This is true if the agent's folder is inside the working directory, or if the dashboard is showing a single remote

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.list.main_layout import MainLayout
+    from sot_tui.screens.list.main_layout import AgentListScreenLayout
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
 
@@ -35,7 +35,7 @@ class TerminalLeaveDestination(NamedTuple):
     wall: tuple[str, ...] = ()
 
 
-class TerminalFocus:
+class TerminalFocusController:
     """Moves keyboard focus between the agent list and an agent's terminal, and tracks which terminal has it.
 
     The `redraw` callback repaints the pane that shows the terminal.
@@ -45,7 +45,7 @@ class TerminalFocus:
         self,
         screen: BaseScreen[None],
         selection: AgentSelection,
-        cockpit: MainLayout,
+        cockpit: AgentListScreenLayout,
         seen: SeenWorkTracker,
         redraw: Callable[[], None],
     ) -> None:
@@ -58,7 +58,7 @@ class TerminalFocus:
         self._was_done = False
 
     @property
-    def is_typing(self) -> bool:
+    def is_typing_into_agent(self) -> bool:
         """Whether keys go to an agent."""
         return self._pane.view.is_typing and self._screen.is_active
 
@@ -77,9 +77,9 @@ class TerminalFocus:
         cockpit, pane, view = self._cockpit, self._pane, self._pane.view
         cockpit.prompt_bar.run_box_action("back")
         self._selection.stop_auto_selecting_top_entry()
-        cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.window_split.has_typing_room
+        cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.list_and_pane_layout.has_typing_room
         self.agent, self._was_done = self._selection.identity, True
-        self._seen.mark_seen(self._selection.entry, explicit=False)
+        self._seen.mark_seen(self._selection.selected_entry, explicit=False)
         view.retry_connection()
         pane.close_search()
         pane.is_entered = True
@@ -87,7 +87,7 @@ class TerminalFocus:
         view.is_typing = types and self._selection.can_type_into_terminal()
         self._redraw()
         if self.agent:
-            self._screen.set_focus(pane.visible_view)
+            self._screen.set_focus(pane.visible_terminal_or_conversation)
         self._screen.update_status_lines()
         self.origin = origin or self.origin
 
@@ -113,23 +113,23 @@ class TerminalFocus:
         """Move focus out of the terminal, back to the list entry or the grid of terminals that the user came from."""
         origin = self.origin
         self.focus_list()
-        self._selection.select(origin.line)
+        self._selection.select_entry(origin.line)
         if origin.wall:
             self.open_terminal_grid(origin.wall)
 
-    def go_to_entry(self, key: str) -> None:
+    def close_screens_and_select_entry(self, key: str) -> None:
         """Close every screen above the list, and select an entry. Drafts and forms are kept."""
         for screen in self._screen.app.screen_stack[:0:-1]:
             (screen.action_back if isinstance(screen, Dialog) else screen.dismiss)()
         self._cockpit.prompt_bar.run_box_action("back")
         self.focus_list()
         self._screen.set_focus(self._selection.lines)
-        self._selection.select(key)
+        self._selection.select_entry(key)
 
     def go_to_next_waiting_agent(self) -> None:
         """Go to the next agent that needs the user, from any screen. If there is none, stay."""
-        if key := self._selection.advance_to_waiting_agent(shown_only=False, after_this=self._screen.is_active):
-            self.go_to_entry(key)
+        if key := self._selection.step_to_next_waiting_agent(shown_only=False, after_this=self._screen.is_active):
+            self.close_screens_and_select_entry(key)
         else:
             self._window_state.show_success(format_no_waiting_agents_text(self._window_state))
 
@@ -138,8 +138,8 @@ class TerminalFocus:
         from sot_tui.screens.terminal.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
 
         def enter_picked_terminal(picked: tuple[str, list[str]] | None) -> None:
-            if picked and self._window_state.find_entry(picked[0]):
-                self._selection.select(picked[0])
+            if picked and self._window_state.find_agent_list_entry(picked[0]):
+                self._selection.select_entry(picked[0])
                 self.enter_terminal(origin=TerminalLeaveDestination(wall=tuple(picked[1])))
 
         self.focus_list()
@@ -159,7 +159,7 @@ class TerminalFocus:
             if view.is_typing and not (has_moved and selection.by_user):
                 self.ignore_keys_until_typing_stops()
                 is_silent = not has_moved and selection.can_type_into_terminal()
-                outage = selection.machine_state.outage
+                outage = selection.selected_agent_machine_state.outage
                 self._window_state.show_success(
                     outage.format_headline_and_reason(self._window_state.local_machine_time())
                     if outage
@@ -169,12 +169,14 @@ class TerminalFocus:
                 )
             self.leave_terminal()
             return
-        if screen.focused in {None, view, pane.conversation} - {pane.visible_view}:
-            screen.set_focus(pane.visible_view)
+        if screen.focused in {None, view, pane.conversation} - {pane.visible_terminal_or_conversation}:
+            screen.set_focus(pane.visible_terminal_or_conversation)
         if view.is_typing:
             owner = f"{self._window_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
-            view.request_resize_to_window(self._cockpit.terminal_size(filtered=selection.filter.display), owner)
+            view.queue_resize_to_dashboard_size(
+                self._cockpit.get_focused_terminal_size(filtered=selection.filter.display), owner
+            )
         is_done = selection.get_selected_entry_or_raise().state is State.DONE
         if is_done and not self._was_done and screen.is_active and screen.app.app_focus:
-            self._seen.mark_seen(selection.entry, explicit=False)  # the user watched the turn end
+            self._seen.mark_seen(selection.selected_entry, explicit=False)  # the user watched the turn end
         self._was_done = is_done

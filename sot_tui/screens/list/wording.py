@@ -28,7 +28,7 @@ from sot_tui.fleet.state import (
     get_agent_work_folder,
 )
 from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
@@ -82,7 +82,7 @@ def describe_how_agent_exited(row: RowSnapshot) -> str:
     return f"Crashed{code}" if row.crashed else f"Ended{code}" if row.ended else "Not running"
 
 
-def is_interrupted(fleet: Fleet, line: AgentListEntry, now: float) -> bool:
+def was_agent_turn_interrupted(fleet: Fleet, line: AgentListEntry, now: float) -> bool:
     """Return whether an agent's last turn was interrupted. The agent may have been restarted since."""
     return any(agent.handle == line.agent.handle for agent, _ in list_local_interrupted_agents(fleet, now))
 
@@ -94,12 +94,12 @@ def _capitalize_first(text: str) -> str:
 def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: bool = False) -> str:
     """Return the summary shown after an agent's name in the list."""
     agent, state = line.agent, line.state
-    derived = display_status(fleet, agent, now)
+    derived = build_display_status(fleet, agent, now)
     text = derived.summary
     if line.why is AttentionReason.UNDELIVERED:
         text = "A prompt was not delivered"
     elif line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE} and (
-        news := rules.describe_pull_request_news(fleet, agent, state)
+        news := rules.describe_pull_request_updates(fleet, agent, state)
     ):
         text = news if line.why is AttentionReason.FEEDBACK or state is State.ENDED else text
     elif state is State.INTERRUPTED:
@@ -148,8 +148,8 @@ def format_pane_header(
     if folder == agent.root:
         folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
     home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
-    state_name = line.state_label + "?" * display_status(fleet, agent, now).word.endswith("?")
-    program = session.agent if session else rules.program_name(row)
+    state_name = line.state_label + "?" * build_display_status(fleet, agent, now).word.endswith("?")
+    program = session.agent if session else rules.get_terminal_program_name(row)
     is_outside = bool(line.label.place)
     title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()
     details = [
@@ -232,7 +232,7 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
     if line.state not in {State.ENDED, State.ERROR, State.INTERRUPTED}:
         return Content("")
     ago = f", {format_age(now - verdict.since)} ago" if verdict.since else ""
-    keys = [f"{key_label_for('continue_agents')} continues it"] * is_interrupted(fleet, line, now)
+    keys = [f"{key_label_for('continue_agents')} continues it"] * was_agent_turn_interrupted(fleet, line, now)
     keys += [
         f"{key_label_for('run_again')} runs it again",
         f"{key_label_for('end')} removes it",
@@ -242,16 +242,16 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
     ) + show.make_sanitized_content("".join(f" · {key}" for key in keys), "$second")
 
 
-def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
+def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
     """Return the text shown instead of an agent's terminal. `reason` explains why it is unavailable."""
     if line.state is State.YOU:
         advice = f"Press {key_label_for('open')} to open your messages"
     elif line.state is State.STALE:
         advice = (
-            f"{_capitalize_first(display_status(fleet, line.agent, now).summary)}. Press "
+            f"{_capitalize_first(build_display_status(fleet, line.agent, now).summary)}. Press "
             f"{key_label_for('end')} to remove it"
         )
-    elif is_interrupted(fleet, line, now):
+    elif was_agent_turn_interrupted(fleet, line, now):
         advice = f"Press {key_label_for('continue_agents')} to continue it"
     elif rules.find_terminal(fleet, line.agent):
         advice = reason and f"No terminal to show: {reason}"
@@ -267,7 +267,7 @@ def format_terminal_placeholder(fleet: Fleet, line: AgentListEntry, now: float, 
     return _LINES.join([headline, show.make_sanitized_content(advice, "$second"), Content("")])
 
 
-def format_last_known_state(fleet: Fleet, line: AgentListEntry, now: float, outage: str) -> Content:
+def format_last_known_agent_state(fleet: Fleet, line: AgentListEntry, now: float, outage: str) -> Content:
     """Return the text shown instead of the terminal of an agent whose machine cannot be reached."""
     return _LINES.join(
         [
@@ -288,7 +288,8 @@ def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: in
         )
         when = f"  {'' if message.read else 'not read yet · '}{show.format_age(parse_timestamp(message.at), now)}"
         text = show.fit_to_width(
-            f" {show.sanitize(show.extract_preview_line(message.text))}", width - 1 - show.cell_width(sender + when)
+            f" {show.sanitize(show.extract_first_unquoted_line(message.text))}",
+            width - 1 - show.cell_width(sender + when),
         )
         lines.append(Content.assemble((sender, "$second"), text, (when, "$faint")))
     return _LINES.join(lines)

@@ -58,7 +58,7 @@ class MachineConnections:
         from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
 
         machine = stored.find_machine(stored.list_machines(self.home, self.environ), host) or stored.parse_machine(host)
-        self._connect(machine)
+        self._add_client_for_remote_machine(machine)
         self._window_state.only_machine, self.is_loaded = machine.name, True
 
     async def keep_in_sync_with_machine_list(self, after: asyncio.Event) -> None:
@@ -70,12 +70,12 @@ class MachineConnections:
             await after.wait()
             while True:
                 if not self._window_state.only_machine:
-                    await self.reload()
+                    await self.reload_machine_list()
                 await asyncio.sleep(POLL_SECS)
         finally:
             await asyncio.gather(*(client.close() for client in self.clients.values()))
 
-    async def reload(self) -> None:
+    async def reload_machine_list(self) -> None:
         async with self._reloading:
             before = (self.is_loaded, self.error, self.not_shown, tuple(self.clients))
             try:
@@ -89,7 +89,7 @@ class MachineConnections:
                     await self.clients.pop(name).close()
                 for machine in machines:
                     if machine.name not in self.clients:
-                        self._connect(machine)
+                        self._add_client_for_remote_machine(machine)
             self.is_loaded = True
             if before != (self.is_loaded, self.error, self.not_shown, tuple(self.clients)):
                 self._changed()
@@ -99,9 +99,9 @@ class MachineConnections:
 
         if machines := stored.list_machines(self.home, self.environ):
             import_module("sot_tui.engine.machines.client")  # slow, so not on the thread that handles keys
-        return machines, stored.list_known_machines_not_added(self.home, self.environ)
+        return machines, stored.list_hosts_toml_machines_not_added(self.home, self.environ)
 
-    def _connect(self, machine: RemoteMachine) -> None:
+    def _add_client_for_remote_machine(self, machine: RemoteMachine) -> None:
         from sot_tui.engine.machines.client import RemoteEngineClient  # noqa: PLC0415  (slow, and seldom needed)
 
         client = self.clients[machine.name] = RemoteEngineClient(
@@ -116,11 +116,13 @@ class MachineConnections:
             else:
                 since_there = status.since + client.now() - self.home.clock.now()
                 words = _OUTAGE_WORDS[status.state]
-                state.outage = outage.Outage(client.machine.name, words, status.reason, status.since, since_there)
+                state.outage = outage.MachineOutage(
+                    client.machine.name, words, status.reason, status.since, since_there
+                )
             self._changed()
 
         client.subscribe_to_changes(update_outage_from_connection_status)
-        client.listen_for_notices(lambda notice: self._show_interrupted_command_result(state, notice))
+        client.subscribe_to_late_command_results(lambda notice: self._show_interrupted_command_result(state, notice))
         update_outage_from_connection_status()
         client.start()
 
@@ -131,6 +133,8 @@ class MachineConnections:
         """
         state.show_command_result(CommandOutcome(notice.good, notice.text))
         if notice.ran and notice.good and isinstance(notice.command, SendPrompt):
-            task = asyncio.create_task(state.prompts.forget_delivered_prompt(state.machine, notice.command.id))
+            task = asyncio.create_task(
+                state.prompts.remove_delivered_recipient_from_draft(state.machine, notice.command.id)
+            )
             self._draft_tasks.add(task)
             task.add_done_callback(self._draft_tasks.discard)

@@ -17,7 +17,7 @@ from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages import editor
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 from sot_tui.wire.machines import adding, stored
 from sot_tui.wire.machines.status import LoginFailed, NotInstalledOnMachine
@@ -52,21 +52,21 @@ class MachinesDialog(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.make_sanitized_content("Machines", "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content("Machines", "b"))
             yield LineList(self._paint_entry, id="machines")
-            yield show.SafeText(id="machine-note")
+            yield show.SanitizedTextWidget(id="machine-note")
             yield StatusMessageLine(self.window_state)
             yield KeyHintLine(KeyContext.MACHINES)
 
     @property
     def _selected_machine_name(self) -> str:
-        return self.get_cached_child("machines", LineList).selected or ""
+        return self.get_cached_child("machines", LineList).selected_key or ""
 
     @on(LineList.Moved)
     def refresh_on_clock_tick(self) -> None:
         if self.is_open:
             machines = self.get_cached_child("machines", LineList)
-            machines.show((*self._connections.clients, *self._connections.not_shown))
+            machines.set_line_keys((*self._connections.clients, *self._connections.not_shown))
             machines.repaint()
             self.set_widget_text(
                 "machine-note", show.make_sanitized_content(self._describe_selected_machine(), "$second")
@@ -91,19 +91,22 @@ class MachinesDialog(Dialog[str]):
             "ssh. Its agents then appear in the list"
         )
 
-    def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         state = self.window_state.machines.get(name)
         if state is None:
             status, style = "its agents are not shown", "dim"
         elif state.outage:
-            status, style = state.outage.headline(state.local_machine_time()).removeprefix(f"{name} "), "warn"
+            status, style = (
+                state.outage.format_short_status(state.local_machine_time()).removeprefix(f"{name} "),
+                "warn",
+            )
         else:
             count = sum(entry.machine == name for entry in state.all_agents.entries.values())
             status, style = f"connected · {show.pluralize(count, 'agent')}", "second"
         return (
-            LineSpan("▌ " if selected else "  ", "bar"),
-            LineSpan(show.fit_to_width(show.sanitize(name), _NAME_CELLS)),
-            LineSpan(show.fit_to_width(f" {status}", width - _NAME_CELLS - 2), style),
+            StyledTextSpan("▌ " if selected else "  ", "bar"),
+            StyledTextSpan(show.fit_to_width(show.sanitize(name), _NAME_CELLS)),
+            StyledTextSpan(show.fit_to_width(f" {status}", width - _NAME_CELLS - 2), style),
         )
 
     def explain_why_action_unavailable(self, name: str) -> str:
@@ -140,7 +143,7 @@ class MachinesDialog(Dialog[str]):
             except (SotError, OSError) as error:
                 self._show_failure(f"{name} was not removed", error)
             else:
-                await connections.reload()
+                await connections.reload_machine_list()
                 self.window_state.show_success(f"Removed {name}")
 
     @work(group="machine", exit_on_error=False)
@@ -164,7 +167,7 @@ class MachinesDialog(Dialog[str]):
         finally:
             self._show_progress("")
         if app.is_running:
-            await connections.reload()
+            await connections.reload_machine_list()
 
     async def _offer_install_or_ssh_login(self, machine: RemoteMachine, error: SotError) -> None:
         if isinstance(error, NotInstalledOnMachine):
@@ -207,7 +210,7 @@ class SshDestinationDialog(Dialog["RemoteMachine | None"]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.make_sanitized_content("Add a machine", "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content("Add a machine", "b"))
             yield TextField(self._suggestion, "What you type after ssh, such as me@atlas", id="host", compact=True)
             yield StatusMessageLine(self.window_state)
             yield KeyHintLine(KeyContext.ADD_MACHINE)

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-class Outage(NamedTuple):
+class MachineOutage(NamedTuple):
     """Why there is no connection to a machine, and since when."""
 
     name: str
@@ -25,18 +25,18 @@ class Outage(NamedTuple):
     since_there: float
     """On the other machine's clock. Its agents are shown as they were at that time."""
 
-    def headline(self, now: float) -> str:
+    def format_short_status(self, now: float) -> str:
         """Return a few words for the top bar, such as "atlas offline for 4m"."""
         return f"{self.name} {self.state}" + f" for {format_age(now - self.since)}" * (self.state == OFFLINE)
 
     def format_headline_and_reason(self, now: float) -> str:
-        return ": ".join(filter(None, (self.headline(now), self.reason.rstrip("."))))
+        return ": ".join(filter(None, (self.format_short_status(now), self.reason.rstrip("."))))
 
 
 CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
 
 
-def describe_machines_of_unknown_state(window_state: WindowState) -> list[str]:
+def describe_machines_with_stale_data(window_state: WindowState) -> list[str]:
     """Return a short problem text, such as "atlas: locked", for each machine whose agents may be out of date.
 
     An agent on such a machine could be waiting for the user without the list showing it.
@@ -45,7 +45,7 @@ def describe_machines_of_unknown_state(window_state: WindowState) -> list[str]:
     problems = ["list of machines unreadable"] if connections and connections.error else []
     for name, state in window_state.machines.items():
         if state.outage:
-            problems.append(state.outage.headline(now))
+            problems.append(state.outage.format_short_status(now))
         elif name and state.fleet.registry.reading is RegistryReadStatus.UNREADABLE:
             problems.append(f"{name}: address book unreadable")
         elif name and state.fleet.lock.is_stuck:
@@ -57,4 +57,4 @@ def describe_machines_of_unknown_state(window_state: WindowState) -> list[str]:
 
 def format_no_waiting_agents_text(window_state: WindowState) -> str:
     """Return the text shown when no agent needs the user. It is "No known needs" if a machine cannot be checked."""
-    return "No known needs" if describe_machines_of_unknown_state(window_state) else overview.format_need_you_count(0)
+    return "No known needs" if describe_machines_with_stale_data(window_state) else overview.format_need_you_count(0)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.engine.client import CommandOutcome, DismissMerge, MarkTurnSeen, PlanMergeUndo, UndoMerge
+from sot_tui.engine.client import CommandOutcome, DismissFinishedMerge, MarkTurnSeen, PlanMergeUndo, UndoMerge
 from sot_tui.fleet import overview
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.fleet.status.attention import has_unseen_result
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-def can_receive_prompt(machine: WindowState, agent: str) -> bool:
-    line = machine.find_entry(agent)
+def can_agent_receive_prompt(machine: WindowState, agent: str) -> bool:
+    line = machine.find_agent_list_entry(agent)
     return bool(line and recipient_for_agent(machine.fleet, line))
 
 
@@ -28,7 +28,7 @@ async def send_fix_prompt(
     machine: WindowState, agent: str, prompt: str, source: str, subject: str = "the task"
 ) -> CommandOutcome:
     """Send an agent the prompt that asks it to fix its branch. Calls with the same `source` id send it only once."""
-    line = machine.find_entry(agent)
+    line = machine.find_agent_list_entry(agent)
     if line is None:
         return CommandOutcome.failure(f"Not sent: {AGENT_REMOVED_MESSAGE}")
     if has_unseen_result(machine.fleet, line.agent, machine.now()):
@@ -39,7 +39,7 @@ async def send_fix_prompt(
         return CommandOutcome.failure(format_failure("sent", sent.sentence))
     failure = find_unresolved_merge(machine.fleet.merges, overview.identity(machine.fleet, line.agent))
     if failure and not failure.is_pending:
-        await machine.client.run_command(DismissMerge(failure.id, handed_back=True))
+        await machine.client.run_command(DismissFinishedMerge(failure.id, handed_back=True))
     message = (
         f"{describe_successful_send(sent, subject, line.name)}. "
         f"Press {key_label_for('merge')} again when it has finished"

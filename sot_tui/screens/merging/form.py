@@ -32,7 +32,7 @@ _MAX_MESSAGE_ROWS = 3
 
 
 def _build_labelled_form_row(label: str, field: Widget) -> Horizontal:
-    label_text = show.SafeText(show.make_sanitized_content(label), classes="merge-label")
+    label_text = show.SanitizedTextWidget(show.make_sanitized_content(label), classes="merge-label")
     return Horizontal(label_text, field, classes="merge-line")
 
 
@@ -113,7 +113,7 @@ class MergeForm(Vertical):
         return min(len(wanted), _MAX_MESSAGE_ROWS)
 
     def _list_available_merge_methods(self) -> list[RadioOption]:
-        return _METHODS if self._proposal.offers_pull_request else _METHODS[:-1]
+        return _METHODS if self._proposal.can_offer_pull_request else _METHODS[:-1]
 
     def select_next_method(self) -> None:
         methods = [option.key for option in self._list_available_merge_methods()]

@@ -17,9 +17,9 @@ from textual.widgets import Button, Input
 from sot_tui.engine.client import (
     CancelMerges,
     CommandOutcome,
-    MergeOutput,
-    PlanMerges,
+    MergeOutputTail,
     PlanMergeUndo,
+    PreviewMerges,
     QueueMerges,
     ReadMergeOutput,
 )
@@ -31,7 +31,7 @@ from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.merging.form import MergeForm
 from sot_tui.screens.merging.proposal import VERBS, MergeProposal
-from sot_tui.screens.merging.target_picker import TargetPicker
+from sot_tui.screens.merging.target_picker import TargetBranchPicker
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST
@@ -39,7 +39,7 @@ from sot_tui.work.merge.plan import MERGE, PULL_REQUEST
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.fleet.merges import MergeProgress
+    from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.screens.window_state import WindowState
 
 OUTPUT_POLL_SECS = 0.25
@@ -68,7 +68,7 @@ class MergeDialog(YesNoDialog[bool]):
         super().__init__(window_state)
         self._prefers_local = prefers_local
         self._follows_merge = follow
-        self._agents = tuple(window_state.resolve_machine_and_key(key)[1] for key in keys)
+        self._agents = tuple(window_state.split_key_into_machine_state_and_key(key)[1] for key in keys)
         self._into = ""
         self._proposal = MergeProposal()
         self._form = MergeForm(self._proposal, self._handle_choice_changed)
@@ -76,7 +76,7 @@ class MergeDialog(YesNoDialog[bool]):
         self._error = ""
         self._running_batch = ""
         """The batch of the single merge that this dialog is following."""
-        self._output = MergeOutput()
+        self._output = MergeOutputTail()
         self._plan_rows = 0
         self._has_merge_to_undo = False
         self._source = os.urandom(8).hex()
@@ -84,11 +84,11 @@ class MergeDialog(YesNoDialog[bool]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(id="merge-title")
+            yield show.SanitizedTextWidget(id="merge-title")
             yield self._form
             with VerticalScroll(id="merge-body", can_focus=False):
-                yield show.SafeText(id="merge-facts")
-            yield show.SafeText(id="merge-result")
+                yield show.SanitizedTextWidget(id="merge-facts")
+            yield show.SanitizedTextWidget(id="merge-result")
             with Horizontal(id="merge-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="merge-back")
                 yield ConfirmationButton("Merge", "confirm", id="merge-confirm", variant="primary")
@@ -106,15 +106,15 @@ class MergeDialog(YesNoDialog[bool]):
         """Recompute the merge plan."""
         self._busy_text = _PLANNING
         self._handle_choice_changed()
-        self._fetch_plans()
+        self._fetch_merge_plans()
 
     @work(group="plan", exclusive=True, exit_on_error=False)
-    async def _fetch_plans(self) -> None:
-        result = await self.window_state.client.run_command(PlanMerges(self._agents, self._into))
+    async def _fetch_merge_plans(self) -> None:
+        result = await self.window_state.client.run_command(PreviewMerges(self._agents, self._into))
         if [item.shown for item in result.previews] != [item.shown for item in self._proposal.previews]:
-            self._output = MergeOutput()  # a failed check's output must not hide a new plan
+            self._output = MergeOutputTail()  # a failed check's output must not hide a new plan
         is_first_plan = not self._proposal.method
-        self._proposal.set_previews(result.previews)
+        self._proposal.set_merge_previews(result.previews)
         if is_first_plan and self._proposal.method == PULL_REQUEST:
             if not self._prefers_local and self.is_active:
                 self._switch_to_pull_request()
@@ -128,7 +128,7 @@ class MergeDialog(YesNoDialog[bool]):
 
     def _handle_choice_changed(self) -> None:
         if not self._running_batch:
-            self._error, self._output = "", MergeOutput()
+            self._error, self._output = "", MergeOutputTail()
         self._update_display()
 
     def action_method(self) -> None:
@@ -147,7 +147,7 @@ class MergeDialog(YesNoDialog[bool]):
                 self.action_reload()
 
         branches = dict.fromkeys(branch for preview in self._proposal.previews for branch in preview.branches)
-        self.app.push_screen(TargetPicker(self.window_state, list(branches)), replan_for_chosen_branch)
+        self.app.push_screen(TargetBranchPicker(self.window_state, list(branches)), replan_for_chosen_branch)
 
     def action_previous_button(self) -> None:
         """Focus the previous button."""
@@ -172,7 +172,7 @@ class MergeDialog(YesNoDialog[bool]):
     # -- what is possible ----------------------------------------------------------------------------------------------
 
     @property
-    def _prompt_asking_agent_for_fix(self) -> str:
+    def _get_fix_prompt_for_agent(self) -> str:
         merges = self._proposal.planned_merges if self._proposal.is_for_single_agent else []
         return self._output.fix_prompt or (merges[0].description.fix_prompt if merges else "")
 
@@ -201,8 +201,8 @@ class MergeDialog(YesNoDialog[bool]):
                 "Select one agent to undo a merge",
             ),
             "reply": (
-                bool(self._prompt_asking_agent_for_fix)
-                and follow_up.can_receive_prompt(self.window_state, self._agents[0]),
+                bool(self._get_fix_prompt_for_agent)
+                and follow_up.can_agent_receive_prompt(self.window_state, self._agents[0]),
                 "There is no task that the agent could be sent",
             ),
         }[name]
@@ -234,7 +234,7 @@ class MergeDialog(YesNoDialog[bool]):
             return
         proposal, width, height = self._proposal, self._text_width, self.app.size.height
         self.set_class(height < _GAPS_FROM, "-tight")
-        title = self.window_state.prefix_title_with_machine(proposal.title)
+        title = self.window_state.prefix_title_with_machine(proposal.dialog_title)
         self.set_widget_text("merge-title", show.make_sanitized_content(title, "b"))
         form_rows = self._form.show_applicable_fields(width + 1)
         self._form.display = bool(form_rows) and not self._running_batch
@@ -242,12 +242,12 @@ class MergeDialog(YesNoDialog[bool]):
         title_wraps = show.cell_width(title) > width
         self._plan_rows = height - _FRAME_ROWS - _GAP_ROWS * (height >= _GAPS_FROM) - title_wraps
         self._plan_rows -= form_rows * self._form.display
-        self._show_plan_or_output(self._plan_rows - self._show_status(width))
+        self._show_plan_or_output(self._plan_rows - self._show_progress_error_or_warning(width))
         self._show_buttons()
 
     on_resize = refresh_on_clock_tick = _update_display
 
-    def _show_status(self, width: int) -> int:
+    def _show_progress_error_or_warning(self, width: int) -> int:
         """Show the progress, the error or a warning below the plan, and return its number of lines."""
         unsent = sum(preview.unsent_comments for preview in self._proposal.previews)
         warning = self.window_state.fleet.stance_why or (
@@ -256,7 +256,7 @@ class MergeDialog(YesNoDialog[bool]):
         status = self._busy_text or self._error or self._explain_why_merge_cannot_start() or warning
         text = show.format_with_hanging_indent("", status, width, 0, _MAX_STATUS_LINES)
         self.set_widget_text("merge-result", text.stylize("$second" if self._busy_text else "b $error"))
-        self.get_cached_child("merge-result", show.SafeText).display = bool(status)
+        self.get_cached_child("merge-result", show.SanitizedTextWidget).display = bool(status)
         return len(text.split()) if status else 0
 
     def _show_plan_or_output(self, rows: int) -> None:
@@ -264,7 +264,7 @@ class MergeDialog(YesNoDialog[bool]):
         output = [show.make_sanitized_content(line, "$second") for line in self._output.lines]
         text = Content("\n").join(output) if output else self._proposal.render_plan(self._text_width)
         body.styles.max_height, body.display = max(2, rows), bool(text)
-        if text != self.get_cached_child("merge-facts", show.SafeText).content:
+        if text != self.get_cached_child("merge-facts", show.SanitizedTextWidget).content:
             self.set_widget_text("merge-facts", text)
             (body.scroll_end if output else body.scroll_home)(animate=False)
 
@@ -322,14 +322,14 @@ class MergeDialog(YesNoDialog[bool]):
             self._busy_text, self._error = "", outcome.sentence
             self._update_display()
             return
-        await machine.wait_until(lambda: self._find_merge_in_batch(command.batch) is not None)
+        await machine.poll_briefly_until_true(lambda: self._find_merge_in_batch(command.batch) is not None)
         if self._follows_merge:
             self._running_batch = command.batch
             self._update_display()
         else:
             self.dismiss(result=True)
 
-    def _find_merge_in_batch(self, batch: str) -> MergeProgress | None:
+    def _find_merge_in_batch(self, batch: str) -> MergeQueueEntry | None:
         return next((merge for merge in self.window_state.fleet.merges.values() if merge.batch == batch), None)
 
     def _poll_running_merge(self) -> None:
@@ -351,7 +351,7 @@ class MergeDialog(YesNoDialog[bool]):
             self._busy_text = output.fault or f"{merge.text or 'Waiting for earlier merges'} …"
         else:
             self._running_batch, self._busy_text, self._error = "", _PLANNING, merge.text
-            self._fetch_plans()
+            self._fetch_merge_plans()
         self._update_display()
 
     def action_back(self) -> None:
@@ -373,7 +373,7 @@ class MergeDialog(YesNoDialog[bool]):
     async def action_reply(self) -> None:
         """Send the agent a prompt that asks it to fix the failed check, commit its work, or resolve the conflicts."""
         outcome = await follow_up.send_fix_prompt(
-            self.window_state, self._agents[0], self._prompt_asking_agent_for_fix, self._source
+            self.window_state, self._agents[0], self._get_fix_prompt_for_agent, self._source
         )
         self._close_or_show_error(outcome)
 

@@ -9,14 +9,14 @@ from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import overview
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.fleet.merges import MergeProgress
+    from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
 
@@ -38,7 +38,7 @@ _LIST_BADGES = {
 }
 
 
-def _find_unresolved_merge_of_agent(fleet: Fleet, line: AgentListEntry) -> MergeProgress | None:
+def _find_unresolved_merge_of_agent(fleet: Fleet, line: AgentListEntry) -> MergeQueueEntry | None:
     return find_unresolved_merge(fleet.merges, overview.identity(fleet, line.agent)) if fleet.merges else None
 
 
@@ -57,17 +57,17 @@ def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now:
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""
-    has_moved_on = (display_status(fleet, line.agent, now).since or 0.0) > merge.since
+    has_moved_on = (build_display_status(fleet, line.agent, now).since or 0.0) > merge.since
     return "" if has_moved_on and not merge.is_pending else merge.text
 
 
-def format_merge_counts_by_state(merges: Iterable[MergeProgress]) -> str:
+def format_merge_counts_by_state(merges: Iterable[MergeQueueEntry]) -> str:
     """Return the number of merges in each state, such as "7 merged, 3 not merged"."""
     counts = Counter(merge.state for merge in merges)
     return ", ".join(f"{counts[state]} {label}" for state, label in _COUNT_LABELS.items() if counts[state])
 
 
-def format_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None:
+def format_merge_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None:
     """Return the message line's text while merges run, have just finished, or have failed and not been dealt with."""
     merges = list(fleet.merges.values())
     batches = {merge.batch for merge in merges if merge.is_unresolved or 0 <= now - merge.since < _RESULT_SECS}

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 
-from sot_tui.engine.client import MergeChoices, MergeToQueue
+from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
 from sot_tui.screens import show
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import ConfirmedMergeDetails, MergeDescription, MergePreview
+    from sot_tui.engine.client import MergePreview, MergeVariantPreview, UserConfirmedMergePlan
 
 VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request"}
 LABEL_CELLS = 12
@@ -25,8 +25,8 @@ class PlannedMerge(NamedTuple):
     """The planned merge of one agent's branch, with the options currently chosen in the merge dialog."""
 
     preview: MergePreview
-    shown: ConfirmedMergeDetails
-    description: MergeDescription
+    shown: UserConfirmedMergePlan
+    description: MergeVariantPreview
 
     @property
     def has_commits_or_removes_worktree(self) -> bool:
@@ -45,14 +45,14 @@ class MergeProposal:
     commit_messages: dict[str, str] = field(default_factory=dict)
     """The message for each agent's uncommitted work, by the agent's key."""
 
-    def set_previews(self, previews: tuple[MergePreview, ...]) -> None:
+    def set_merge_previews(self, previews: tuple[MergePreview, ...]) -> None:
         """Replace the merge plans, keeping the options that the user has chosen. The first call sets their defaults."""
         self.previews = previews
         for preview in previews:
             self.commit_messages.setdefault(preview.agent, preview.commit_message)
         if not self.method and (planned := [preview for preview in previews if preview.shown]):
             self.method = planned[0].default_method
-            if self.method not in VERBS or (self.method == PULL_REQUEST and not self.offers_pull_request):
+            if self.method not in VERBS or (self.method == PULL_REQUEST and not self.can_offer_pull_request):
                 self.method = MERGE
             # An agent that has only uncommitted work would otherwise be left out, whether it is alone or not.
             self.commits_leftovers = not self.has_commits or any(
@@ -93,7 +93,7 @@ class MergeProposal:
         )
 
     @property
-    def offers_pull_request(self) -> bool:
+    def can_offer_pull_request(self) -> bool:
         return self.is_for_single_agent and self.previews[0].can_open_pull_request
 
     @property
@@ -101,7 +101,7 @@ class MergeProposal:
         return ", ".join(dict.fromkeys(merge.shown.target for merge in self.planned_merges))
 
     @property
-    def title(self) -> str:
+    def dialog_title(self) -> str:
         if not (merges := self.planned_merges):
             return "Merge"
         if self.method == PULL_REQUEST:
@@ -134,12 +134,12 @@ class MergeProposal:
         ]
         return f"Write a commit message for {unnamed[0]}" if self.commits_leftovers and unnamed else ""
 
-    def build_merge_requests(self) -> tuple[MergeToQueue, ...]:
+    def build_merge_requests(self) -> tuple[ConfirmedMergeRequest, ...]:
         message = self.message.strip() if self.is_for_single_agent and self.method == SQUASH else ""
         return tuple(
-            MergeToQueue(
+            ConfirmedMergeRequest(
                 merge.shown,
-                MergeChoices(
+                UserMergeOptions(
                     self.method,
                     self.clean,
                     self.commit_messages[merge.preview.agent].strip() if merge.description.commits_leftovers else "",
@@ -154,7 +154,7 @@ class MergeProposal:
     # -- text ----------------------------------------------------------------------------------------------------------
 
     @property
-    def _setup_and_check_command_lines(self) -> list[tuple[str, str]]:
+    def _labelled_setup_and_check_commands(self) -> list[tuple[str, str]]:
         facts = (
             fact for merge in self.planned_merges for fact in merge.description.facts if fact[0] in _COMMAND_LABELS
         )
@@ -164,7 +164,7 @@ class MergeProposal:
         """Return whether the project's set-up and check commands are shown whole in the plan's first `rows` lines."""
         heights = [
             len(show.format_with_hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES + 1).split())
-            for fact in self._setup_and_check_command_lines
+            for fact in self._labelled_setup_and_check_commands
         ]
         return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
 
@@ -178,7 +178,7 @@ class MergeProposal:
             return show.make_sanitized_content(
                 "The next step shows what will be pushed, and lets you edit the text.", "$second"
             )
-        merges, commands = self.planned_merges, self._setup_and_check_command_lines
+        merges, commands = self.planned_merges, self._labelled_setup_and_check_commands
         lines = render_labelled_details(commands) + (
             [] if self.is_for_single_agent else self._render_multi_agent_overview(width)
         )
@@ -194,7 +194,7 @@ class MergeProposal:
             )
         return _LINES.join(lines)
 
-    def _get_queued_conflict_warning(self, preview: MergePreview) -> str:
+    def _get_conflict_warning(self, preview: MergePreview) -> str:
         return preview.warning_if_committed if self.commits_leftovers else preview.warning
 
     def _list_labelled_plan_details(self, merge: PlannedMerge) -> list[tuple[str, str]]:
@@ -203,7 +203,7 @@ class MergeProposal:
         If the merge queue predicts a conflict, that warning replaces the usual "Conflicts" line.
         """
         facts = list(merge.description.facts)
-        if warning := self._get_queued_conflict_warning(merge.preview):
+        if warning := self._get_conflict_warning(merge.preview):
             return [("Conflicts", warning), *(fact for fact in facts if fact[0] != "Conflicts")]
         return facts
 
@@ -219,7 +219,7 @@ class MergeProposal:
             else:
                 position += 1
                 blocker = merge.description.blocker
-                problem = f"Will be skipped: {blocker}" if blocker else self._get_queued_conflict_warning(preview)
+                problem = f"Will be skipped: {blocker}" if blocker else self._get_conflict_warning(preview)
                 number, text, style = (
                     str(position),
                     problem or _summarize_planned_merge(merge),

@@ -7,21 +7,21 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual import on, work
 from textual.containers import Vertical
 
-from sot_tui.engine.client import CancelMerges, DismissMerge, MergeOutput, ReadMergeOutput
+from sot_tui.engine.client import CancelMerges, DismissFinishedMerge, MergeOutputTail, ReadMergeOutput
 from sot_tui.fleet.merges import MergeState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.merging import follow_up, progress_text
 from sot_tui.screens.merging.plan_dialog import OUTPUT_POLL_SECS, MergeDialog
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.fleet.merges import MergeProgress
+    from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.screens.window_state import WindowState
 
 _MAX_WIDTH, _MAX_HEIGHT, _FRAME_ROWS = 140, 48, 7
@@ -38,27 +38,27 @@ _SYMBOLS = {
 _UNSUCCESSFUL = frozenset({MergeState.FAILED, MergeState.HANDED_BACK, MergeState.CANCELLED, MergeState.UNDONE})
 
 
-class _ListedMerge(NamedTuple):
+class _MergeQueueEntry(NamedTuple):
     machine: WindowState
-    merge: MergeProgress
+    merge: MergeQueueEntry
 
     @property
-    def name(self) -> str:
+    def agent_name_with_machine(self) -> str:
         return show.sanitize(f"{self.merge.name}@{self.machine.machine}" if self.machine.machine else self.merge.name)
 
     @property
-    def status(self) -> str:
+    def merge_status_text(self) -> str:
         if self.merge.state is MergeState.HANDED_BACK:
             return f"Asked to fix: {self.merge.text}"
         return self.merge.text or "Waiting"
 
 
-def _describe_finished_merge(item: _ListedMerge, output: MergeOutput) -> str:
+def _describe_finished_merge(item: _MergeQueueEntry, output: MergeOutputTail) -> str:
     """Return the text for a finished merge: its status, the last lines of its output, then all of it.
 
     The last lines come first because they usually contain the error.
     """
-    parts = ["\n".join((item.status, *output.lines[-_LAST_LINES:]))]
+    parts = ["\n".join((item.merge_status_text, *output.lines[-_LAST_LINES:]))]
     if output.fix_prompt and item.merge.state is MergeState.FAILED:
         parts += [f"{key_label_for('reply', KeyContext.MERGE_QUEUE)} sends this prompt:", output.fix_prompt]
     if len(output.lines) > _LAST_LINES:
@@ -74,20 +74,20 @@ class MergeQueueDialog(Dialog[None]):
     OFFERS = True
 
     def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state.local)
+        super().__init__(window_state.local_machine_state)
         self._list = LineList(self._paint_merge, id="merges")
         self._viewer = TextViewer(id="merges-output")
-        self._merges: dict[str, _ListedMerge] = {}
+        self._merges: dict[str, _MergeQueueEntry] = {}
         self._followed: str | None = None
         """The key that this dialog selected last. While the cursor is there, the user has not moved it."""
-        self._output_of: MergeProgress | None = None
-        self._output = MergeOutput()
+        self._output_of: MergeQueueEntry | None = None
+        self._output = MergeOutputTail()
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(id="merges-title")
+            yield show.SanitizedTextWidget(id="merges-title")
             yield self._list
-            yield show.SafeText(id="merges-rule")
+            yield show.SanitizedTextWidget(id="merges-rule")
             yield self._viewer
             yield StatusMessageLine(self.window_state)
             yield KeyHintLine(KeyContext.MERGE_QUEUE)
@@ -99,14 +99,14 @@ class MergeQueueDialog(Dialog[None]):
     # -- display -------------------------------------------------------------------------------------------------------
 
     @property
-    def _selected_merge(self) -> _ListedMerge | None:
-        return self._merges.get(self._list.selected or "")
+    def _selected_merge(self) -> _MergeQueueEntry | None:
+        return self._merges.get(self._list.selected_key or "")
 
     def refresh_from_agent_snapshot(self) -> None:
         if not self._list.is_attached:
             return
         self._merges = {
-            f"{name} {merge.id}": _ListedMerge(machine, merge)
+            f"{name} {merge.id}": _MergeQueueEntry(machine, merge)
             for name, machine in self.window_state.machines.items()
             for merge in machine.fleet.merges.values()
         }
@@ -119,12 +119,12 @@ class MergeQueueDialog(Dialog[None]):
         )
         room = min(self.app.size.height, _MAX_HEIGHT) - _FRAME_ROWS
         self._list.styles.height = max(1, min(len(self._merges), room * 3 // 5))
-        is_following = self._list.selected == self._followed
-        self._list.show(list(self._merges))
+        is_following = self._list.selected_key == self._followed
+        self._list.set_line_keys(list(self._merges))
         if is_following and self._merges:
             self._followed = self._choose_merge_to_select()
-            self._list.select(self._followed)
-        self._show_details()
+            self._list.select_key(self._followed)
+        self._show_selected_merge_details()
 
     on_resize = refresh_from_agent_snapshot
 
@@ -133,21 +133,22 @@ class MergeQueueDialog(Dialog[None]):
         keys = (key for state in order for key, item in self._merges.items() if item.merge.state is state)
         return next(keys, next(reversed(self._merges)))
 
-    def _paint_merge(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_merge(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         if (item := self._merges.get(key)) is None:
             return ()
-        cells = min(width // 3, max(show.cell_width(other.name) for other in self._merges.values()))
+        cells = min(width // 3, max(show.cell_width(other.agent_name_with_machine) for other in self._merges.values()))
         symbol, style = _SYMBOLS[item.merge.state]
         is_current = item.merge.state in {MergeState.RUNNING, MergeState.FAILED}
         age = "" if item.merge.state is MergeState.WAITING else show.format_age(item.merge.since, item.machine.now())
         return (
-            LineSpan("▌" if selected else " ", "bar"),
-            LineSpan(f"{symbol} ", style),
-            LineSpan(show.fit_to_width(item.name, cells), "strong" if is_current else ""),
-            LineSpan(
-                show.fit_to_width(f"  {show.sanitize(item.status)}", width - cells - 8), "" if is_current else "dim"
+            StyledTextSpan("▌" if selected else " ", "bar"),
+            StyledTextSpan(f"{symbol} ", style),
+            StyledTextSpan(show.fit_to_width(item.agent_name_with_machine, cells), "strong" if is_current else ""),
+            StyledTextSpan(
+                show.fit_to_width(f"  {show.sanitize(item.merge_status_text)}", width - cells - 8),
+                "" if is_current else "dim",
             ),
-            LineSpan(f"{age:>4} ", "dim"),
+            StyledTextSpan(f"{age:>4} ", "dim"),
         )
 
     def refresh_on_clock_tick(self) -> None:
@@ -160,17 +161,17 @@ class MergeQueueDialog(Dialog[None]):
             self._fetch_and_show_merge_output(item)
 
     @work(group="queue output", exit_on_error=False)
-    async def _fetch_and_show_merge_output(self, item: _ListedMerge) -> None:
+    async def _fetch_and_show_merge_output(self, item: _MergeQueueEntry) -> None:
         self._output = await item.machine.client.run_command(ReadMergeOutput(item.merge.id))
         self._output_of = None if self._output.fault else item.merge
-        self._show_details()
+        self._show_selected_merge_details()
 
     @on(LineList.Moved)
     def _handle_cursor_moved(self) -> None:
-        self._show_details()
+        self._show_selected_merge_details()
         self._poll_selected_merge_output()
 
-    def _show_details(self) -> None:
+    def _show_selected_merge_details(self) -> None:
         if not self.is_open:
             return
         item = self._selected_merge
@@ -183,7 +184,7 @@ class MergeQueueDialog(Dialog[None]):
                 ),
             )
         else:
-            output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutput()
+            output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutputTail()
             heading = show.sanitize(f"{item.merge.branch} into {item.merge.target}")
             text = "\n".join(output.lines) if item.merge.is_pending else _describe_finished_merge(item, output)
         width = self.usable_width(_MAX_WIDTH)
@@ -214,12 +215,12 @@ class MergeQueueDialog(Dialog[None]):
         if (item := self._selected_merge) is None:
             return "The merge queue is empty"
         merge = item.merge
-        is_listed = item.machine.find_entry(merge.agent) is not None
+        is_listed = item.machine.find_agent_list_entry(merge.agent) is not None
         is_possible, reason = {
             "reply": (
                 merge.state is MergeState.FAILED
                 and merge.has_fix_prompt
-                and follow_up.can_receive_prompt(item.machine, merge.agent),
+                and follow_up.can_agent_receive_prompt(item.machine, merge.agent),
                 "There is no task that the agent could be sent",
             ),
             "end": (merge.is_pending, "That merge has finished"),
@@ -245,10 +246,10 @@ class MergeQueueDialog(Dialog[None]):
             outcome = await follow_up.send_fix_prompt(machine, merge.agent, output.fix_prompt, merge.id)
             machine.show_command_result(outcome)
             if outcome.good:
-                await machine.wait_until(lambda: machine.fleet.merges.get(merge.id) != merge)
+                await machine.poll_briefly_until_true(lambda: machine.fleet.merges.get(merge.id) != merge)
                 self.refresh_from_agent_snapshot()
                 failures = (key for key, other in self._merges.items() if other.merge.state is MergeState.FAILED)
-                self._list.select(next(failures, ""))
+                self._list.select_key(next(failures, ""))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_end(self) -> None:
@@ -267,8 +268,8 @@ class MergeQueueDialog(Dialog[None]):
         """Take the selected merge off the list."""
         if item := self._selected_merge:
             machine, merge = item
-            machine.show_command_result(outcome := await machine.client.run_command(DismissMerge(merge.id)))
-            await machine.wait_until(lambda: not outcome.good or merge.id not in machine.fleet.merges)
+            machine.show_command_result(outcome := await machine.client.run_command(DismissFinishedMerge(merge.id)))
+            await machine.poll_briefly_until_true(lambda: not outcome.good or merge.id not in machine.fleet.merges)
 
     def action_merge(self) -> None:
         if item := self._selected_merge:

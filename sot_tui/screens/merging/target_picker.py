@@ -12,7 +12,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-class TargetPicker(Dialog[str]):
+class TargetBranchPicker(Dialog[str]):
     """A dialog for choosing the branch to merge into.
 
     It returns the selected branch, the typed name if no branch matches it, or "" if cancelled.
@@ -40,7 +40,7 @@ class TargetPicker(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.make_sanitized_content("Merge into which branch?", "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content("Merge into which branch?", "b"))
             yield self._filter
             yield self._list
             yield KeyHintLine(KeyContext.PICK_TARGET)
@@ -49,14 +49,14 @@ class TargetPicker(Dialog[str]):
     def _show_matching_branches(self) -> None:
         text = self._filter.value.strip()
         matches = [branch for branch in self._branches if text.lower() in branch.lower()]
-        self._list.show(sorted(matches, key=lambda branch: branch != text))
+        self._list.set_line_keys(sorted(matches, key=lambda branch: branch != text))
         self._list.action_first()
 
     def on_mount(self) -> None:
         self._show_matching_branches()
 
-    def _paint_branch(self, branch: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
-        return LineSpan("▌ " if selected else "  ", "bar"), LineSpan(
+    def _paint_branch(self, branch: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
+        return StyledTextSpan("▌ " if selected else "  ", "bar"), StyledTextSpan(
             show.fit_to_width(show.sanitize(branch), width - 2)
         )
 
@@ -69,7 +69,7 @@ class TargetPicker(Dialog[str]):
     @on(Input.Submitted)
     @on(LineList.Opened)
     def action_accept(self) -> None:
-        self.dismiss(self._list.selected or self._filter.value.strip())
+        self.dismiss(self._list.selected_key or self._filter.value.strip())
 
     def action_back(self) -> None:
         self.dismiss("")

@@ -16,7 +16,7 @@ from textual.message import Message
 from textual.widgets import Button, Input, TextArea
 
 from sot_tui.base.text import sanitize_lines
-from sot_tui.comm.names import is_handle
+from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -33,7 +33,7 @@ from sot_tui.screens.messages.drafts import (
     make_draft_key_for_reply,
 )
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.screens.widgets.suggestions import Autocomplete
 
@@ -66,7 +66,7 @@ def make_compose_dialog_for_address(window_state: WindowState, handle: str, note
     )
 
 
-def make_compose_dialog_for_answer(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
+def make_dialog_quoting_agent_question(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
     """Return a compose dialog that quotes an agent's question."""
     quote = "\n".join(f"> {show.sanitize_long_line(line)}".rstrip() for line in question.split("\n"))
     text = f"@{handle} asks:\n{quote}\n\n"
@@ -119,9 +119,9 @@ def list_broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
     return list(draft.recipients) or [handle for handle in fleet.agents if handle != fleet.operator]
 
 
-def validate_draft(draft: Draft) -> str:
+def explain_why_draft_cannot_be_sent(draft: Draft) -> str:
     """Return why a draft cannot be sent, or an empty string if it is valid."""
-    if not draft.to_all and not is_handle(draft.to):
+    if not draft.to_all and not is_valid_handle(draft.to):
         return "Not sent: choose a recipient first"
     return "" if draft.text.strip() else "Not sent: the message is empty"
 
@@ -158,13 +158,13 @@ class ComposeScreen(Dialog[None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="compose"):
-            yield show.SafeText(id="compose-title")
+            yield show.SanitizedTextWidget(id="compose-title")
             yield TextField(value=self._draft.to, id="compose-to", restrict=r"[@A-Za-z0-9._-]*", max_length=65)
             yield LineList(self._paint_suggestion, id="compose-known")
-            yield show.SafeText(id="compose-live")
-            yield show.SafeText(id="compose-about")
+            yield show.SanitizedTextWidget(id="compose-live")
+            yield show.SanitizedTextWidget(id="compose-about")
             yield SanitizedTextArea(self._draft.text, id="compose-text", show_line_numbers=False)
-            yield show.SafeText(id="compose-result")
+            yield show.SanitizedTextWidget(id="compose-result")
             with Horizontal(id="compose-buttons"):
                 yield Button(Content("Send"), id="compose-send", variant="primary", compact=True)
                 yield Button(Content("Save draft"), id="compose-close", compact=True)
@@ -181,12 +181,12 @@ class ComposeScreen(Dialog[None]):
         recipient_field.border_title = Content("To")
         recipient_field.display = not draft.to_all
         self._suggestions = Autocomplete(
-            recipient_field, self.get_cached_child("compose-known", LineList), self._accept_recipient
+            recipient_field, self.get_cached_child("compose-known", LineList), self._set_draft_recipient
         )
         text_area = self.get_cached_child("compose-text", SanitizedTextArea)
         text_area.border_title = Content("Message")
         self.set_widget_text("compose-title", self._format_title())
-        about = self.get_cached_child("compose-about", show.SafeText)
+        about = self.get_cached_child("compose-about", show.SanitizedTextWidget)
         about.display = bool(draft.about or self._note)
         about.set_content(
             show.make_sanitized_content(f"In reply to: {draft.about}" if draft.about else self._note, "$faint")
@@ -201,7 +201,7 @@ class ComposeScreen(Dialog[None]):
         draft = self._draft
         if draft.is_sent_separately_to_many:
             return Content.styled(f"Write to {show.pluralize(len(draft.recipients), 'agent')}", "b")
-        where = f" on {draft.machine or 'this machine'}" if len(self.window_state.machines) > 1 else ""
+        where = f" on {draft.sending_machine_name or 'this machine'}" if len(self.window_state.machines) > 1 else ""
         if draft.to_all:
             return show.make_sanitized_content(f"Write to all agents{where}", "b")
         prefix = "Reply to" if draft.about else "Write to"
@@ -228,7 +228,7 @@ class ComposeScreen(Dialog[None]):
         fleet, now = self.window_state.fleet, self.window_state.now()
         if outage := self.window_state.outage:
             return show.make_sanitized_content(
-                f"{outage.headline(self.window_state.local_machine_time())}; "
+                f"{outage.format_short_status(self.window_state.local_machine_time())}; "
                 f"{key_label_for('back', KeyContext.COMPOSE)} keeps the draft",
                 "$warning",
             )
@@ -251,7 +251,7 @@ class ComposeScreen(Dialog[None]):
             return show.make_sanitized_content("This is your own address", "$warning")
         if agent is None:
             return show.make_sanitized_content(f"@{to} is not known here; other machines will be tried", "$warning")
-        if not rules.is_live(fleet, agent, now):
+        if not rules.has_recent_heartbeat(fleet, agent, now):
             return show.make_sanitized_content(f"@{to} is offline and cannot get messages", "$warning")
         return show.make_sanitized_content(f"@{to} is online", "$state-done")
 
@@ -269,18 +269,18 @@ class ComposeScreen(Dialog[None]):
             if field.has_focus
             else []
         )
-        self._suggestions.show([] if matches == [typed] else matches, _SUGGESTION_LINES)
+        self._suggestions.show_suggestions([] if matches == [typed] else matches, _SUGGESTION_LINES)
 
-    def _paint_suggestion(self, handle: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_suggestion(self, handle: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         fleet, now = self.window_state.fleet, self.window_state.now()
-        line = self.window_state.find_entry(handle)
+        line = self.window_state.find_agent_list_entry(handle)
         if line is None:
             return ()
         name_width = min(_HANDLE_CELLS, max(8, width // 2))
         return (
-            LineSpan("▌ " if selected else "  ", "bar"),
-            LineSpan(show.fit_to_width(show.sanitize(handle), name_width), "strong" if selected else ""),
-            LineSpan(
+            StyledTextSpan("▌ " if selected else "  ", "bar"),
+            StyledTextSpan(show.fit_to_width(show.sanitize(handle), name_width), "strong" if selected else ""),
+            StyledTextSpan(
                 "  "
                 + show.fit_to_width(
                     show.sanitize(wording.format_agent_state_and_summary(fleet, line, now)),
@@ -288,7 +288,7 @@ class ComposeScreen(Dialog[None]):
                 ),
                 "dim",
             ),
-            LineSpan(" "),
+            StyledTextSpan(" "),
         )
 
     def on_descendant_focus(self) -> None:
@@ -307,7 +307,7 @@ class ComposeScreen(Dialog[None]):
             case _:
                 self._sync_recipient_field()
                 if self._draft.to not in self.window_state.fleet.agents:
-                    self._suggestions.accept_selected()
+                    self._suggestions.accept_selected_suggestion()
                 self.set_focus(self.get_cached_child("compose-text", SanitizedTextArea))
         return True
 
@@ -320,16 +320,16 @@ class ComposeScreen(Dialog[None]):
     def action_complete(self) -> None:
         """Accept the selected suggestion or, if there is none, move to the next field."""
         self._sync_recipient_field()
-        if not self._suggestions.accept_selected():
+        if not self._suggestions.accept_selected_suggestion():
             self.focus_next()
 
-    def _accept_recipient(self, handle: str) -> str:
+    def _set_draft_recipient(self, handle: str) -> str:
         self._draft.to = handle
         return handle
 
     @on(LineList.Clicked, "#compose-known")
     def _accept_clicked_suggestion(self) -> None:
-        self._suggestions.accept_clicked()
+        self._suggestions.accept_clicked_suggestion()
 
     @on(Input.Changed, "#compose-to")
     def _handle_recipient_change(self, event: Input.Changed) -> None:
@@ -369,7 +369,7 @@ class ComposeScreen(Dialog[None]):
     # -- sending -------------------------------------------------------------------------------------------------------
 
     def _show_send_progress_or_error(self) -> None:
-        result = self.get_cached_child("compose-result", show.SafeText)
+        result = self.get_cached_child("compose-result", show.SanitizedTextWidget)
         error = self._error or self._draft.send_error
         result.display = self._draft.sending or bool(error)
         if self._draft.sending:
@@ -397,7 +397,7 @@ class ComposeScreen(Dialog[None]):
         draft = self._draft
         if draft.sending:
             return
-        self._show_error(validate_draft(draft))
+        self._show_error(explain_why_draft_cannot_be_sent(draft))
         if self._error:
             return
         if draft.to_all and not draft.is_sent_separately_to_many:
@@ -424,7 +424,7 @@ class ComposeScreen(Dialog[None]):
             self.app.run_worker(self._send_draft(), group="send", exit_on_error=False)
 
     async def _send_draft(self) -> None:
-        sending = self.window_state.drafts.send(self._draft)
+        sending = self.window_state.drafts.send_draft(self._draft)
         self.call_later(self._show_send_progress_or_error)
         succeeded = await sending
         if self.is_open:
@@ -440,7 +440,7 @@ def suggest_recipient_handles(fleet: Fleet, typed: str, now: float) -> list[str]
     matches = [
         handle
         for handle, agent in fleet.agents.items()
-        if query in handle.lower() and handle != fleet.operator and rules.is_live(fleet, agent, now)
+        if query in handle.lower() and handle != fleet.operator and rules.has_recent_heartbeat(fleet, agent, now)
     ]
     return sorted(matches, key=lambda handle: (not handle.lower().startswith(query), handle.lower(), handle))
 
@@ -456,7 +456,7 @@ def _format_broadcast_status(fleet: Fleet, recipients: list[str], now: float, *,
 
 def _is_agent_live(fleet: Fleet, handle: str, now: float) -> bool:
     agent = fleet.agents.get(handle)
-    return agent is not None and rules.is_live(fleet, agent, now)
+    return agent is not None and rules.has_recent_heartbeat(fleet, agent, now)
 
 
 def _parse_handle(typed: str) -> str:

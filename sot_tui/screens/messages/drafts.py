@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.comm.names import is_handle
+from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
     BroadcastResult,
@@ -104,7 +104,7 @@ class Draft:
     """The other machine that holds it, for a prompt that its engine could not deliver."""
 
     @property
-    def machine(self) -> str:
+    def sending_machine_name(self) -> str:
         """The name of the machine through which the message is sent; empty for the local machine."""
         return split_machine_and_key(self.slot)[0]
 
@@ -123,11 +123,11 @@ class Draft:
         return self.slot.startswith((_PROMPT, _EDIT, UNSENT_PROMPT))
 
     @property
-    def id_shared_across_windows(self) -> str:
+    def id_shared_across_dashboards(self) -> str:
         """An id for this draft that is the same in every window and after a restart."""
         return self.slot.rstrip(_WINDOW_SEPARATOR)
 
-    def to_record(self) -> SavedDraft:
+    def to_saved_draft(self) -> SavedDraft:
         """Return the immutable record that the engine stores."""
         return SavedDraft(
             self.name or self.slot, self.to, self.text, self.about, self.send_error, self.to_all, self.recipients
@@ -213,7 +213,7 @@ class DraftStore:
 
     # -- storage -------------------------------------------------------------------------------------------------------
 
-    async def load(self, *, reload: bool = False, machine: str = "") -> None:
+    async def load_stored_drafts(self, *, reload: bool = False, machine: str = "") -> None:
         """Load the drafts saved by any dashboard. With `reload`, also drop those that another one has sent or deleted.
 
         If `machine` names a remote machine, load only the prompts that its engine failed to deliver.
@@ -243,7 +243,7 @@ class DraftStore:
                 is_unchanged = (
                     draft.stored is not None
                     and draft.stored is idle.get(draft.name)
-                    and draft.stored == draft.to_record()
+                    and draft.stored == draft.to_saved_draft()
                 )
                 if is_unchanged and draft.name not in stored_names:
                     del self._by_slot[draft.slot]
@@ -252,7 +252,7 @@ class DraftStore:
         slot = stored.slot.partition(_WINDOW_SEPARATOR)[0]
         while slot in self._by_slot:  # another draft already has this slot
             slot += _WINDOW_SEPARATOR
-        to = stored.to if is_handle(stored.to) else ""
+        to = stored.to if is_valid_handle(stored.to) else ""
         text = show.sanitize_for_editing(stored.text)
         recipients = tuple(prefix_key_with_machine(machine, key) for key in stored.left)
         draft = Draft(slot, to, text, stored.about, stored.refused, stored.to_all, recipients, name=stored.slot)
@@ -261,7 +261,7 @@ class DraftStore:
 
     async def save(self, draft: Draft) -> None:
         """Save a draft, unless it is unchanged, empty or already sent."""
-        record = draft.to_record()
+        record = draft.to_saved_draft()
         if record == draft.stored or draft.is_empty or self._by_slot.get(draft.slot) is not draft:
             return
         previous_name = (
@@ -270,7 +270,7 @@ class DraftStore:
         previous_machine, draft.stored_on = draft.stored_on, ""
         if previous_name:  # another window's draft was edited here: store it under this window's name
             draft.name = f"{draft.slot}{_WINDOW_SEPARATOR}{self._window_id}"
-            record = draft.to_record()
+            record = draft.to_saved_draft()
         draft.stored, draft.saved_at = record, format_timestamp(self._client.now())
         async with self._storage_lock:
             outcome = await self._client.run_command(SaveDraft(record))
@@ -304,7 +304,7 @@ class DraftStore:
 
     # -- sending -----------------------------------------------------------------------------------------------------
 
-    async def send(self, draft: Draft) -> bool:
+    async def send_draft(self, draft: Draft) -> bool:
         """Send a draft and return whether it reached the inbox. On failure the draft stays stored."""
         if draft.sending:
             return False
@@ -349,17 +349,21 @@ class DraftStore:
         return True
 
     async def _send_to_one_recipient(self, draft: Draft) -> tuple[bool, str, list[str]]:
-        outcome = await self._run_command_on_machine(draft.machine, SendMessage(draft.to, draft.text))
+        outcome = await self._run_command_on_machine(draft.sending_machine_name, SendMessage(draft.to, draft.text))
         if outcome.good:
-            self._filed_callback(prefix_key_with_machine(draft.machine, draft.to))
-            return True, f"Delivered to {format_address(prefix_key_with_machine(draft.machine, draft.to))}", []
+            self._filed_callback(prefix_key_with_machine(draft.sending_machine_name, draft.to))
+            return (
+                True,
+                f"Delivered to {format_address(prefix_key_with_machine(draft.sending_machine_name, draft.to))}",
+                [],
+            )
         return False, outcome.sentence, [outcome.sentence]
 
     async def _send_as_broadcast(self, draft: Draft) -> tuple[bool, str, list[str]]:
         result = await (
             self._send_to_each_recipient(draft)
             if draft.is_sent_separately_to_many
-            else self._run_command_on_machine(draft.machine, SendBroadcast(draft.text, draft.recipients))
+            else self._run_command_on_machine(draft.sending_machine_name, SendBroadcast(draft.text, draft.recipients))
         )
         draft.recipients, draft.reached = result.left, result.reached
         tried = result.reached + len(result.failed)

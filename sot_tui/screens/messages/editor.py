@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from textual.app import SuspendNotSupported
 
 from sot_tui.base import user_input
-from sot_tui.engine.client import CollectEditorFile, CreateEditorFile
+from sot_tui.engine.client import CreateTempFileForEditor, ReadAndDeleteEditorFile
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
@@ -32,11 +32,11 @@ if TYPE_CHECKING:
 
 def split_editor_command(command: str) -> list[str] | str:
     """Return the editor command split into arguments, or an error message if the command is empty or malformed."""
-    expanded = user_input.parse_path(command, os.environ)
+    expanded = user_input.resolve_typed_path(command, os.environ)
     if os.path.isabs(expanded) and os.path.isfile(expanded):  # the path may contain spaces
         return [expanded]
     try:
-        argv = user_input.split_command(command, os.environ)
+        argv = user_input.split_shell_command(command, os.environ)
     except ValueError as error:
         return f"the editor's command cannot be split into words ({error}): {command}"
     return argv or "No editor is set. Set VISUAL, EDITOR or the setting `editor`"
@@ -50,11 +50,11 @@ async def edit_file(app: App[None], command: str, path: str) -> str:
 
 async def edit_text(app: App[None], window_state: WindowState, text: str) -> tuple[str, str]:
     """Edit text in the external editor. Return the new text (or the original, if unreadable) and any error."""
-    editor_file = await window_state.client.run_command(CreateEditorFile(text))
+    editor_file = await window_state.client.run_command(CreateTempFileForEditor(text))
     if editor_file.fault:
         return text, editor_file.fault
     error = await edit_file(app, window_state.editor, editor_file.path)
-    body = await window_state.client.run_command(CollectEditorFile(editor_file))
+    body = await window_state.client.run_command(ReadAndDeleteEditorFile(editor_file))
     return text if body.fault else show.sanitize_for_editing(body.text), error or body.fault
 
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from textual import work
 
-from sot_tui.engine.client import AdvanceInboxCursor, MessageKind, MessagePage, ReadInbox
+from sot_tui.engine.client import MarkMessageBatchRead, MessageKind, MessagePage, ReadInbox
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -54,13 +54,13 @@ class InboxScreen(MessageListScreen):
         self._counts_at_load: object = None
 
     @property
-    def is_own_inbox(self) -> bool:
+    def is_users_own_inbox(self) -> bool:
         return self.handle == self.window_state.fleet.operator
 
     @property
     def _should_mark_viewed_messages_read(self) -> bool:
         """Whether viewing this inbox marks its messages as read, by advancing its read cursor."""
-        return self.is_own_inbox and self.window_state.fleet.stance is EngineRole.HOST
+        return self.is_users_own_inbox and self.window_state.fleet.stance is EngineRole.HOST
 
     def mailbox_owner_handle(self) -> str:
         return self.handle
@@ -68,7 +68,7 @@ class InboxScreen(MessageListScreen):
     def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         """Return the legend of status symbols: new or opened in the user's inbox, read or unread in an agent's."""
         yours, others = super().get_symbol_legend()[:2], super().get_symbol_legend()[2:]
-        return yours if self.is_own_inbox else others
+        return yours if self.is_users_own_inbox else others
 
     def explain_why_action_unavailable(self, name: str) -> str:
         if name == "next_unread":
@@ -124,7 +124,7 @@ class InboxScreen(MessageListScreen):
 
         Call this only after all of those messages have been shown in the list.
         """
-        outcome = await self.window_state.client.run_command(AdvanceInboxCursor(page.batch))
+        outcome = await self.window_state.client.run_command(MarkMessageBatchRead(page.batch))
         self.window_state.show_command_result(outcome)
         if outcome.good and page.handle == self.handle:
             self._listed_up_to = page.total
@@ -145,14 +145,14 @@ class InboxScreen(MessageListScreen):
         self._page, self._has_loaded = page, True
         self._cache_message_page(page)
         index = self.get_cached_child("index", LineList)
-        index.show(LineNumberKeys(page.total), first=str(self._choose_initially_selected_line(page)))
+        index.set_line_keys(LineNumberKeys(page.total), first=str(self._choose_initially_selected_line(page)))
         self.update_title()
         self.show_selected_message()
 
     def _choose_initially_selected_line(self, page: MessagePage) -> int:
         if self._initial_line:
             return min(self._initial_line, page.total)
-        new = [message for message in page.letters if not (message.opened if self.is_own_inbox else message.read)]
+        new = [message for message in page.letters if not (message.opened if self.is_users_own_inbox else message.read)]
         if len(new) == len(page.letters) < page.total:
             return page.total  # the whole page is new, so the first new message may be earlier: start at the end
         unopened = self._list_unopened_message_lines()
@@ -162,7 +162,7 @@ class InboxScreen(MessageListScreen):
 
     def _list_unopened_message_lines(self) -> list[int]:
         """Return the inbox line numbers of the known direct messages that the user has not opened."""
-        if not self.is_own_inbox:
+        if not self.is_users_own_inbox:
             return []
         cached = self._messages
         listed = {line for line in self._page.waiting if line not in cached}
@@ -183,8 +183,8 @@ class InboxScreen(MessageListScreen):
     def action_next_unread(self) -> None:
         """Select the user's next unopened message, wrapping around at the end."""
         index, lines = self.get_cached_child("index", LineList), self._list_unopened_message_lines()
-        current = int(index.selected or 0)
-        index.select(str(next((line for line in lines if line > current), lines[0])))
+        current = int(index.selected_key or 0)
+        index.select_key(str(next((line for line in lines if line > current), lines[0])))
         self.focus_message_list()
         index.repaint()
         self.update_title()
@@ -192,7 +192,7 @@ class InboxScreen(MessageListScreen):
     def _cache_message_page(self, page: MessagePage) -> None:
         self._messages |= {message.line: message for message in page.letters}
         if len(self._messages) > MAX_CACHED_MESSAGES:
-            selected = int(self.get_cached_child("index", LineList).selected or 0)
+            selected = int(self.get_cached_child("index", LineList).selected_key or 0)
             near = sorted(self._messages, key=lambda line: abs(line - selected))[: MAX_CACHED_MESSAGES // 2]
             self._messages = {line: self._messages[line] for line in near}
 
@@ -244,7 +244,7 @@ class InboxScreen(MessageListScreen):
         count = show.pluralize(self._page.total, "message")
         state = "unreadable" if self._page.fault else "" if self._has_loaded else "loading …"
         unread_note = "" if self._should_mark_viewed_messages_read else "they stay unread"
-        if self.is_own_inbox:
+        if self.is_users_own_inbox:
             heading, details = "Your inbox" if state else f"{count} in your inbox", [state, unread_note]
         elif self.size.width < MEDIUM_FROM:
             heading, details = f"Messages to {self.handle}", [state or unread_note]
@@ -263,8 +263,8 @@ class InboxScreen(MessageListScreen):
             title = badge if title.cell_length + badge.cell_length > self.size.width else title.append(badge)
         self.set_widget_text("mail-title", title)
 
-    def placeholder_text(self) -> str:
-        if self._page.total and self.get_cached_child("index", LineList).selected is not None:
+    def get_reading_pane_placeholder(self) -> str:
+        if self._page.total and self.get_cached_child("index", LineList).selected_key is not None:
             return "Loading …"
         if self._page.fault:
             return (
@@ -282,6 +282,6 @@ class InboxScreen(MessageListScreen):
     def selected_message(self) -> InboxMessage | None:
         """Return the selected message. Its `read` flag is set if this screen has marked it as read since loading it."""
         message = super().selected_message()
-        if message is not None and not message.read and self.is_own_inbox and message.line <= self._listed_up_to:
+        if message is not None and not message.read and self.is_users_own_inbox and message.line <= self._listed_up_to:
             return replace(message, read=True)
         return message

@@ -21,7 +21,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.message_list import MessageListScreen
 from sot_tui.screens.widgets.field import TextField
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 
 if TYPE_CHECKING:
     from textual.widget import AwaitMount, Widget
@@ -73,7 +73,7 @@ class MailResultsScreen(MessageListScreen):
 
     def load_initial_results(self) -> None:
         self.update_title()
-        self.search()
+        self.run_search_and_show_results()
 
     def refresh_from_agent_snapshot(self) -> None:
         """Repeat the search if any mail has changed."""
@@ -85,7 +85,7 @@ class MailResultsScreen(MessageListScreen):
         self._search_if_mail_changed()
 
     def action_reload(self) -> None:
-        self.search()
+        self.run_search_and_show_results()
 
     def _search_if_mail_changed(self) -> None:
         changed = self.window_state.fleet.mail is not self._mail_at_search
@@ -95,10 +95,10 @@ class MailResultsScreen(MessageListScreen):
             and not self._searching
             and self.window_state.now() - self._searched_at >= REPEAT_SECS
         ):
-            self.search(fresh=False)
+            self.run_search_and_show_results(fresh=False)
 
     @work(group="search", exclusive=True, exit_on_error=False)
-    async def search(self, *, fresh: bool = True) -> None:
+    async def run_search_and_show_results(self, *, fresh: bool = True) -> None:
         """Run the mail search.
 
         With `fresh`, results are shown as they arrive. Without it, the old results stay until the search has finished.
@@ -139,7 +139,7 @@ class MailResultsScreen(MessageListScreen):
     def _show_results(self) -> None:
         if not self.is_open:
             return
-        self.get_cached_child("index", LineList).show(self.list_result_keys_in_display_order())
+        self.get_cached_child("index", LineList).set_line_keys(self.list_result_keys_in_display_order())
         self.update_title()
         self.show_selected_message()
 
@@ -158,7 +158,7 @@ class MailResultsScreen(MessageListScreen):
         title = show.fill_markup_template(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
         self.set_widget_text("mail-title", title)
 
-    def placeholder_text(self) -> str:
+    def get_reading_pane_placeholder(self) -> str:
         return self._progress or "Nothing found"
 
 
@@ -173,7 +173,7 @@ class MailSearchScreen(MailResultsScreen):
     AUTO_FOCUS = "#search-words"
     NAME_CELLS = 34
 
-    def header_widgets(self) -> list[Widget]:
+    def build_header_widgets(self) -> list[Widget]:
         field = TextField(id="search-words", placeholder="words · from:name · to:name", compact=True, max_length=200)
         field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._move_focus_to_result_list
         return [field]
@@ -242,30 +242,30 @@ class MailSearchScreen(MailResultsScreen):
     @work(group="typing", exclusive=True, exit_on_error=False)
     async def _search_after_delay(self) -> None:
         await asyncio.sleep(DEBOUNCE_SECS)
-        self.search()
+        self.run_search_and_show_results()
 
     def update_title(self) -> None:
         self.show_title(
             "Search all inboxes", f"{len(self._copies):,} found" if self.search_terms or self._messages else ""
         )
 
-    def name_column_text(self, message: InboxMessage) -> str:
+    def get_sender_or_recipient_label(self, message: InboxMessage) -> str:
         """Return "sender → recipient"."""
         count = self._count_broadcast_copies(message)
         if count > 1:
-            return f"{super().name_column_text(message)} → all ({count} inboxes)"
-        return f"{super().name_column_text(message)} → {self.display_name(message.inbox)}"
+            return f"{super().get_sender_or_recipient_label(message)} → all ({count} inboxes)"
+        return f"{super().get_sender_or_recipient_label(message)} → {self.format_address_or_you(message.inbox)}"
 
-    def placeholder_text(self) -> str:
+    def get_reading_pane_placeholder(self) -> str:
         if not self.get_cached_child("search-words", Input).value.strip():
             return "Type words to find in the text, sender, recipient or project of any message."
-        return super().placeholder_text()
+        return super().get_reading_pane_placeholder()
 
     def action_open_message(self) -> None:
         """Open the inbox that contains the selected message, with that message selected."""
         message = self.selected_message()
         if message is not None:
-            self.mark_opened(message)
+            self.mark_message_opened(message)
             self.app.push_screen(InboxScreen(self.window_state, message.inbox, at=message.line))
 
     def action_search(self) -> AwaitMount | None:
@@ -301,9 +301,9 @@ class SentMessagesScreen(SingleAddressMailScreen):
         unread = sum(not message.read for message in self._messages.values())
         count = len(self._messages)
         about = f"{count:,} message{'' if count == 1 else 's'} · {unread:,} not read yet"
-        self.show_title(f"Sent by {self.display_name(self._owner)}", about)
+        self.show_title(f"Sent by {self.format_address_or_you(self._owner)}", about)
 
-    def name_column_text(self, message: InboxMessage) -> str:
+    def get_sender_or_recipient_label(self, message: InboxMessage) -> str:
         """Return the recipient, which this screen shows in the name column."""
         return f"→ {message.inbox}{' (all)' if message.kind is MessageKind.BROADCAST else ''}"
 
@@ -334,16 +334,18 @@ class ThreadListScreen(SingleAddressMailScreen):
         thread = self._threads.get(key)
         return self._messages.get(thread[0]) if thread else None
 
-    def format_entry(self, message: InboxMessage, width: int) -> tuple[LineSpan, ...]:
+    def format_message_list_row(self, message: InboxMessage, width: int) -> tuple[StyledTextSpan, ...]:
         """Return the spans of a thread's list entry: unread symbol, correspondent, message count and latest message."""
         peer = get_other_party_address(message, self._owner)
         thread = [self._messages[key] for key in self._threads.get(peer, ())]
         new = sum(item.inbox == self._owner and not item.opened for item in thread)
-        _, name_span, text, *rest = super().format_entry(message, width - 5)
+        _, name_span, text, *rest = super().format_message_list_row(message, width - 5)
         return (
-            LineSpan(show.fit_to_width(show.NEW if new else "", 2), "count"),
-            LineSpan(show.fit_to_width(show.sanitize(peer), show.cell_width(name_span.text)), "strong" if new else ""),
-            LineSpan(show.align_right(f"{len(thread):,}", 5), "count" if new else "dim"),
+            StyledTextSpan(show.fit_to_width(show.NEW if new else "", 2), "count"),
+            StyledTextSpan(
+                show.fit_to_width(show.sanitize(peer), show.cell_width(name_span.text)), "strong" if new else ""
+            ),
+            StyledTextSpan(show.align_right(f"{len(thread):,}", 5), "count" if new else "dim"),
             text,
             *rest,
         )
@@ -353,10 +355,10 @@ class ThreadListScreen(SingleAddressMailScreen):
 
     def update_title(self) -> None:
         count = len(self._threads)
-        self.show_title(f"Threads with {self.display_name(self._owner)}", show.pluralize(count, "thread"))
+        self.show_title(f"Threads with {self.format_address_or_you(self._owner)}", show.pluralize(count, "thread"))
 
     def action_open_message(self) -> None:
-        peer = self.get_cached_child("index", LineList).selected
+        peer = self.get_cached_child("index", LineList).selected_key
         if peer is None:
             return
         messages = [self._messages[key] for key in self._threads[peer]]
@@ -379,8 +381,8 @@ class ThreadScreen(SingleAddressMailScreen):
         self._searched_at, self._mail_at_search = self.window_state.now(), self.window_state.fleet.mail
         self._show_results()
         index = self.get_cached_child("index", LineList)
-        if index.keys:
-            index.select(index.keys[-1])
+        if index.line_keys:
+            index.select_key(index.line_keys[-1])
             index.repaint()
 
     def list_result_keys_in_display_order(self) -> list[str]:
@@ -393,13 +395,13 @@ class ThreadScreen(SingleAddressMailScreen):
         return with_peer[::-1]
 
     def update_title(self) -> None:
-        count = len(self.get_cached_child("index", LineList).keys)
+        count = len(self.get_cached_child("index", LineList).line_keys)
         self.show_title(
-            f"Between {self.display_name(self._owner)} and {self.display_name(self._peer)}",
+            f"Between {self.format_address_or_you(self._owner)} and {self.format_address_or_you(self._peer)}",
             f"{count:,} message{'' if count == 1 else 's'}",
         )
 
-    def name_column_text(self, message: InboxMessage) -> str:
+    def get_sender_or_recipient_label(self, message: InboxMessage) -> str:
         """Return the sender of a received message, or "→ peer" for a sent one."""
         return message.sender if message.inbox == self._owner else f"→ {self._peer}"
 

@@ -19,14 +19,14 @@ from textual.content import Content
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.text import sanitize_lines
-from sot_tui.comm.names import is_handle
+from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import (
-    CollectEditorFile,
     CommandOutcome,
-    CreateEditorFile,
+    CreateTempFileForEditor,
     MarkMessageOpened,
     MessageBody,
     MessageKind,
+    ReadAndDeleteEditorFile,
     ReadMessage,
     YesNoUnknown,
 )
@@ -35,7 +35,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
 from sot_tui.screens.messages import compose, editor
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
@@ -91,11 +91,11 @@ class MessageListScreen(BaseScreen[None]):
     def replace_cached_message(self, message: InboxMessage) -> None:
         """Replace the cached copy of a message that has just been marked as opened."""
 
-    def header_widgets(self) -> list[Widget]:
+    def build_header_widgets(self) -> list[Widget]:
         """Return extra widgets to place between the title and the message list."""
         return []
 
-    def status_symbol(self, message: InboxMessage) -> str:
+    def get_message_status_symbol(self, message: InboxMessage) -> str:
         """Return the symbol shown beside a message.
 
         In the user's inbox it marks unopened messages. In an agent's inbox it shows whether the agent has read the
@@ -114,15 +114,15 @@ class MessageListScreen(BaseScreen[None]):
             (show.READ, "The agent has read it."),
         )
 
-    def name_column_text(self, message: InboxMessage) -> str:
+    def get_sender_or_recipient_label(self, message: InboxMessage) -> str:
         """Return the text for a message's name column; by default, the sender."""
-        return self.display_name(message.sender) or "?"
+        return self.format_address_or_you(message.sender) or "?"
 
-    def display_name(self, handle: str) -> str:
+    def format_address_or_you(self, handle: str) -> str:
         """Return "you" for the user's own address (handle), and any other address unchanged."""
         return "you" if handle and handle == self.window_state.fleet.operator else handle
 
-    def placeholder_text(self) -> str:
+    def get_reading_pane_placeholder(self) -> str:
         """Return the placeholder for the reading pane when no message is selected."""
         return "No messages"
 
@@ -131,7 +131,7 @@ class MessageListScreen(BaseScreen[None]):
     def compose(self) -> ComposeResult:
         yield MessageScreenTitle(id="mail-title")
         yield StuckLockBanner(self.window_state)
-        yield from self.header_widgets()
+        yield from self.build_header_widgets()
         yield build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
         yield StatusMessageLine(self.window_state)
         yield KeyHintLine(KeyContext.MESSAGES)
@@ -145,40 +145,41 @@ class MessageListScreen(BaseScreen[None]):
         if message is not None:
             self._show_header(message)
             if self.is_current and self.window_state.now() - self._shown_since >= MARK_OPENED_SECS:
-                self.mark_opened(message)
+                self.mark_message_opened(message)
 
     # -- message list --------------------------------------------------------------------------------------------------
 
     def selected_message(self) -> InboxMessage | None:
-        selected = self.get_cached_child("index", LineList).selected
+        selected = self.get_cached_child("index", LineList).selected_key
         return self.message_for_key(selected) if selected is not None else None
 
-    def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         message = self.message_for_key(key)
-        bar = LineSpan("▌ " if selected else "  ", "bar")
+        bar = StyledTextSpan("▌ " if selected else "  ", "bar")
         if message is None:
-            return (bar, LineSpan(show.fit_to_width("  …", width - 2), "dim"))
-        return (bar, *self.format_entry(message, width - 2))
+            return (bar, StyledTextSpan(show.fit_to_width("  …", width - 2), "dim"))
+        return (bar, *self.format_message_list_row(message, width - 2))
 
-    def format_entry(self, message: InboxMessage, width: int) -> tuple[LineSpan, ...]:
+    def format_message_list_row(self, message: InboxMessage, width: int) -> tuple[StyledTextSpan, ...]:
         """Return the spans of a message's list entry: status symbol, name, first line and age."""
         name_width = min(self.NAME_CELLS, max(8, width * self.NAME_CELLS // (self.NAME_CELLS + 40)))
         text_width = max(0, width - 2 - name_width - 2 - _AGE_CELLS - 1)
-        symbol = self.status_symbol(message)
+        symbol = self.get_message_status_symbol(message)
         return (
-            LineSpan(show.fit_to_width(symbol, 2), "count" if symbol == show.NEW else "dim"),
-            LineSpan(
-                show.fit_to_width(show.sanitize(self.name_column_text(message)), name_width), self._name_style(message)
+            StyledTextSpan(show.fit_to_width(symbol, 2), "count" if symbol == show.NEW else "dim"),
+            StyledTextSpan(
+                show.fit_to_width(show.sanitize(self.get_sender_or_recipient_label(message)), name_width),
+                self._name_style(message),
             ),
-            LineSpan(
-                "  " + show.fit_to_width(show.sanitize(show.extract_preview_line(message.text)), text_width),
+            StyledTextSpan(
+                "  " + show.fit_to_width(show.sanitize(show.extract_first_unquoted_line(message.text)), text_width),
                 "dim" if self._should_dim_message(message) else "",
             ),
-            LineSpan(
+            StyledTextSpan(
                 show.align_right(show.format_age(parse_timestamp(message.at), self.window_state.now()), _AGE_CELLS),
                 "dim",
             ),
-            LineSpan(" "),
+            StyledTextSpan(" "),
         )
 
     def _name_style(self, message: InboxMessage) -> str:
@@ -202,7 +203,9 @@ class MessageListScreen(BaseScreen[None]):
         message = self.selected_message()
         if message is None:
             self._shown = None
-            self.set_widget_text("letter-head", show.make_sanitized_content(self.placeholder_text(), "$faint"))
+            self.set_widget_text(
+                "letter-head", show.make_sanitized_content(self.get_reading_pane_placeholder(), "$faint")
+            )
             self.get_cached_child("letter-text", TextViewer).show_text("")
             return
         if not self._is_message_displayed(message):
@@ -247,24 +250,34 @@ class MessageListScreen(BaseScreen[None]):
         now = self.window_state.now()
         sent_at = parse_timestamp(message.at)
         sent = f"{message.at or 'unknown'}{f' · {show.format_age(sent_at, now)} ago' if sent_at is not None else ''}"
-        recipient = "everybody" if message.kind is MessageKind.BROADCAST else self.display_name(message.to) or "unknown"
+        recipient = (
+            "everybody"
+            if message.kind is MessageKind.BROADCAST
+            else self.format_address_or_you(message.to) or "unknown"
+        )
         ended = explanation.has_session_ended(self.window_state.fleet, message.inbox, self.window_state.now())
         if self.size.width < MEDIUM_FROM:
             fields = [
-                ("", f"{self.display_name(message.sender) or '?'} → {self.display_name(message.to) or 'all'}"),
+                (
+                    "",
+                    (
+                        f"{self.format_address_or_you(message.sender) or '?'} → "
+                        f"{self.format_address_or_you(message.to) or 'all'}"
+                    ),
+                ),
                 ("", f"{sent} · {describe_delivery(message, ended=ended)}"),
             ]
         else:
             repo = f" ({message.repo})" if message.repo and message.sender != self.window_state.fleet.operator else ""
             fields = [
-                ("from", f"{self.display_name(message.sender) or 'unknown'}{repo}"),
+                ("from", f"{self.format_address_or_you(message.sender) or 'unknown'}{repo}"),
                 ("to", recipient),
                 ("sent", sent),
                 ("status", describe_delivery(message, ended=ended)),
             ]
         if message.kind in _NOTES:
             fields.append(("note" if fields[0][0] else "", _NOTES[message.kind]))
-        width = max(10, self.get_cached_child("letter-head", show.SafeText).size.width)
+        width = max(10, self.get_cached_child("letter-head", show.SanitizedTextWidget).size.width)
         lines = [
             show.format_with_hanging_indent(label, value, width, _LABEL_CELLS if label else 0, 2)
             for label, value in fields
@@ -273,7 +286,7 @@ class MessageListScreen(BaseScreen[None]):
 
     # -- marking as opened ---------------------------------------------------------------------------------------------
 
-    def mark_opened(self, message: InboxMessage) -> None:
+    def mark_message_opened(self, message: InboxMessage) -> None:
         if not message.opened and message.mark:
             self._store_opened_flag(message)
 
@@ -291,7 +304,7 @@ class MessageListScreen(BaseScreen[None]):
     def _handle_click(self) -> None:
         message = self.selected_message()
         if message is not None:
-            self.mark_opened(message)
+            self.mark_message_opened(message)
 
     @on(LineList.Opened, "#index")
     def _handle_double_click(self) -> None:
@@ -325,7 +338,7 @@ class MessageListScreen(BaseScreen[None]):
         """Mark the selected message as opened and focus the reading pane."""
         message = self.selected_message()
         if message is not None:
-            self.mark_opened(message)
+            self.mark_message_opened(message)
             self.get_cached_child("mail", SplitView).add_class("reading")
             self.get_cached_child("letter-text", TextViewer).focus()
 
@@ -343,7 +356,7 @@ class MessageListScreen(BaseScreen[None]):
         message = self.selected_message()
         if message is None:
             return None
-        self.mark_opened(message)
+        self.mark_message_opened(message)
         return self.app.push_screen(compose.compose_reply(self.window_state, message))
 
     def action_next_unread(self) -> None:
@@ -353,7 +366,7 @@ class MessageListScreen(BaseScreen[None]):
         return self.window_state.open.open_mail_search()
 
     def action_threads(self) -> None:
-        self.window_state.open.open_threads(self.mailbox_owner_handle())
+        self.window_state.open.open_message_threads(self.mailbox_owner_handle())
 
     def action_sent(self) -> None:
         self.window_state.open.open_sent_messages(self.mailbox_owner_handle())
@@ -365,7 +378,7 @@ class MessageListScreen(BaseScreen[None]):
     def action_copy(self) -> None:
         message = self.selected_message()
         if message is not None:
-            self.mark_opened(message)
+            self.mark_message_opened(message)
             self._copy_message(message)
 
     @work(group="copy", exclusive=True, exit_on_error=False)
@@ -396,15 +409,15 @@ class MessageListScreen(BaseScreen[None]):
         message = self.selected_message()
         if message is None:
             return
-        self.mark_opened(message)
-        editor_file = await self.window_state.client.run_command(CreateEditorFile(letter=message))
+        self.mark_message_opened(message)
+        editor_file = await self.window_state.client.run_command(CreateTempFileForEditor(letter=message))
         if editor_file.fault:
             self.window_state.show_error(editor_file.fault)
             return
         try:
             error = await editor.edit_file(self.app, self.window_state.editor, editor_file.path)
         finally:
-            await self.window_state.client.run_command(CollectEditorFile(editor_file))
+            await self.window_state.client.run_command(ReadAndDeleteEditorFile(editor_file))
         if error:
             self.window_state.show_error(error)
 
@@ -416,7 +429,7 @@ class MessageListScreen(BaseScreen[None]):
             self.dismiss()
 
 
-class MessageScreenTitle(show.SafeText):
+class MessageScreenTitle(show.SanitizedTextWidget):
     """The title line of a message screen. Clicking it selects the next unopened message."""
 
     def on_click(self) -> None:
@@ -432,12 +445,14 @@ _NEEDS_SELECTION = frozenset({"open_message", "pane_right", "reply", "copy", "op
 def build_list_and_reading_pane(index: LineList) -> SplitView:
     """Return a split view of the message list and a reading pane."""
     return SplitView(
-        index, Vertical(show.SafeText(id="letter-head"), TextViewer(id="letter-text"), id="letter"), id="mail"
+        index,
+        Vertical(show.SanitizedTextWidget(id="letter-head"), TextViewer(id="letter-text"), id="letter"),
+        id="mail",
     )
 
 
 def _reply_refusal_reason(message: InboxMessage, me: str) -> str:
-    if not is_handle(message.sender):
+    if not is_valid_handle(message.sender):
         return "The sender has no valid address to reply to"
     return "This is your own message" if message.sender == me else ""
 

@@ -21,7 +21,7 @@ from sot_tui.screens.messages import compose, message_list
 from sot_tui.screens.messages.drafts import format_address
 from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.recipients import format_recipient_names
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
@@ -43,11 +43,11 @@ class DraftsScreen(BaseScreen[None]):
     AUTO_FOCUS = "#index"
 
     def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state.local)
+        super().__init__(window_state.local_machine_state)
         self._drafts: dict[str, Draft] = {}
 
     def compose(self) -> ComposeResult:
-        yield show.SafeText(id="mail-title")
+        yield show.SanitizedTextWidget(id="mail-title")
         yield StuckLockBanner(self.window_state)
         yield message_list.build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
         yield StatusMessageLine(self.window_state)
@@ -62,7 +62,7 @@ class DraftsScreen(BaseScreen[None]):
 
     @work(group="drafts", exclusive=True, exit_on_error=False)
     async def _reload_drafts(self) -> None:
-        await self.window_state.drafts.load(reload=True)
+        await self.window_state.drafts.load_stored_drafts(reload=True)
         self._show_drafts()
 
     def on_screen_resume(self) -> None:
@@ -92,18 +92,18 @@ class DraftsScreen(BaseScreen[None]):
         )
         self.set_widget_text("mail-title", title)
         index = self.get_cached_child("index", LineList)
-        index.show(tuple(self._drafts))
+        index.set_line_keys(tuple(self._drafts))
         index.repaint()
         self._show_preview()
         self.update_key_hint_line()
 
     def _selected_draft(self) -> Draft | None:
-        return self._drafts.get(self.get_cached_child("index", LineList).selected or "")
+        return self._drafts.get(self.get_cached_child("index", LineList).selected_key or "")
 
     @on(LineList.Moved, "#index")
     def _show_preview(self) -> None:
         head, text = (
-            self.get_cached_child("letter-head", show.SafeText),
+            self.get_cached_child("letter-head", show.SanitizedTextWidget),
             self.get_cached_child("letter-text", TextViewer),
         )
         draft = self._selected_draft()
@@ -142,7 +142,7 @@ class DraftsScreen(BaseScreen[None]):
         """Return whether a draft is a prompt whose recipients have all been removed from the agent list."""
         return draft.is_prompt and not format_recipient_names(self.window_state, draft.recipients)
 
-    def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         draft = self._drafts.get(key)
         if draft is None:
             return ()
@@ -150,20 +150,20 @@ class DraftsScreen(BaseScreen[None]):
         text_width = max(0, width - 4 - name_width - 2 - _AGE_CELLS - 1)
         first_line = next((line for line in draft.text.split("\n") if line.strip() and not line.startswith(">")), "")
         return (
-            LineSpan("▌ " if selected else "  ", "bar"),
-            LineSpan(show.fit_to_width(show.FAILED if draft.send_error else "", 2), "warn"),
-            LineSpan(
+            StyledTextSpan("▌ " if selected else "  ", "bar"),
+            StyledTextSpan(show.fit_to_width(show.FAILED if draft.send_error else "", 2), "warn"),
+            StyledTextSpan(
                 show.fit_to_width(show.sanitize(self._recipient_label(draft)), name_width),
                 "strong" if draft.send_error else "",
             ),
-            LineSpan(
+            StyledTextSpan(
                 "  " + show.fit_to_width(show.sanitize(first_line), text_width), "" if draft.send_error else "dim"
             ),
-            LineSpan(
+            StyledTextSpan(
                 show.align_right(show.format_age(parse_timestamp(draft.saved_at), self.window_state.now()), _AGE_CELLS),
                 "dim",
             ),
-            LineSpan(" "),
+            StyledTextSpan(" "),
         )
 
     # -- actions -------------------------------------------------------------------------------------------------------
@@ -199,24 +199,24 @@ class DraftsScreen(BaseScreen[None]):
         if draft is None:
             return
         if self._is_prompt_for_removed_agents(draft):
-            self._choose_agent(draft)
+            self._pick_agent_and_reopen_as_prompt(draft)
         elif draft.is_prompt:
-            self._open_prompt(draft)
+            self._open_draft_in_prompt_box(draft)
         else:
-            machine = self.window_state.machines.get(draft.machine, self.window_state)
+            machine = self.window_state.machines.get(draft.sending_machine_name, self.window_state)
             self.app.push_screen(compose.ComposeScreen(machine, draft))
 
     def action_reply(self) -> None:
         """Turn the selected draft into a prompt for an agent that the user picks."""
         if draft := self._selected_draft():
-            self._choose_agent(draft)
+            self._pick_agent_and_reopen_as_prompt(draft)
 
     @work(group=OPENING, exit_on_error=False)
-    async def _choose_agent(self, draft: Draft) -> None:
+    async def _pick_agent_and_reopen_as_prompt(self, draft: Draft) -> None:
         if recipient := await self.push_screen_and_await_result(AgentPicker(self.window_state)):
-            self._open_prompt(await self.window_state.drafts.convert_to_prompt(draft, recipient))
+            self._open_draft_in_prompt_box(await self.window_state.drafts.convert_to_prompt(draft, recipient))
 
-    def _open_prompt(self, draft: Draft) -> None:
+    def _open_draft_in_prompt_box(self, draft: Draft) -> None:
         self.window_state.on_open_prompt(draft)
 
     def action_copy(self) -> None:
@@ -232,11 +232,11 @@ class DraftsScreen(BaseScreen[None]):
         if draft.is_prompt:
             self.window_state.prompts.send(draft)
             self._show_drafts()
-        elif draft.to_all or compose.validate_draft(draft):
+        elif draft.to_all or compose.explain_why_draft_cannot_be_sent(draft):
             self.action_open_draft()
         else:
             # The app owns the worker, so that closing this screen does not cancel the send.
-            self.app.run_worker(self.window_state.drafts.send(draft), group="send", exit_on_error=False)
+            self.app.run_worker(self.window_state.drafts.send_draft(draft), group="send", exit_on_error=False)
             self._show_preview()
 
     def action_delete(self) -> None:
@@ -269,4 +269,4 @@ def describe_recipients(draft: Draft) -> str:
     """Describe a message draft's recipients: "@handle", "3 agents", "all" or "nobody yet"."""
     if draft.to_all:
         return show.pluralize(len(draft.recipients), "agent") if draft.recipients else "all"
-    return format_address(prefix_key_with_machine(draft.machine, draft.to)) if draft.to else "nobody yet"
+    return format_address(prefix_key_with_machine(draft.sending_machine_name, draft.to)) if draft.to else "nobody yet"

@@ -10,7 +10,7 @@ from zlib import crc32
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.screens.output.screen_cells import OutputCell, OutputStyle
+    from sot_tui.screens.output.screen_cells import OuterTerminalCell, SgrStyle
     from sot_tui.screens.output.scrolling import ScrollRegion
 
 RESET_STYLE = "\x1b[0m"
@@ -27,14 +27,14 @@ class EscapeWriter:
         self._erases_in_colour = erases_in_colour
         self._parts: list[str] = []
         self._cursor: tuple[int, int] | None = None
-        self._style: OutputStyle | None = None
+        self._style: SgrStyle | None = None
         self._link = ""
 
-    def forget_style(self) -> None:
+    def forget_current_style(self) -> None:
         """Send the next style in full, because other output may have changed the terminal's current style."""
         self._style = None
 
-    def take_frame(self) -> str:
+    def take_buffered_output(self) -> str:
         """Return the collected output and start a new frame."""
         self._set_link("")
         frame, self._parts, self._cursor = "".join(self._parts), [], None
@@ -44,7 +44,7 @@ class EscapeWriter:
     def is_empty(self) -> bool:
         return not self._parts
 
-    def move_to(self, x: int, y: int) -> None:
+    def move_cursor_to(self, x: int, y: int) -> None:
         if self._cursor == (x, y):
             return
         if self._cursor is not None and self._cursor[1] == y and self._cursor[0] < x:
@@ -53,13 +53,13 @@ class EscapeWriter:
             self._parts.append(f"\x1b[{y + 1};{x + 1}H")
         self._cursor = (x, y)
 
-    def draw_cells(self, line: Sequence[OutputCell], y: int, start: int, end: int) -> None:
+    def draw_cells(self, line: Sequence[OuterTerminalCell], y: int, start: int, end: int) -> None:
         """Draw the columns of a line from `start` up to `end`."""
         x = start
         for style, group in groupby(line[start:end], _STYLE):
             cells = list(group)
             text = "".join(map(_TEXT, cells))
-            self.move_to(x, y)
+            self.move_cursor_to(x, y)
             self._set_style(style)
             x += len(cells)
             blanks = len(text) - len(text.rstrip(" ")) if self._erases_in_colour and cells[-1].is_blank else 0
@@ -82,7 +82,7 @@ class EscapeWriter:
         self._parts.append(f"\x1b[{top + 1};{bottom}r{sequence}\x1b[r")
         self._cursor = None
 
-    def _set_style(self, style: OutputStyle) -> None:
+    def _set_style(self, style: SgrStyle) -> None:
         old, self._style = self._style, style
         self._set_link(style.link)
         if old is None or (old.attributes, old.underline_sequences) != (style.attributes, style.underline_sequences):

@@ -1,7 +1,7 @@
 """Keeps a copy of what the user's terminal shows, and encodes each Textual update as the changes to that copy.
 
-The copy is only correct if every encoded frame reaches the terminal. Call `forget_screen` if a frame may have been
-lost, or if anything else may have drawn on the terminal.
+The copy is only correct if every encoded frame reaches the terminal. Call `forget_screen_contents` if a frame may have
+been lost, or if anything else may have drawn on the terminal.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from rich.color import ColorSystem
     from textual.strip import Strip
 
-    from sot_tui.screens.output.screen_cells import OutputCell
+    from sot_tui.screens.output.screen_cells import OuterTerminalCell
 
 ScreenUpdate = LayoutUpdate | ChopsUpdate
 """Textual's update of the whole screen, or of parts of it."""
@@ -50,24 +50,24 @@ class FrameEncoder:
         self._writer = EscapeWriter(erases_in_colour=erases_in_colour)
         self._size = (0, 0)
         # Lines are replaced, never changed in place, so these two can share them.
-        self._wanted: list[list[OutputCell]] = []
-        self._shown: list[list[OutputCell]] = []
+        self._wanted: list[list[OuterTerminalCell]] = []
+        self._shown: list[list[OuterTerminalCell]] = []
         self._cursor: tuple[int, int] | None = None
 
-    def forget_screen(self) -> None:
+    def forget_screen_contents(self) -> None:
         """Make the next frame draw every cell."""
         width, height = self._size
         self._shown = [[UNKNOWN_CELL] * width] * height
         self._cursor = None
-        self._writer.forget_style()
+        self._writer.forget_current_style()
 
-    def encode(self, update: ScreenUpdate, cursor: tuple[int, int], color_system: ColorSystem) -> str:
+    def encode_frame(self, update: ScreenUpdate, cursor: tuple[int, int], color_system: ColorSystem) -> str:
         """Return the output that applies an update and places the cursor. It is empty if nothing changed."""
         if (size := _screen_size(update)) != self._size:
             self._size = size
-            self.forget_screen()
+            self.forget_screen_contents()
             self._wanted = list(self._shown)
-        if changed_lines := self._apply_update(update, color_system):
+        if changed_lines := self._apply_compositor_update(update, color_system):
             (left, right), lines = max(changed_lines.items(), key=lambda item: len(item[1]))
             if len(lines) >= _MIN_SCROLLED_LINES:
                 self._scroll_if_it_saves_bytes(range(min(lines), max(lines) + 1), left, right)
@@ -77,11 +77,13 @@ class FrameEncoder:
                     self._writer.draw_cells(new, y, start, end)
         self._shown = list(self._wanted)
         if cursor != self._cursor or not self._writer.is_empty:
-            self._writer.move_to(*cursor)
+            self._writer.move_cursor_to(*cursor)
             self._cursor = cursor
-        return self._writer.take_frame()
+        return self._writer.take_buffered_output()
 
-    def _apply_update(self, update: ScreenUpdate, color_system: ColorSystem) -> dict[tuple[int, int], list[int]]:
+    def _apply_compositor_update(
+        self, update: ScreenUpdate, color_system: ColorSystem
+    ) -> dict[tuple[int, int], list[int]]:
         """Store an update's cells for the next frame, and return which lines changed.
 
         Each key of the result is the (start, end) column range of a widget. Its value lists the numbers of the lines
@@ -105,7 +107,7 @@ class FrameEncoder:
         if not self.has_side_margins or right - left < 2 or scrolling.splits_wide_character(self._shown, region):
             region = region._replace(left=0, right=width)
         scrolled, affected = scrolling.simulate_scroll(self._shown, region), slice(region.top, region.bottom)
-        if scrolling.is_worth_scrolling(self._shown[affected], scrolled, self._wanted[affected]):
+        if scrolling.does_scrolling_save_bytes(self._shown[affected], scrolled, self._wanted[affected]):
             self._writer.scroll(region, width)
             self._shown[affected] = scrolled
 
@@ -132,7 +134,7 @@ def _iter_strips_with_positions(update: ScreenUpdate) -> Iterator[tuple[int, int
                     yield x, y, chop
 
 
-def _overwrite_cells(line: list[OutputCell], x: int, cells: list[OutputCell]) -> list[OutputCell]:
+def _overwrite_cells(line: list[OuterTerminalCell], x: int, cells: list[OuterTerminalCell]) -> list[OuterTerminalCell]:
     """Return a line with `cells` written at column `x`. A half-overwritten wide character becomes a space."""
     before, after = line[:x], line[x + len(cells) :]
     if before and not line[x].text:
@@ -142,7 +144,9 @@ def _overwrite_cells(line: list[OutputCell], x: int, cells: list[OutputCell]) ->
     return before + cells + after
 
 
-def _find_changed_spans(old: Sequence[OutputCell], new: Sequence[OutputCell]) -> Iterator[tuple[int, int]]:
+def _find_changed_spans(
+    old: Sequence[OuterTerminalCell], new: Sequence[OuterTerminalCell]
+) -> Iterator[tuple[int, int]]:
     """Yield the column ranges of a line that must be redrawn. A range never splits a wide character."""
     if scrolling.has_uncertain_width_character(old) or scrolling.has_uncertain_width_character(new):
         yield 0, len(new)
@@ -157,5 +161,5 @@ def _find_changed_spans(old: Sequence[OutputCell], new: Sequence[OutputCell]) ->
     yield _widen_to_whole_characters(new, start, last + 1)
 
 
-def _widen_to_whole_characters(line: Sequence[OutputCell], start: int, end: int) -> tuple[int, int]:
+def _widen_to_whole_characters(line: Sequence[OuterTerminalCell], start: int, end: int) -> tuple[int, int]:
     return (start if line[start].text else start - 1), (end if end == len(line) or line[end].text else end + 1)

@@ -26,7 +26,7 @@ _FIRST_EMOJI = "\U0001f000"
 
 
 @dataclass(frozen=True, eq=False, slots=True)
-class OutputStyle:
+class SgrStyle:
     """A style as SGR parameters, split into the parts that a terminal can change separately."""
 
     attributes: str = ""
@@ -38,24 +38,24 @@ class OutputStyle:
 
 
 @dataclass(frozen=True, eq=False, slots=True)
-class OutputCell:
+class OuterTerminalCell:
     """One column of the user's terminal. The right half of a wide character has no text."""
 
     text: str
-    style: OutputStyle
+    style: SgrStyle
     is_blank: bool = False
     """Whether it shows only its background colour, so that erasing can draw it."""
     has_uncertain_width: bool = False
     """Whether terminals disagree about its width, as they do for emoji and joined characters."""
 
 
-UNKNOWN_CELL = OutputCell(" ", OutputStyle())
+UNKNOWN_CELL = OuterTerminalCell(" ", SgrStyle())
 """Stands for content that is not known. It differs from every real cell."""
 
 
-def split_into_cells(strip: Strip, color_system: ColorSystem) -> list[OutputCell]:
+def split_into_cells(strip: Strip, color_system: ColorSystem) -> list[OuterTerminalCell]:
     """Return the cells of a strip, with the styles that Textual itself would send."""
-    cells: list[OutputCell] = []
+    cells: list[OuterTerminalCell] = []
     for text, style, _ in strip:
         if style is None:
             output_style = _parse_style("", "")
@@ -64,7 +64,7 @@ def split_into_cells(strip: Strip, color_system: ColorSystem) -> list[OutputCell
             output_style = _parse_style(
                 Strip.render_ansi(style, color_system) if codes is None else codes, style.link or ""
             )
-        leading_marks, segment_cells = _split_segment(text, output_style)
+        leading_marks, segment_cells = _split_styled_text_into_cells(text, output_style)
         if leading_marks and cells:  # they combine with the last character of the segment before
             at = -1 if cells[-1].text else -2
             cells[at] = make_cell(cells[at].text + leading_marks, cells[at].style)
@@ -73,18 +73,18 @@ def split_into_cells(strip: Strip, color_system: ColorSystem) -> list[OutputCell
 
 
 @lru_cache(16384)
-def make_cell(text: str, style: OutputStyle) -> OutputCell:
+def make_cell(text: str, style: SgrStyle) -> OuterTerminalCell:
     is_blank = text == " " and not style.link and _INVISIBLE_ON_SPACE.issuperset(re.findall(r"\d+", style.attributes))
-    return OutputCell(text, style, is_blank, has_uncertain_width=len(text) > 1 or text >= _FIRST_EMOJI)
+    return OuterTerminalCell(text, style, is_blank, has_uncertain_width=len(text) > 1 or text >= _FIRST_EMOJI)
 
 
 @lru_cache(1024)
-def _split_segment(text: str, style: OutputStyle) -> tuple[str, tuple[OutputCell, ...]]:
+def _split_styled_text_into_cells(text: str, style: SgrStyle) -> tuple[str, tuple[OuterTerminalCell, ...]]:
     """Split styled text into terminal cells. Return any leading zero-width characters separately, before the cells."""
     if text.isascii() and text.isprintable():
         return "", tuple(map(make_cell, text, repeat(style)))
     leading_marks = ""
-    cells: list[OutputCell] = []
+    cells: list[OuterTerminalCell] = []
     for start, end, width in split_graphemes(text)[0]:
         if width:
             cells += [make_cell(text[start:end], style), *[make_cell("", style)] * (width - 1)]
@@ -94,7 +94,7 @@ def _split_segment(text: str, style: OutputStyle) -> tuple[str, tuple[OutputCell
 
 
 @lru_cache(4096)
-def _parse_style(codes: str, link: str) -> OutputStyle:
+def _parse_style(codes: str, link: str) -> SgrStyle:
     parameters, _, underline = codes.partition("m")
     attributes, foreground, background = [], "39", "49"
     for parameter in _SGR_PARAMETER.findall(parameters):
@@ -104,4 +104,4 @@ def _parse_style(codes: str, link: str) -> OutputStyle:
             background = parameter
         else:
             attributes.append(parameter)
-    return OutputStyle(";".join(attributes), foreground, background, underline and f"{underline}m", link)
+    return SgrStyle(";".join(attributes), foreground, background, underline and f"{underline}m", link)

@@ -16,9 +16,9 @@ from sot_tui.screens.output.screen_cells import UNKNOWN_CELL
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.screens.output.screen_cells import OutputCell
+    from sot_tui.screens.output.screen_cells import OuterTerminalCell
 
-    Lines = Sequence[list[OutputCell]]
+    Lines = Sequence[list[OuterTerminalCell]]
 
 _SCROLL_BYTES, _MOVE_BYTES, _STYLE_BYTES = 40, 8, 20
 """Typical lengths of the escape sequences, for estimates."""
@@ -35,7 +35,7 @@ class ScrollRegion(NamedTuple):
     distance: int
 
 
-def has_uncertain_width_character(line: Sequence[OutputCell]) -> bool:
+def has_uncertain_width_character(line: Sequence[OuterTerminalCell]) -> bool:
     """Return whether the terminal may disagree about this line's character widths, and so draw it shifted."""
     return any(map(_HAS_UNCERTAIN_WIDTH, line))
 
@@ -64,7 +64,7 @@ def splits_wide_character(screen: Lines, region: ScrollRegion) -> bool:
     return any(not line[x].text for line in screen[region.top : region.bottom] for x in edges)
 
 
-def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OutputCell]]:
+def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OuterTerminalCell]]:
     """Return the region's lines after a scroll. Vacated cells are unknown, since terminals fill them differently."""
     top, bottom, left, right, distance = region
     unknown = [UNKNOWN_CELL] * len(screen[0])
@@ -75,7 +75,7 @@ def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OutputCell
     return [line[:left] + source[left:right] + line[right:] for line, source in zip(lines, sources, strict=True)]
 
 
-def is_worth_scrolling(unscrolled: Lines, scrolled: Lines, wanted: Lines) -> bool:
+def does_scrolling_save_bytes(unscrolled: Lines, scrolled: Lines, wanted: Lines) -> bool:
     """Return whether scrolling first would probably let the `wanted` lines be drawn with fewer bytes."""
     return _SCROLL_BYTES + _estimate_redraw_bytes(scrolled, wanted) < _estimate_redraw_bytes(unscrolled, wanted)
 

@@ -13,7 +13,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
@@ -42,26 +42,26 @@ class AgentPicker(Dialog[str]):
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.make_sanitized_content("Which agent is this prompt for?", "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content("Which agent is this prompt for?", "b"))
             yield LineList(self._paint_entry, id="agents")
             yield KeyHintLine(KeyContext.PICK_AGENT)
 
     def on_mount(self) -> None:
-        self.get_cached_child("agents", LineList).show(tuple(self._lines))
+        self.get_cached_child("agents", LineList).set_line_keys(tuple(self._lines))
 
-    def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
+    def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         line, cells = self._lines[target], width // 2
         machine = self.window_state.machine_state_for_entry(line)
         status = show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now()))
         return (
-            LineSpan("▌ " if selected else "  ", "bar"),
-            LineSpan(show.fit_to_width(show.sanitize(line.label.heading), cells)),
-            LineSpan(show.fit_to_width(f" {status}", width - cells - 2), "dim"),
+            StyledTextSpan("▌ " if selected else "  ", "bar"),
+            StyledTextSpan(show.fit_to_width(show.sanitize(line.label.heading), cells)),
+            StyledTextSpan(show.fit_to_width(f" {status}", width - cells - 2), "dim"),
         )
 
     @on(LineList.Opened)
     def action_accept(self) -> None:
-        self.dismiss(self.get_cached_child("agents", LineList).selected)
+        self.dismiss(self.get_cached_child("agents", LineList).selected_key)
 
     def action_back(self) -> None:
         self.dismiss("")

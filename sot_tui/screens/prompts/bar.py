@@ -31,18 +31,20 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-class PromptBar(Vertical):
+class PromptBoxWithQueueSummary(Vertical):
     """Holds the queue summary and the prompt box. Calls `changed` when the box opens or closes."""
 
     DEFAULT_CSS = """
-    PromptBar { height: auto; }
-    PromptBar #queue-line { height: auto; max-height: 2; padding: 0 1; background: $panel; display: none; }
+    PromptBoxWithQueueSummary { height: auto; }
+    PromptBoxWithQueueSummary #queue-line {
+        height: auto; max-height: 2; padding: 0 1; background: $panel; display: none;
+    }
     """
 
     def __init__(self, window_state: WindowState, changed: Callable[[], None]) -> None:
         super().__init__()
         self._window_state, self._changed = window_state, changed
-        self._queue_line = show.ClickableText(self._open_queue, id="queue-line")
+        self._queue_line = show.ClickableText(self._open_prompt_queue_dialog, id="queue-line")
         self._box: PromptBox | None = None
 
     def compose(self) -> ComposeResult:
@@ -50,7 +52,7 @@ class PromptBar(Vertical):
         yield self._queue_line
 
     @property
-    def draft(self) -> Draft | None:
+    def open_draft(self) -> Draft | None:
         """The draft in the prompt box, or None if the box is closed."""
         return self._box.draft if self._box else None
 
@@ -61,8 +63,8 @@ class PromptBar(Vertical):
         None if the prompt box is closed, or the prompt does not have exactly one recipient.
         """
         return (
-            find_recipient_entry(self._window_state, self.draft.recipients[0])
-            if self.draft and len(self.draft.recipients) == 1
+            find_recipient_entry(self._window_state, self.open_draft.recipients[0])
+            if self.open_draft and len(self.open_draft.recipients) == 1
             else None
         )
 
@@ -79,10 +81,10 @@ class PromptBar(Vertical):
 
     def run_box_action(self, action: str) -> None:
         """Pass an action, such as `new_line` or `back`, to the prompt box. Does nothing if the box is closed."""
-        if self._box and self.draft:
-            self._box.run_box_action(action)
+        if self._box and self.open_draft:
+            self._box.run_edit_or_submit_action(action)
 
-    def show(self, line: AgentListEntry | None) -> None:
+    def show_agent_prompt_queue(self, line: AgentListEntry | None) -> None:
         """Show an agent's queue summary, and update the prompt box's labels."""
         queue = (
             get_prompt_queue(self._window_state.machine_state_for_entry(line).fleet, line.agent) if line else NO_QUEUE
@@ -91,18 +93,20 @@ class PromptBar(Vertical):
         if queue.prompts:
             parts = (
                 show.make_sanitized_content(f"{len(queue.prompts)} queued", "b"),
-                show.make_sanitized_content(wording.describe_queue_delay(queue), "b" if queue.paused else ""),
-                show.make_sanitized_content("" if self.draft else f"{key_label_for('queue')} opens it", "$second"),
+                show.make_sanitized_content(
+                    wording.explain_why_prompt_queue_is_waiting(queue), "b" if queue.paused else ""
+                ),
+                show.make_sanitized_content("" if self.open_draft else f"{key_label_for('queue')} opens it", "$second"),
             )
             self._queue_line.set_content(Content(" · ").join(filter(None, parts)))
-        if self._box and self.draft:
-            self._box.set_labels(*self._format_title_and_hint(self.draft))
-            self._box.show_warning(self._format_open_question_warning(self.draft))
+        if self._box and self.open_draft:
+            self._box.set_border_title_and_hint(*self._format_title_and_hint(self.open_draft))
+            self._box.show_warning(self._format_open_question_warning(self.open_draft))
 
     def list_recipients_with_open_dialog(self) -> list[AgentListEntry]:
         """Return the draft's recipients that take no prompt until the user has answered them."""
         state, asking = self._window_state, []
-        for recipient in self.draft.recipients if self.draft else ():
+        for recipient in self.open_draft.recipients if self.open_draft else ():
             if not is_mail_recipient(recipient) and (line := find_recipient_entry(state, recipient)):
                 machine = state.machine_state_for_entry(line)
                 asking += [line] * must_be_answered_before_prompt(machine.fleet, line.agent, machine.now())
@@ -139,14 +143,14 @@ class PromptBar(Vertical):
         return f"Prompt for {line.name}", "will be queued" if is_busy else ""
 
     def _send_prompt(self, draft: Draft) -> None:
-        self._reopen_on_failure(draft, self._window_state.prompts.send(draft))
+        self._reopen_box_if_send_fails(draft, self._window_state.prompts.send(draft))
 
     @work(group="prompt", exit_on_error=False)
-    async def _reopen_on_failure(self, draft: Draft, sending: asyncio.Task[bool]) -> None:
+    async def _reopen_box_if_send_fails(self, draft: Draft, sending: asyncio.Task[bool]) -> None:
         sent_at = self._window_state.typed_at
         if not await asyncio.shield(sending) and self._window_state.typed_at == sent_at and self.screen.is_active:
             self._window_state.last_outcome = None  # the box shows the reason
             await self.open(draft)
 
-    def _open_queue(self) -> None:
+    def _open_prompt_queue_dialog(self) -> None:
         self.app.call_later(self.app.run_action, "screen.act('queue')")

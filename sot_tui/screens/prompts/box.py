@@ -49,7 +49,7 @@ class PromptBox(Vertical):
         self._window_state, self._on_submit, self._on_close = window_state, submit, closed
         self.draft: Draft | None = None
         self.field = ActionKeyTextArea(where, id="prompt-text")
-        self._note = show.SafeText(id="prompt-note")
+        self._note = show.SanitizedTextWidget(id="prompt-note")
         self._save_timer: Timer | None = None
         self._labels = ("", "")
         self._error = self._warning = ""
@@ -63,7 +63,7 @@ class PromptBox(Vertical):
         self.close()
         self.draft, draft.is_editing, self.display = draft, True, True
         draft.close_box = self._close_without_saving
-        self._load_text(draft.text)
+        self._set_text_with_cursor_at_end(draft.text)
         self.show_error(draft.send_error)
         self.screen.set_focus(self.field, scroll_visible=False)
 
@@ -74,7 +74,7 @@ class PromptBox(Vertical):
             self.app.run_worker(save(draft), group="keep", exit_on_error=False)
             self._on_close()
 
-    def set_labels(self, title: str, hint: str = "") -> None:
+    def set_border_title_and_hint(self, title: str, hint: str = "") -> None:
         """Set the title and the hint on the box's border."""
         if self._labels != (title, hint):
             self._labels = (title, hint)
@@ -101,7 +101,7 @@ class PromptBox(Vertical):
             Content("\n").join(show.make_sanitized_content(line, style) for line in text.split("\n"))
         )
 
-    def run_box_action(self, action: str) -> None:
+    def run_edit_or_submit_action(self, action: str) -> None:
         """Run an action of the prompt box: `new_line`, `open_editor` or `back`. Any other name submits the prompt."""
         if action == "new_line":
             self.field.insert("\n")
@@ -126,14 +126,14 @@ class PromptBox(Vertical):
             draft.close_box = None
         return draft
 
-    def _load_text(self, text: str) -> None:
+    def _set_text_with_cursor_at_end(self, text: str) -> None:
         self.field.load_text(text)
         self.field.move_cursor(self.field.document.end)
 
     @on(ActionKeyTextArea.Acted)
     def _handle_field_action(self, event: ActionKeyTextArea.Acted) -> None:
         event.stop()
-        self.run_box_action(event.action)
+        self.run_edit_or_submit_action(event.action)
 
     @on(SanitizedTextArea.Cut)
     def _warn_paste_truncated(self) -> None:
@@ -157,7 +157,7 @@ class PromptBox(Vertical):
         draft = self.draft
         text, error = await editor.edit_text(self.app, self._window_state, self.field.text)
         if draft is self.draft:
-            self._load_text(text)
+            self._set_text_with_cursor_at_end(text)
             self.show_error(error)
         elif draft is not None:
             draft.text = text

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.containers import Vertical
 
-from sot_tui.engine.client import EditPrompt, MovePrompt, PauseQueue, RemovePrompt
+from sot_tui.engine.client import EditPrompt, RemovePrompt, ReorderQueuedPrompt, SetPromptQueuePaused
 from sot_tui.fleet.prompts import NO_QUEUE
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -16,7 +16,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.box import PromptBox
 from sot_tui.screens.prompts.recipients import find_recipient_entry
-from sot_tui.screens.widgets.lines import LineList, LineSpan
+from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 _CHANGES_PROMPT = frozenset({"edit", "move_up", "move_down", "delete"})
 
 
-class QueueDialog(Dialog[None]):
+class PromptQueueDialog(Dialog[None]):
     """A dialog for managing one agent's prompt queue, identified by `target`.
 
     It stays open when the queue becomes empty, so that keys meant for it do not reach the agent list.
@@ -41,12 +41,12 @@ class QueueDialog(Dialog[None]):
     OFFERS = True
     AUTO_FOCUS = "#queued"
     DEFAULT_CSS = """
-    QueueDialog > Vertical.frame { height: 22; }
-    QueueDialog #queue-title { height: 1; text-wrap: nowrap; text-overflow: ellipsis; }
-    QueueDialog #queue-state { height: auto; max-height: 3; margin-bottom: 1; }
-    QueueDialog #queued { height: 1fr; }
-    QueueDialog #queued-text { height: 1fr; border-top: solid $foreground 20%; }
-    QueueDialog #message { padding: 0; }
+    PromptQueueDialog > Vertical.frame { height: 22; }
+    PromptQueueDialog #queue-title { height: 1; text-wrap: nowrap; text-overflow: ellipsis; }
+    PromptQueueDialog #queue-state { height: auto; max-height: 3; margin-bottom: 1; }
+    PromptQueueDialog #queued { height: 1fr; }
+    PromptQueueDialog #queued-text { height: 1fr; border-top: solid $foreground 20%; }
+    PromptQueueDialog #message { padding: 0; }
     """
 
     def __init__(self, window_state: WindowState, target: str, name: str) -> None:
@@ -54,14 +54,18 @@ class QueueDialog(Dialog[None]):
         self._target, self._agent_name = target, name
         self._list = LineList(self._paint_entry, id="queued")
         self._preview = TextViewer(id="queued-text")
-        self._box = PromptBox(window_state, KeyContext.EDIT_PROMPT, self._submit_edit, self._handle_editor_closed)
+        self._box = PromptBox(
+            window_state, KeyContext.EDIT_PROMPT, self._save_edited_prompt_in_background, self._handle_editor_closed
+        )
         self._edited_id = ""
         self._previewed = ""
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(show.make_sanitized_content(f"Queue of {self._agent_name}", "b"), id="queue-title")
-            yield show.SafeText(id="queue-state")
+            yield show.SanitizedTextWidget(
+                show.make_sanitized_content(f"Queue of {self._agent_name}", "b"), id="queue-title"
+            )
+            yield show.SanitizedTextWidget(id="queue-state")
             yield self._list
             yield self._preview
             yield self._box
@@ -71,34 +75,36 @@ class QueueDialog(Dialog[None]):
     # -- display -------------------------------------------------------------------------------------------------------
 
     @property
-    def _queue(self) -> PromptQueue:
+    def _prompt_queue(self) -> PromptQueue:
         return self.window_state.fleet.queues.get(self._target, NO_QUEUE)
 
     @property
     def _selected_index(self) -> int | None:
         """The index of the selected prompt in the queue."""
-        return next((at for at, prompt in enumerate(self._queue.prompts) if prompt.id == self._list.selected), None)
+        return next(
+            (at for at, prompt in enumerate(self._prompt_queue.prompts) if prompt.id == self._list.selected_key), None
+        )
 
     def _selected_prompt(self) -> QueuedPrompt:
-        return self._queue.prompts[self._selected_index or 0]
+        return self._prompt_queue.prompts[self._selected_index or 0]
 
     def refresh_from_agent_snapshot(self) -> None:
         if not self._list.is_attached:
             return
-        queue = self._queue
+        queue = self._prompt_queue
         default_status = "One is sent after each finished turn" if queue.prompts else "Nothing is queued"
         self.set_widget_text(
             "queue-state",
             show.make_sanitized_content(
-                wording.describe_queue_delay(queue) or default_status, "b" if queue.paused else "$second"
+                wording.explain_why_prompt_queue_is_waiting(queue) or default_status, "b" if queue.paused else "$second"
             ),
         )
-        self._list.show([prompt.id for prompt in queue.prompts])
+        self._list.set_line_keys([prompt.id for prompt in queue.prompts])
         self._list.repaint()
         self._show_preview()
         if self._box.draft:
             is_queued = any(prompt.id == self._edited_id and not prompt.sending for prompt in queue.prompts)
-            self._box.set_labels("Edit prompt", "" if is_queued else "it has left the queue")
+            self._box.set_border_title_and_hint("Edit prompt", "" if is_queued else "it has left the queue")
         self.update_key_hint_line()
 
     on_mount = refresh_from_agent_snapshot
@@ -111,16 +117,16 @@ class QueueDialog(Dialog[None]):
             self._previewed = text
             self._preview.show_text(text)
 
-    def _paint_entry(self, prompt_id: str, width: int, selected: bool) -> tuple[LineSpan, ...]:
-        for number, prompt in enumerate(self._queue.prompts, 1):
+    def _paint_entry(self, prompt_id: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
+        for number, prompt in enumerate(self._prompt_queue.prompts, 1):
             if prompt.id == prompt_id:
                 head, tail = f"{number:>2}  ", " sending " if prompt.sending else " "
                 text = show.sanitize(" ".join(prompt.text[: 4 * width].split()))
                 return (
-                    LineSpan("▌" if selected else " ", "bar"),
-                    LineSpan(head, "dim"),
-                    LineSpan(show.fit_to_width(text, width - 1 - len(head + tail))),
-                    LineSpan(tail, "dim"),
+                    StyledTextSpan("▌" if selected else " ", "bar"),
+                    StyledTextSpan(head, "dim"),
+                    StyledTextSpan(show.fit_to_width(text, width - 1 - len(head + tail))),
+                    StyledTextSpan(tail, "dim"),
                 )
         return ()
 
@@ -130,7 +136,7 @@ class QueueDialog(Dialog[None]):
 
     def get_key_hint_label(self, action: UserAction) -> str:
         """Label the pause key "resume" while the queue is paused."""
-        return "resume" if action.name == "pause" and self._queue.paused else action.label
+        return "resume" if action.name == "pause" and self._prompt_queue.paused else action.label
 
     def explain_why_action_unavailable(self, name: str) -> str:
         if (reason := super().explain_why_action_unavailable(name)) or name in {"back", "help"}:
@@ -143,7 +149,7 @@ class QueueDialog(Dialog[None]):
             return "It is already the first"
         return (
             "It is already the last"
-            if name == "move_down" and self._selected_index == len(self._queue.prompts) - 1
+            if name == "move_down" and self._selected_index == len(self._prompt_queue.prompts) - 1
             else ""
         )
 
@@ -154,7 +160,7 @@ class QueueDialog(Dialog[None]):
         would shift under the mouse pointer while the user moves a prompt.
         """
         if name in {"move_up", "move_down"}:
-            return len(self._queue.prompts) > 1 and super().should_show_key_hint("edit")
+            return len(self._prompt_queue.prompts) > 1 and super().should_show_key_hint("edit")
         return super().should_show_key_hint(name)
 
     # -- editing -----------------------------------------------------------------------------------------------------
@@ -176,7 +182,7 @@ class QueueDialog(Dialog[None]):
 
     def action_typed(self, name: str) -> None:
         """Run a prompt box action when its key hint is clicked."""
-        self._box.run_box_action(name)
+        self._box.run_edit_or_submit_action(name)
 
     def on_descendant_focus(self) -> None:
         """Stop editing when the user clicks outside the prompt box."""
@@ -193,7 +199,7 @@ class QueueDialog(Dialog[None]):
         self.set_focus(self._list)
         self.refresh_from_agent_snapshot()
 
-    def _submit_edit(self, draft: Draft) -> None:
+    def _save_edited_prompt_in_background(self, draft: Draft) -> None:
         self.app.run_worker(self._save_edit(self._edited_id, draft), group=OPENING, exit_on_error=False)
 
     async def _save_edit(self, prompt_id: str, draft: Draft) -> None:
@@ -223,9 +229,9 @@ class QueueDialog(Dialog[None]):
 
         Later key presses wait until the new order is shown, so that they do not repeat the same move.
         """
-        outcome = await self.window_state.client.run_command(MovePrompt(prompt_id, position))
+        outcome = await self.window_state.client.run_command(ReorderQueuedPrompt(prompt_id, position))
         if outcome.good:
-            await self.window_state.wait_until(lambda: self._selected_index in {position, None})
+            await self.window_state.poll_briefly_until_true(lambda: self._selected_index in {position, None})
         else:
             self.window_state.show_command_result(outcome)
 
@@ -245,9 +251,9 @@ class QueueDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_pause(self) -> None:
-        line, pause = find_recipient_entry(self.window_state, self._target), not self._queue.paused
+        line, pause = find_recipient_entry(self.window_state, self._target), not self._prompt_queue.paused
         outcome = await self.window_state.client.run_command(
-            PauseQueue(line.agent.handle if line else self._target, pause)
+            SetPromptQueuePaused(line.agent.handle if line else self._target, pause)
         )
         self.window_state.show_success_or_error(outcome, "Paused the queue" if pause else "Resumed the queue")
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.comm.names import is_handle
+from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.prompts import get_prompt_queue_key, is_queue_tied_to_process
@@ -32,11 +32,11 @@ def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
     """
     key = get_prompt_queue_key(fleet, line.agent)
     if is_queue_tied_to_process(key):
-        key = f"{key} {rules.get_external_conversation_key(fleet, line.agent)}"
+        key = f"{key} {rules.get_key_for_external_session(fleet, line.agent)}"
     return prefix_key_with_machine(line.machine, key or ("" if line.agent.label else line.agent.handle))
 
 
-def refresh_recipient(window_state: WindowState, recipient: str) -> str:
+def resolve_current_recipient(window_state: WindowState, recipient: str) -> str:
     """Return the current recipient string for the agent that a draft's stored `recipient` refers to.
 
     A mail address is returned unchanged, and so is the recipient of an agent that is no longer listed.
@@ -50,19 +50,21 @@ def is_mail_recipient(recipient: str) -> bool:
 
     A queue key always contains a colon.
     """
-    return is_handle(split_machine_and_key(recipient)[1])
+    return is_valid_handle(split_machine_and_key(recipient)[1])
 
 
 def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentListEntry | None:
     """Return a recipient's entry in the agent list, or None if it has been removed."""
-    state, key = window_state.resolve_machine_and_key(recipient)
+    state, key = window_state.split_key_into_machine_state_and_key(recipient)
     if state is None:
         return None
     queue, _, conversation = key.partition(" ") if is_queue_tied_to_process(key) else (key, "", "")
     owners = (
-        line for line in state.overview.entries.values() if get_prompt_queue_key(state.fleet, line.agent) == queue
+        line
+        for line in state.agents_on_this_machine.entries.values()
+        if get_prompt_queue_key(state.fleet, line.agent) == queue
     )
-    return state.find_entry(queue) or next(owners, None) or state.find_entry(conversation)
+    return state.find_agent_list_entry(queue) or next(owners, None) or state.find_agent_list_entry(conversation)
 
 
 def format_recipient_names(window_state: WindowState, recipients: Iterable[str]) -> str:

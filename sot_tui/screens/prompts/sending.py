@@ -8,7 +8,7 @@ from collections import defaultdict
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import CommandOutcome, PromptOutcome, SendMessage, SendPrompt
+from sot_tui.engine.client import CommandOutcome, SendMessage, SendPrompt, SendPromptResult
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient
@@ -21,37 +21,37 @@ if TYPE_CHECKING:
 AGENT_REMOVED_MESSAGE = "it is no longer in the list"
 
 
-async def send_prompt_or_message(window_state: WindowState, recipient: str, text: str, source: str) -> PromptOutcome:
+async def send_prompt_or_message(window_state: WindowState, recipient: str, text: str, source: str) -> SendPromptResult:
     """Send text to one recipient. The outcome has an id only if the text was sent as a prompt.
 
     `source` identifies the text's origin, such as a draft. The same text from the same source reaches an agent only
     once, so it is safe to retry after a lost reply.
     """
-    state, key = window_state.resolve_machine_and_key(recipient)
+    state, key = window_state.split_key_into_machine_state_and_key(recipient)
     if state is None:
-        return PromptOutcome(good=False, sentence=AGENT_REMOVED_MESSAGE)
+        return SendPromptResult(good=False, sentence=AGENT_REMOVED_MESSAGE)
     try:
         if is_mail_recipient(recipient):
             mailed = await state.client.run_command(SendMessage(key, text))
-            return PromptOutcome(mailed.good, mailed.sentence)
+            return SendPromptResult(mailed.good, mailed.sentence)
         line = find_recipient_entry(window_state, recipient)
         if line is None:
-            return PromptOutcome(good=False, sentence=AGENT_REMOVED_MESSAGE)
-        prompt_id = _make_prompt_id(source, recipient, text)
-        key = key if state.find_entry(key) else line.agent.handle
+            return SendPromptResult(good=False, sentence=AGENT_REMOVED_MESSAGE)
+        prompt_id = _hash_prompt_into_id(source, recipient, text)
+        key = key if state.find_agent_list_entry(key) else line.agent.handle
         outcome = await state.client.run_command(SendPrompt(key, text, prompt_id))
     except SotError as error:
-        return PromptOutcome(good=False, sentence=error.message)
+        return SendPromptResult(good=False, sentence=error.message)
     if outcome.good:
-        return PromptOutcome(good=True, id=outcome.id or prompt_id, delivered=outcome.delivered)
-    return PromptOutcome(good=False, sentence=outcome.sentence.removeprefix("Not sent: "))
+        return SendPromptResult(good=True, id=outcome.id or prompt_id, delivered=outcome.delivered)
+    return SendPromptResult(good=False, sentence=outcome.sentence.removeprefix("Not sent: "))
 
 
-def _make_prompt_id(source: str, recipient: str, text: str) -> str:
+def _hash_prompt_into_id(source: str, recipient: str, text: str) -> str:
     return hashlib.sha256(ascii((source, recipient, text)).encode()).hexdigest()[:16]
 
 
-def describe_successful_send(outcome: PromptOutcome, subject: str, name: str) -> str:
+def describe_successful_send(outcome: SendPromptResult, subject: str, name: str) -> str:
     """Describe a successful send, for example "Queued 2 comments for api"."""
     if not outcome.id:
         return f"Sent {subject} to {name} as a message"
@@ -74,7 +74,7 @@ class PromptSender:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def forget_delivered_prompt(self, machine: str, prompt_id: str) -> None:
+    async def remove_delivered_recipient_from_draft(self, machine: str, prompt_id: str) -> None:
         """Update an unsent draft after learning that its prompt did reach an agent, although sending seemed to fail.
 
         That agent is removed from the draft's recipients. The draft is deleted if none are left.
@@ -85,7 +85,7 @@ class PromptSender:
                 key
                 for key in draft.recipients
                 if split_machine_and_key(key)[0] == machine
-                and _make_prompt_id(draft.id_shared_across_windows, key, draft.text) == prompt_id
+                and _hash_prompt_into_id(draft.id_shared_across_dashboards, key, draft.text) == prompt_id
             }
             if arrived and draft.close_box:
                 draft.close_box()
@@ -122,7 +122,7 @@ class PromptSender:
         }
         sent = await asyncio.gather(
             *(
-                send_prompt_or_message(window_state, key, draft.text, draft.id_shared_across_windows)
+                send_prompt_or_message(window_state, key, draft.text, draft.id_shared_across_dashboards)
                 for key in draft.recipients
             )
         )
@@ -143,7 +143,7 @@ class PromptSender:
         return CommandOutcome(good=True, sentence=_summarize_send_results(sent))
 
 
-def _summarize_send_results(outcomes: list[PromptOutcome]) -> str:
+def _summarize_send_results(outcomes: list[SendPromptResult]) -> str:
     queued = sum(bool(outcome.id) and not outcome.delivered for outcome in outcomes)
     mailed = sum(not outcome.id for outcome in outcomes)
     details = ", ".join([f"{queued} queued"] * bool(queued) + [f"{mailed} as a message"] * bool(mailed))

@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import PromptQueue
 
 
-def format_queue_count(queue: PromptQueue, *, narrow: bool) -> str:
+def format_queued_prompt_count(queue: PromptQueue, *, narrow: bool) -> str:
     """Format a queue's length for the agent list, such as "2 queued, paused"."""
     count = len(queue.prompts)
     if queue.paused:
@@ -16,7 +16,7 @@ def format_queue_count(queue: PromptQueue, *, narrow: bool) -> str:
     return f"{count} queued"
 
 
-def describe_queue_delay(queue: PromptQueue) -> str:
+def explain_why_prompt_queue_is_waiting(queue: PromptQueue) -> str:
     """Return why a queue's next prompt is not being sent, such as "Paused: …"; empty if there is no special reason."""
     if queue.paused:
         return f"Paused: {queue.paused}"

@@ -15,7 +15,12 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Button, Input
 
-from sot_tui.engine.client import CancelPullRequestJob, CommandOutcome, PlanPullRequest, RunPullRequestStep
+from sot_tui.engine.client import (
+    CancelPullRequestJob,
+    CommandOutcome,
+    PlanNextPullRequestStep,
+    RunPlannedPullRequestStep,
+)
 from sot_tui.github.values import NOT_ON_GITHUB
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -23,7 +28,7 @@ from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.messages.compose import SanitizedTextArea
 from sot_tui.screens.pulls import jobs
-from sot_tui.screens.pulls.paged_text import PagedText
+from sot_tui.screens.pulls.paged_text import MustReadTextView
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
@@ -34,7 +39,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.widget import Widget
 
-    from sot_tui.engine.client import PullRequestJob, PullRequestPreview
+    from sot_tui.engine.client import PullRequestJobProgress, PullRequestPreview
     from sot_tui.screens.window_state import WindowState
 
 _MAX_WIDTH, _LABEL_CELLS, _STATUS_LINES = 90, 11, 3
@@ -83,12 +88,12 @@ class PullRequestDialog(YesNoDialog[None]):
 
     def compose(self) -> ComposeResult:
         def build_labelled_row(name: str, widget: Widget) -> Horizontal:
-            label = show.SafeText(Content(name.capitalize()), classes="pull-label")
+            label = show.SanitizedTextWidget(Content(name.capitalize()), classes="pull-label")
             return Horizontal(label, widget, classes="pull-line", id=f"pull-{name}-line")
 
         with Vertical(classes="frame"):
-            yield show.SafeText(id="pull-heading")
-            yield PagedText(id="pull-details")
+            yield show.SanitizedTextWidget(id="pull-heading")
+            yield MustReadTextView(id="pull-details")
             yield build_labelled_row("title", TextField(id="pull-title", compact=True, select_on_focus=False))
             yield build_labelled_row(
                 "body", SanitizedTextArea(id="pull-body", compact=True, highlight_cursor_line=False)
@@ -99,7 +104,7 @@ class PullRequestDialog(YesNoDialog[None]):
                     options, chosen, lambda _: self._update_display(), self.action_down, id=f"pull-{name}"
                 )
                 yield build_labelled_row(name, group)
-            yield show.SafeText(id="pull-status")
+            yield show.SanitizedTextWidget(id="pull-status")
             with Horizontal(classes="pull-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="pull-back")
                 yield ConfirmationButton("Push", "confirm", id="pull-confirm", variant="primary")
@@ -124,14 +129,16 @@ class PullRequestDialog(YesNoDialog[None]):
         """Fetch the pull request's state from GitHub again."""
         self._progress, self._error, self._hint, self._fix_prompt, self._output = "Asking GitHub …", "", "", "", ()
         self._update_display()
-        self._fetch_plan()
+        self._fetch_pull_request_plan()
 
     @work(group="plan", exclusive=True, exit_on_error=False)
-    async def _fetch_plan(self) -> None:
-        if (line := self.window_state.find_entry(self._key)) is None:
+    async def _fetch_pull_request_plan(self) -> None:
+        if (line := self.window_state.find_agent_list_entry(self._key)) is None:
             self._plan, self._error = None, jobs.AGENT_GONE
         else:
-            job = await jobs.run_pull_request_job(self.window_state, PlanPullRequest(line.agent.handle, self._into))
+            job = await jobs.run_pull_request_job(
+                self.window_state, PlanNextPullRequestStep(line.agent.handle, self._into)
+            )
             self._plan, self._error = job.plan, "" if job.plan else job.sentence
         if self._error == NOT_ON_GITHUB and not self._was_chosen and self.is_active:
             self.action_merge()
@@ -160,7 +167,7 @@ class PullRequestDialog(YesNoDialog[None]):
         if (reason := super().explain_why_action_unavailable(name) or self._progress) or name == "reload":
             return reason
         if name == "reply":
-            can_send = self._fix_prompt and follow_up.can_receive_prompt(self.window_state, self._key)
+            can_send = self._fix_prompt and follow_up.can_agent_receive_prompt(self.window_state, self._key)
             return "" if can_send else "There is no task that the agent could be sent"
         if self._plan is None or self._output:
             return f"{self._error}. Press {key_label_for('reload', KeyContext.PULL_REQUEST)} to look again"
@@ -189,14 +196,14 @@ class PullRequestDialog(YesNoDialog[None]):
         free_rows = self.app.size.height - _FRAME_ROWS - max(1, len(status.split())) - sum(shown.values())
         extra_body_rows = max(1, free_rows // 3) if shown["body"] else 0
         self.get_cached_child("pull-body", SanitizedTextArea).styles.height = 1 + extra_body_rows
-        details = self.get_cached_child("pull-details", PagedText)
+        details = self.get_cached_child("pull-details", MustReadTextView)
         details.styles.max_height = max(2, free_rows - extra_body_rows)
-        details.set_content(self._render_details(width), from_end=bool(self._output))
+        details.set_content(self._render_plan_or_command_output(width), from_end=bool(self._output))
         self._update_buttons()
 
     on_resize = _update_display
 
-    def _render_details(self, width: int) -> Content:
+    def _render_plan_or_command_output(self, width: int) -> Content:
         if self._output or self._plan is None:
             return Content("\n").join(show.make_sanitized_content(line, "$second") for line in self._output)
         details = (self._get_selected_option("then") == "keep" and self._plan.details_if_kept) or self._plan.details
@@ -229,13 +236,13 @@ class PullRequestDialog(YesNoDialog[None]):
 
     def action_confirm(self) -> None:
         """Run the planned step, or show the plan's next page if the user has not seen all of it."""
-        line = self.window_state.find_entry(self._key)
+        line = self.window_state.find_agent_list_entry(self._key)
         if line is None or self._plan is None:
             self._error = jobs.AGENT_GONE
-        elif self.get_cached_child("pull-details", PagedText).show_unseen_page():
+        elif self.get_cached_child("pull-details", MustReadTextView).scroll_down_if_end_unseen():
             self._hint = "Read the plan to its end, then confirm again"
         else:
-            command = RunPullRequestStep(
+            command = RunPlannedPullRequestStep(
                 line.agent.handle, self._plan.fingerprint, self._into,
                 title=self.get_cached_child("pull-title", Input).value,
                 body=self.get_cached_child("pull-body", SanitizedTextArea).text,
@@ -246,7 +253,7 @@ class PullRequestDialog(YesNoDialog[None]):
             self.app.run_worker(self._run_pull_request_step(command), exit_on_error=False)  # it outlives the dialog
         self._update_display()
 
-    def _show_progress(self, job: PullRequestJob) -> None:
+    def _show_progress(self, job: PullRequestJobProgress) -> None:
         was_closed_early = not (self._running_job or self.is_open)
         self._running_job, self._output = job.id, job.output
         self._progress = f"{_STEP_WORDS.get(job.sentence, 'Working')} …"
@@ -254,11 +261,11 @@ class PullRequestDialog(YesNoDialog[None]):
             self._cancel_running_job()
         self._update_display()
 
-    async def _run_pull_request_step(self, command: RunPullRequestStep) -> None:
+    async def _run_pull_request_step(self, command: RunPlannedPullRequestStep) -> None:
         job = await jobs.run_pull_request_job(self.window_state, command, self._show_progress)
         self._running_job = ""
         if job.good:
-            await jobs.mark_turn_seen(self.window_state, self._key)
+            await jobs.mark_finished_turn_seen(self.window_state, self._key)
         self._fix_prompt, self._output = job.fix_prompt, job.output
         self._close_or_show_error(CommandOutcome(job.good, job.sentence))
 
@@ -300,7 +307,7 @@ class PullRequestDialog(YesNoDialog[None]):
     action_complete = action_down
 
     def action_page_up(self) -> None:
-        self.get_cached_child("pull-details", PagedText).scroll_page_up(animate=False)
+        self.get_cached_child("pull-details", MustReadTextView).scroll_page_up(animate=False)
 
     def action_page_down(self) -> None:
-        self.get_cached_child("pull-details", PagedText).scroll_page_down(animate=False)
+        self.get_cached_child("pull-details", MustReadTextView).scroll_page_down(animate=False)

@@ -13,25 +13,25 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Button
 
-from sot_tui.engine.client import CommandOutcome, MarkFeedbackHandled, ReadPullRequestFeedback
+from sot_tui.engine.client import CommandOutcome, MarkPullRequestFeedbackHandled, ReadPullRequestFeedback
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.pulls import jobs
-from sot_tui.screens.pulls.paged_text import PagedText
+from sot_tui.screens.pulls.paged_text import MustReadTextView
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.engine.client import FeedbackPreview
+    from sot_tui.engine.client import PullRequestFeedbackPreview
     from sot_tui.screens.window_state import WindowState
 
 _MAX_WIDTH, _STATUS_LINES = 110, 3
 
 
-class FeedbackDialog(YesNoDialog[None]):
+class PullRequestFeedbackDialog(YesNoDialog[None]):
     """Lets the user read a pull request's feedback, and then send it to the agent, copy it or dismiss it."""
 
     WHERE = KeyContext.FEEDBACK
@@ -42,15 +42,15 @@ class FeedbackDialog(YesNoDialog[None]):
         """Create the dialog for the agent whose key in the agent list is `key`."""
         super().__init__(window_state)
         self._key = key
-        self._feedback: FeedbackPreview | None = None
+        self._feedback: PullRequestFeedbackPreview | None = None
         self._is_busy = True
         self._source = os.urandom(8).hex()
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SafeText(Content.styled("Pull request feedback", "b"), id="feedback-heading")
-            yield PagedText(id="feedback-text")
-            yield show.SafeText(Content.styled("Asking GitHub …", "$second"), id="feedback-status")
+            yield show.SanitizedTextWidget(Content.styled("Pull request feedback", "b"), id="feedback-heading")
+            yield MustReadTextView(id="feedback-text")
+            yield show.SanitizedTextWidget(Content.styled("Asking GitHub …", "$second"), id="feedback-status")
             with Horizontal(classes="pull-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="feedback-back")
                 yield Button(Content("Mark seen"), id="feedback-mark_seen", compact=True)
@@ -62,7 +62,7 @@ class FeedbackDialog(YesNoDialog[None]):
 
     @work(exit_on_error=False)
     async def _fetch_feedback(self) -> None:
-        if (line := self.window_state.find_entry(self._key)) is None:
+        if (line := self.window_state.find_agent_list_entry(self._key)) is None:
             self._show_status(jobs.AGENT_GONE, is_error=True)
             return
         job = await jobs.run_pull_request_job(self.window_state, ReadPullRequestFeedback(line.agent.handle))
@@ -73,7 +73,7 @@ class FeedbackDialog(YesNoDialog[None]):
         self.set_widget_text("feedback-heading", show.make_sanitized_content(f"Send this to {line.name}?", "b"))
         lines = map(show.sanitize, job.feedback.text.split("\n"))
         content = Content("\n").join(Content.styled(text, "" if text.startswith(">") else "$second") for text in lines)
-        self.get_cached_child("feedback-text", PagedText).set_content(content)
+        self.get_cached_child("feedback-text", MustReadTextView).set_content(content)
         self._show_status(". ".join(job.feedback.notes) or "Lines with > were written by other people", is_error=False)
 
     def _show_status(self, text: str, *, is_error: bool) -> None:
@@ -95,28 +95,28 @@ class FeedbackDialog(YesNoDialog[None]):
 
     def action_confirm(self) -> None:
         """Send the prompt, or show its next page if the user has not seen all of it."""
-        if self.get_cached_child("feedback-text", PagedText).show_unseen_page():
+        if self.get_cached_child("feedback-text", MustReadTextView).scroll_down_if_end_unseen():
             self._show_status("Read to the end, then send again", is_error=False)
         else:
-            self._start_send_or_mark_seen(send=True)
+            self._start_feedback_worker(send=True)
 
     def action_mark_seen(self) -> None:
         """Mark the feedback as handled without sending it."""
-        self._start_send_or_mark_seen(send=False)
+        self._start_feedback_worker(send=False)
 
-    def _start_send_or_mark_seen(self, *, send: bool) -> None:
+    def _start_feedback_worker(self, *, send: bool) -> None:
         if self._feedback:
             self._is_busy = True
             self.app.run_worker(self._send_or_mark_feedback_seen(self._feedback, send=send), exit_on_error=False)
 
-    async def _send_or_mark_feedback_seen(self, feedback: FeedbackPreview, *, send: bool) -> None:
+    async def _send_or_mark_feedback_seen(self, feedback: PullRequestFeedbackPreview, *, send: bool) -> None:
         window_state, subject = self.window_state, f"the feedback on #{feedback.number}"
         outcome = CommandOutcome(good=True, sentence=f"Marked {subject} as seen")
         if send:
             outcome = await follow_up.send_fix_prompt(window_state, self._key, feedback.text, self._source, subject)
-        if outcome.good and (line := window_state.find_entry(self._key)):
+        if outcome.good and (line := window_state.find_agent_list_entry(self._key)):
             marked = await window_state.client.run_command(
-                MarkFeedbackHandled(line.agent.handle, feedback.feedback_ids)
+                MarkPullRequestFeedbackHandled(line.agent.handle, feedback.feedback_ids)
             )
             outcome = outcome if marked.good else marked
         if not outcome.good and self.is_active:
@@ -132,13 +132,13 @@ class FeedbackDialog(YesNoDialog[None]):
             self._show_status(show.format_clipboard_notice("the prompt"), is_error=False)
 
     def action_up(self) -> None:
-        self.get_cached_child("feedback-text", PagedText).scroll_up(animate=False)
+        self.get_cached_child("feedback-text", MustReadTextView).scroll_up(animate=False)
 
     def action_down(self) -> None:
-        self.get_cached_child("feedback-text", PagedText).scroll_down(animate=False)
+        self.get_cached_child("feedback-text", MustReadTextView).scroll_down(animate=False)
 
     def action_page_up(self) -> None:
-        self.get_cached_child("feedback-text", PagedText).scroll_page_up(animate=False)
+        self.get_cached_child("feedback-text", MustReadTextView).scroll_page_up(animate=False)
 
     def action_page_down(self) -> None:
-        self.get_cached_child("feedback-text", PagedText).scroll_page_down(animate=False)
+        self.get_cached_child("feedback-text", MustReadTextView).scroll_page_down(animate=False)

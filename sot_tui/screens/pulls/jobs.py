@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import MarkTurnSeen, PullRequestJob, WaitForPullRequestJob
+from sot_tui.engine.client import MarkTurnSeen, PullRequestJobProgress, WaitForPullRequestJob
 from sot_tui.fleet.status.attention import has_unseen_result
 
 if TYPE_CHECKING:
@@ -19,9 +19,9 @@ AGENT_GONE = "That agent is no longer in the list"
 
 async def run_pull_request_job(
     window_state: WindowState,
-    command: Command[PullRequestJob],
-    on_progress: Callable[[PullRequestJob], None] = lambda _: None,
-) -> PullRequestJob:
+    command: Command[PullRequestJobProgress],
+    on_progress: Callable[[PullRequestJobProgress], None] = lambda _: None,
+) -> PullRequestJobProgress:
     """Start a job and return it when it is done. A lost connection is returned as a failed job."""
     try:
         job = await window_state.client.run_command(command)
@@ -29,12 +29,12 @@ async def run_pull_request_job(
             on_progress(job)
             job = await window_state.client.run_command(WaitForPullRequestJob(job.id))
     except SotError as error:
-        return PullRequestJob.failure(error.message)
+        return PullRequestJobProgress.failure(error.message)
     return job
 
 
-async def mark_turn_seen(window_state: WindowState, key: str) -> None:
+async def mark_finished_turn_seen(window_state: WindowState, key: str) -> None:
     """Mark an agent's finished turn as seen, since the user has acted on it."""
-    line = window_state.find_entry(key)
+    line = window_state.find_agent_list_entry(key)
     if line and has_unseen_result(window_state.fleet, line.agent, window_state.now()):
         await window_state.client.run_command(MarkTurnSeen(line.agent.handle))

@@ -13,12 +13,12 @@ if TYPE_CHECKING:
     from textual.content import Content
 
 
-class PagedText(VerticalScroll, can_focus=False):
+class MustReadTextView(VerticalScroll, can_focus=False):
     """Shows text that must be seen before it is acted on, such as the commits to push or a prompt to send."""
 
     def __init__(self, *, id: str) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id)
-        self._text = show.SafeText()
+        self._text = show.SanitizedTextWidget()
         self._has_reached_end = False
 
     def compose(self) -> ComposeResult:
@@ -38,7 +38,7 @@ class PagedText(VerticalScroll, can_focus=False):
         super().watch_scroll_y(old_value, new_value)
         self._has_reached_end |= old_value < new_value >= self.max_scroll_y
 
-    def show_unseen_page(self) -> bool:
+    def scroll_down_if_end_unseen(self) -> bool:
         """Scroll down one page if the end of the text has not been on screen yet. Return whether it scrolled."""
         if self._has_reached_end or (self._text.size.height and self.scroll_y >= self.max_scroll_y):
             return False

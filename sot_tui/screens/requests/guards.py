@@ -24,4 +24,4 @@ def explain_invalid_answer(question: AgentQuestion, key: str) -> str:
     """Return the error message for a key that matches none of a question's answers."""
     if not question.answers:
         return f"No number answers this. Press {key_label_for('open')} to go to its terminal"
-    return f"This question has no answer {key}. Press {', '.join(question.number_keys)}, or {NO_KEY} for No"
+    return f"This question has no answer {key}. Press {', '.join(question.digit_answer_keys)}, or {NO_KEY} for No"

@@ -45,7 +45,9 @@ def render_plan(source: str, width: int) -> list[Content]:
         return []
     lines = EntryRenderer(RenderOptions(width + len(INDENT), 0, _STYLES), "").render_markdown(source)
     rows = [
-        Content.assemble(*((_join_segment_text(segment), _segment_style(segment)) for segment in line)).rstrip()
+        Content.assemble(
+            *((_segment_text_with_list_number_dot(segment), _segment_style(segment)) for segment in line)
+        ).rstrip()
         for line in lines
     ]
     languages = "".join(filter(_is_known_code_language, _FENCE.findall(source)))
@@ -54,7 +56,7 @@ def render_plan(source: str, width: int) -> list[Content]:
     return [] if hidden else rows
 
 
-def _join_segment_text(segment: Segment) -> str:
+def _segment_text_with_list_number_dot(segment: Segment) -> str:
     """Return a segment's text. If it is a list item's number, add back the dot that rendering dropped.
 
     Without the dot, a step of a plan would look like a numbered answer.

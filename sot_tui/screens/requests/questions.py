@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalDialogContent
-    from sot_tui.fleet.values import Request
+    from sot_tui.fleet.values import PendingAgentRequest
 
 NO_KEY, SUBMIT_KEY, TERMINAL_KEY = str(effects.NO_NUMBER), "enter", "terminal"
 """`TERMINAL_KEY` is not an answer: it stands for the line that leads to the agent's terminal."""
@@ -28,7 +28,7 @@ class AnswerOption(NamedTuple):
     effect: str
 
     @property
-    def warning(self) -> str:
+    def reason_to_confirm(self) -> str:
         """Return why this answer must be confirmed. Empty if it need not be."""
         if not effects.effect_needs_confirmation(self.effect):
             return ""
@@ -41,7 +41,7 @@ class AgentQuestion(NamedTuple):
     lines: tuple[str, ...]
     answers: tuple[AnswerOption, ...]
     """Empty if only the agent's terminal can answer it."""
-    request: Request | None = None
+    request: PendingAgentRequest | None = None
     dialog: TerminalDialogContent | None = None
     unfinished: frozenset[str] = frozenset()
     """The keys after which a dialog stays open, because they only tick a box or open a field in it."""
@@ -60,7 +60,7 @@ class AgentQuestion(NamedTuple):
         return tuple(answer for answer in self.answers if not (has_own_no and answer.key == NO_KEY))
 
     @property
-    def number_keys(self) -> tuple[str, ...]:
+    def digit_answer_keys(self) -> tuple[str, ...]:
         """The digit keys that have an answer, except 0."""
         return tuple(answer.key for answer in self.answers if answer.key.isdecimal() and answer.key != NO_KEY)
 
@@ -70,7 +70,7 @@ class AgentQuestion(NamedTuple):
         return next((answer for answer in self.answers if answer.effect == FREE_TEXT), None)
 
 
-def question_from_request(request: Request) -> AgentQuestion:
+def question_from_request(request: PendingAgentRequest) -> AgentQuestion:
     """Build the question for an agent's request.
 
     If the request accepts free text, an extra answer after the last option opens the text field.
@@ -79,7 +79,7 @@ def question_from_request(request: Request) -> AgentQuestion:
         return AgentQuestion(request.lines or (request.title,), (), request)
     is_question = request.kind == QUESTION
     answers = [
-        AnswerOption(key, label, TICK if request.several else _get_option_effect(request, index))
+        AnswerOption(key, label, TICK if request.several else _classify_answer_option(request, index))
         for index, (key, label) in enumerate(zip(_OPTION_KEYS[:-1], request.options, strict=False))
     ]
     if request.words:
@@ -90,21 +90,23 @@ def question_from_request(request: Request) -> AgentQuestion:
     return AgentQuestion(request.lines, tuple(answers), request)
 
 
-def _get_option_effect(request: Request, index: int) -> str:
+def _classify_answer_option(request: PendingAgentRequest, index: int) -> str:
     if index < len(request.effects):
         return request.effects[index]
-    return effects.CHOICE if request.kind == QUESTION else effects.classify_effect_by_label(request.options[index])
+    return (
+        effects.CHOICE if request.kind == QUESTION else effects.classify_option_effect_by_label(request.options[index])
+    )
 
 
 def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
     """Build the question for a dialog in an agent's terminal. Every line is kept, as text or as an answer label."""
     lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_text_and_options(dialog)
-    known = dialog.effects or [effects.classify_effect_by_label(label.partition("\n")[0]) for label in labels]
+    known = dialog.effects or [effects.classify_option_effect_by_label(label.partition("\n")[0]) for label in labels]
     answers = map(AnswerOption, dialog.keys, labels, known)
     return AgentQuestion(lines, (*answers, AnswerOption(NO_KEY, NO, effects.DENY)), None, dialog)
 
 
-def option_line_ranges(dialog: TerminalDialogContent) -> list[range]:
+def find_line_range_of_each_option(dialog: TerminalDialogContent) -> list[range]:
     """Return the range of line indexes that each numbered option occupies in an agent's terminal dialog.
 
     A numbered list above the options is treated as part of the question, not as options.
@@ -124,7 +126,7 @@ def option_line_ranges(dialog: TerminalDialogContent) -> list[range]:
 
 
 def _split_text_and_options(dialog: TerminalDialogContent) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    spans = option_line_ranges(dialog)
+    spans = find_line_range_of_each_option(dialog)
     labels = ("\n".join(dialog.lines[index].strip() for index in span).partition(".")[2].strip() for span in spans)
     text = (line for index, line in enumerate(dialog.lines) if not any(index in span for span in spans))
     return tuple(text), tuple(labels)

@@ -28,7 +28,7 @@ _KEY_STYLE = "b $state-blocked"
 _DIFF_COLOURS = {"+": "$state-done", "-": "$state-error"}
 
 
-class QuestionRow(NamedTuple):
+class RenderedQuestionLine(NamedTuple):
     """One rendered row of a question, and the answer key that clicking it presses."""
 
     content: Content
@@ -38,28 +38,30 @@ class QuestionRow(NamedTuple):
 
 
 @lru_cache(16)
-def render_question_text(question: AgentQuestion, width: int, *, tinted: bool = True) -> tuple[QuestionRow, ...]:
+def render_question_text(
+    question: AgentQuestion, width: int, *, tinted: bool = True
+) -> tuple[RenderedQuestionLine, ...]:
     """Render a question's text as screen rows. With `tinted`, the changed lines of a diff get a coloured background."""
     room, request = max(8, width - len(_INDENT) - 1), question.request
     body_format = request.body_format if request else ""
     start = request.body_start if request and body_format in {"diff", "markdown"} else len(question.lines)
     rendered = []
     if request and request.asker:
-        rendered += _render_plain([f"Asked by {request.asker}, not by the main agent"], room, "b")
+        rendered += _render_plain_text([f"Asked by {request.asker}, not by the main agent"], room, "b")
     head, body = question.lines[:start], question.lines[start:]
-    rendered += _render_plain(head[:1], room, "$state-blocked") + _render_plain(head[1:], room)
+    rendered += _render_plain_text(head[:1], room, "$state-blocked") + _render_plain_text(head[1:], room)
     if body:
         rendered += _render_diff(body, room, tinted=tinted) if body_format == "diff" else _render_markdown(body, room)
     while rendered and not rendered[-1].plain.strip():
         rendered.pop()
-    return tuple(QuestionRow(Content(_INDENT) + line) for line in rendered)
+    return tuple(RenderedQuestionLine(Content(_INDENT) + line) for line in rendered)
 
 
 def _sanitize_line(line: str) -> str:
     return show.sanitize_long_line(line.replace("\n", "␊"))
 
 
-def _render_plain(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
+def _render_plain_text(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
     """Wrap plain text to `room` cells. No words are dropped, but horizontal rules and padding are shortened."""
     wrapped: list[str] = []
     for line in map(_sanitize_line, lines):
@@ -93,20 +95,22 @@ def _render_diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[C
 def _render_markdown(lines: Sequence[str], room: int) -> list[Content]:
     from sot_tui.screens.requests import plan  # noqa: PLC0415  (the parser is slow to import)
 
-    return plan.render_plan("\n".join(lines), room) or _render_plain(lines, room)
+    return plan.render_plan("\n".join(lines), room) or _render_plain_text(lines, room)
 
 
-def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] = ()) -> list[QuestionRow]:
+def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] = ()) -> list[RenderedQuestionLine]:
     """Render every answer. If the question has none, render a row that points the user to the agent's terminal."""
     if not question.answers:
-        return [QuestionRow(_prefix_with_key("enter", Content("Answer it in its terminal")), TERMINAL_KEY)]
-    rows: list[QuestionRow] = []
+        return [
+            RenderedQuestionLine(_prefix_with_answer_key("enter", Content("Answer it in its terminal")), TERMINAL_KEY)
+        ]
+    rows: list[RenderedQuestionLine] = []
     for answer in question.answers_to_display:
         if answer.key == SUBMIT_KEY:
             label = f"Submit {len(ticks)} ticked" if ticks else "Submit, once something is ticked"
             rows.append(
-                QuestionRow(
-                    _prefix_with_key(SUBMIT_KEY, Content.styled(label, "b" if ticks else "$second")), SUBMIT_KEY
+                RenderedQuestionLine(
+                    _prefix_with_answer_key(SUBMIT_KEY, Content.styled(label, "b" if ticks else "$second")), SUBMIT_KEY
                 )
             )
         else:
@@ -114,25 +118,27 @@ def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] =
     return rows
 
 
-def _render_option(answer: AnswerOption, room: int, ticks: Collection[str], *, is_dialog: bool) -> list[QuestionRow]:
+def _render_option(
+    answer: AnswerOption, room: int, ticks: Collection[str], *, is_dialog: bool
+) -> list[RenderedQuestionLine]:
     checkbox = "" if answer.effect != TICK else "[x] " if answer.key in ticks else "[ ] "
     label = _sanitize_line(answer.label.replace("\n", " ") if is_dialog else answer.label)
     first, *others = show.wrap_text(label, room - len(checkbox))
     lines = [Content(checkbox + first), *(Content(" " * len(checkbox) + line) for line in others)]
-    if answer.warning:
-        warning = Content.styled(f"({answer.warning})", "i $warning")
+    if answer.reason_to_confirm:
+        warning = Content.styled(f"({answer.reason_to_confirm})", "i $warning")
         lines += [lines.pop() + "  " + warning] if lines[-1].cell_length + 2 + len(warning) <= room else [warning]
     return [
-        QuestionRow(_prefix_with_key(answer.key, lines[0]), answer.key),
-        *(QuestionRow(Content(_INDENT) + line, answer.key) for line in lines[1:]),
+        RenderedQuestionLine(_prefix_with_answer_key(answer.key, lines[0]), answer.key),
+        *(RenderedQuestionLine(Content(_INDENT) + line, answer.key) for line in lines[1:]),
     ]
 
 
-def _prefix_with_key(key: str, label: Content) -> Content:
+def _prefix_with_answer_key(key: str, label: Content) -> Content:
     return Content.assemble(" ", (format_answer_key(key), _KEY_STYLE), "  ", label)
 
 
-def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
+def render_answer_hints_below_dialog(question: AgentQuestion, width: int) -> list[RenderedQuestionLine]:
     """Render the rows to show below a dialog in an agent's terminal.
 
     They list answer keys that the dialog does not show, and say which answers need confirmation.
@@ -142,28 +148,30 @@ def render_footer(question: AgentQuestion, width: int) -> list[QuestionRow]:
     lacks_no = question.answers_to_display == question.answers
     rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []
     warnings = ", ".join(
-        f"{format_answer_key(answer.key)} {answer.warning}" for answer in question.answers if answer.warning
+        f"{format_answer_key(answer.key)} {answer.reason_to_confirm}"
+        for answer in question.answers
+        if answer.reason_to_confirm
     )
     if not warnings:
         return rows or [
-            QuestionRow(Content(_INDENT))
+            RenderedQuestionLine(Content(_INDENT))
         ]  # the pane tells by the footer whether the dialog's end is visible
     note = Content.styled(f"(answer {warnings})", "i $warning")
     if not rows:
-        return [QuestionRow(Content(_INDENT) + note)]
+        return [RenderedQuestionLine(Content(_INDENT) + note)]
     joined = rows[0].content + "    " + note
     return (
-        [QuestionRow(joined, NO_KEY, rows[0].content.cell_length)]
+        [RenderedQuestionLine(joined, NO_KEY, rows[0].content.cell_length)]
         if joined.cell_length < width
-        else [*rows, QuestionRow(Content(_INDENT) + note)]
+        else [*rows, RenderedQuestionLine(Content(_INDENT) + note)]
     )
 
 
-def render_divider_line(text: str, width: int, style: str) -> QuestionRow:
+def render_divider_line(text: str, width: int, style: str) -> RenderedQuestionLine:
     """Render the horizontal rule between a question's text and its answers."""
     label = show.fit_to_width(f" {text} ", max(1, width - 4)).rstrip() + " " if text else ""
     line = "$foreground 30%"
-    return QuestionRow(
+    return RenderedQuestionLine(
         Content.assemble((" ──", line), (label, style), ("─" * (width - 4 - show.cell_width(label)), line))
     )
 
@@ -183,7 +191,7 @@ def build_answer_key_hints(
     elif question.answer_for_key(SUBMIT_KEY):
         groups = [(tuple(answer.key for answer in question.answers if answer.effect == TICK), "tick")]
     else:
-        groups = [(question.number_keys, "answer")]
+        groups = [(question.digit_answer_keys, "answer")]
     groups += [((SUBMIT_KEY,), "submit")] * can_submit
     hints: list[tuple[Content, str]] = []
     for keys, text in [*groups, ((NO_KEY,), "no")]:

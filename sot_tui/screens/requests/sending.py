@@ -25,13 +25,13 @@ def is_question_still_open(window_state: WindowState, line: AgentListEntry, ques
     fleet = window_state.fleet
     if question.request:
         return question.request in (*fleet.requests.values(), *fleet.get_mail(fleet.operator).questions)
-    current = window_state.find_entry(line.agent.handle) or window_state.find_entry(
+    current = window_state.find_agent_list_entry(line.agent.handle) or window_state.find_agent_list_entry(
         overview.identity(fleet, line.agent)
     )
     return current is not None and current.state is State.BLOCKED
 
 
-def make_question_closed_outcome(line: AgentListEntry) -> CommandOutcome:
+def make_too_late_to_answer_outcome(line: AgentListEntry) -> CommandOutcome:
     """Return the "Too late" error for an answer to a question that has been settled or has changed."""
     return CommandOutcome(
         good=False, sentence=f"Too late: {line.name}'s question was settled or changed. Nothing was sent"
@@ -44,7 +44,7 @@ async def send_answer(
     """Send the chosen keys or free text as the answer, unless the question has changed or closed."""
     row = rules.find_terminal(window_state.fleet, line.agent)
     if not is_question_still_open(window_state, line, question):
-        return make_question_closed_outcome(line)
+        return make_too_late_to_answer_outcome(line)
     try:
         if question.request:
             outcome = await window_state.client.run_command(
@@ -53,13 +53,15 @@ async def send_answer(
         elif row and question.dialog:
             outcome = await window_state.client.run_command(AnswerDialog(row.id, keys[0], question.dialog.lines))
         else:
-            return make_question_closed_outcome(line)
+            return make_too_late_to_answer_outcome(line)
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
-    return CommandOutcome(outcome.good, _substitute_display_name(outcome.sentence, line, row.label if row else ""))
+    return CommandOutcome(
+        outcome.good, _replace_address_with_display_name(outcome.sentence, line, row.label if row else "")
+    )
 
 
-def _substitute_display_name(message: str, line: AgentListEntry, row_label: str) -> str:
+def _replace_address_with_display_name(message: str, line: AgentListEntry, row_label: str) -> str:
     """Replace the agent's address or terminal label in an engine message with the name that the list shows."""
     names = [rf"{re.escape(rules.format_agent_name(line.agent))}(?![\w-])"]
     if row_label:

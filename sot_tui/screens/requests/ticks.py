@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import Request
+    from sot_tui.fleet.values import PendingAgentRequest
     from sot_tui.screens.requests.questions import AgentQuestion
 
 _MAX_REQUESTS = 100
@@ -15,9 +15,9 @@ class TickedOptions:
     """Stores the ticked options of each request. If a request changes but keeps its id, its ticks are cleared."""
 
     def __init__(self) -> None:
-        self._keys: dict[Request | None, frozenset[str]] = {}
+        self._keys: dict[PendingAgentRequest | None, frozenset[str]] = {}
 
-    def ticked_keys(self, question: AgentQuestion | None) -> tuple[str, ...]:
+    def list_ticked_option_keys(self, question: AgentQuestion | None) -> tuple[str, ...]:
         """Return the keys of the ticked options, in order."""
         return tuple(sorted(self._keys.get(question.request, ()))) if question and self._keys else ()
 

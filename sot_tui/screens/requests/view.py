@@ -19,13 +19,13 @@ if TYPE_CHECKING:
     from textual.events import Click, MouseScrollDown, MouseScrollUp
 
     from sot_tui.screens.requests.questions import AgentQuestion
-    from sot_tui.screens.requests.rows import QuestionRow
+    from sot_tui.screens.requests.rows import RenderedQuestionLine
 
 _MIN_TEXT_ROWS = 2
 """With less room for the text than this, the answers scroll with it."""
 
 
-class RequestView(show.SafeText):
+class AgentQuestionView(show.SanitizedTextWidget):
     """Shows one question, and tracks how much of it has been on the screen."""
 
     ALLOW_SELECT = False
@@ -36,7 +36,7 @@ class RequestView(show.SafeText):
     def __init__(self, *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(id=id)
         self._question: AgentQuestion | None = None
-        self._visible: Sequence[QuestionRow] = ()
+        self._visible: Sequence[RenderedQuestionLine] = ()
         self._width = 0
         self.top = self.page_rows = self.total_rows = 0
         """The first visible row, the number of visible rows, and the number of all rows that scroll."""
@@ -48,18 +48,18 @@ class RequestView(show.SafeText):
         self.moved_at = 0.0
         """When an answer last appeared or moved on the screen."""
 
-    def show_note(self, content: Content) -> None:
+    def show_note_instead_of_question(self, content: Content) -> None:
         """Show a note instead of a question."""
         self._question, self._visible, self._placement, self.all_seen = None, (), None, False
         self.display = bool(content)
         self.set_content(content)
 
-    def show_footer(self, footer: Sequence[QuestionRow]) -> None:
+    def show_only_footer_rows(self, footer: Sequence[RenderedQuestionLine]) -> None:
         """Show only the footer rows. Used when the question itself is visible in the agent's terminal above."""
         self._question, self.all_seen = None, False
         self._show_rows(footer)
 
-    def rows_needed(self, question: AgentQuestion, width: int) -> int:
+    def count_rows_needed_for_question(self, question: AgentQuestion, width: int) -> int:
         """Return the height at which nothing has to scroll."""
         return len(self._render_question_text(question, width)) + 1 + len(rows.render_answers(question, width))
 
@@ -93,12 +93,12 @@ class RequestView(show.SafeText):
         rule = rows.render_divider_line(
             " · ".join(remarks), width, "b $state-blocked" if end < len(text) else "$second"
         )
-        self._show_rows([*[rows.QuestionRow(Content(""))] * gap, *text[self.top : end], rule, *answers])
+        self._show_rows([*[rows.RenderedQuestionLine(Content(""))] * gap, *text[self.top : end], rule, *answers])
 
-    def _render_question_text(self, question: AgentQuestion, width: int) -> Sequence[QuestionRow]:
+    def _render_question_text(self, question: AgentQuestion, width: int) -> Sequence[RenderedQuestionLine]:
         return rows.render_question_text(question, width, tinted=not self.app.native_ansi_color)
 
-    def _show_rows(self, visible: Sequence[QuestionRow]) -> None:
+    def _show_rows(self, visible: Sequence[RenderedQuestionLine]) -> None:
         self._visible, self.display = visible, True
         self.set_content(Content("\n").join(row.content for row in visible))
         placement = (self._question, self.region.offset, [row.key for row in visible])
@@ -116,7 +116,7 @@ class RequestView(show.SafeText):
         shown = {row.key for row in self._visible}
         return self._question is not None and all(answer.key in shown for answer in self._question.answers_to_display)
 
-    def mark_seen(self) -> None:
+    def mark_visible_rows_seen(self) -> None:
         """Record how much of the question has been on the screen. Call this after drawing.
 
         The visible rows count as seen only if all rows above them have been seen too.
@@ -131,7 +131,7 @@ class RequestView(show.SafeText):
         self.top += max(-self.page_rows, min(lines, self.page_rows))
         self.post_message(self.Scrolled())
 
-    def scroll_to_unseen(self) -> None:
+    def scroll_to_first_unseen_row(self) -> None:
         """Scroll to the first row that has not been seen."""
         self.top = self._seen_rows
         self.post_message(self.Scrolled())

@@ -51,7 +51,7 @@ _DATA, _ATTRIBUTES = itemgetter(0), itemgetter(slice(1, None))
 _HEX_COLOUR = re.compile("[0-9a-f]{6}")
 
 
-class OverlaySpan(NamedTuple):
+class StyledColumnRange(NamedTuple):
     """A range of columns with an overlay style, such as a selection. `end` is exclusive."""
 
     start: int
@@ -91,7 +91,7 @@ def _is_simple_character(data: str) -> bool:
 
 
 def render_row(
-    row: Sequence[Cell], columns: int, palette: TerminalPalette | None, overlays: Sequence[OverlaySpan] = ()
+    row: Sequence[Cell], columns: int, palette: TerminalPalette | None, overlays: Sequence[StyledColumnRange] = ()
 ) -> Strip:
     """Render a terminal row as a strip with overlay styles, padded with the background colour."""
     end = min(columns, len(row))
@@ -109,7 +109,7 @@ def render_row(
 
 
 def _render_cells(
-    row: Sequence[Cell], end: int, palette: TerminalPalette | None, overlays: Sequence[OverlaySpan]
+    row: Sequence[Cell], end: int, palette: TerminalPalette | None, overlays: Sequence[StyledColumnRange]
 ) -> list[tuple[Style, str, bool]]:
     """Return (style, text, needs its own segment) for each character in a terminal row, up to column `end`.
 
@@ -192,7 +192,7 @@ def row_text_and_columns(row: Sequence[Cell]) -> tuple[str, list[int]]:
     return "".join(text), columns
 
 
-def find_matches(row: Sequence[Cell], query: str) -> Iterable[tuple[int, int]]:
+def find_search_matches_in_row(row: Sequence[Cell], query: str) -> Iterable[tuple[int, int]]:
     """Yield the start and end columns of each case-insensitive match in a row. `query` must be lower case."""
     text, columns = row_text_and_columns(row)
     lowered = text.lower()

@@ -50,7 +50,7 @@ class TerminalPalette(NamedTuple):
         return above, below
 
 
-def make_palette(ground: str, text: str, bars: str, *, dark: bool) -> TerminalPalette:
+def make_terminal_palette(ground: str, text: str, bars: str, *, dark: bool) -> TerminalPalette:
     """Build the terminal palette from a theme's background, text and panel colours."""
     background = Color.parse(ground)
     sixteen = tuple(

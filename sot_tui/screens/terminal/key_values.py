@@ -103,7 +103,7 @@ def _normalize_shift(key: KeyPress) -> KeyPress:
     return key._replace(name=upper if len(upper) == 1 else key.name, shift=False)
 
 
-def to_key_name(key: KeyPress) -> str:
+def format_textual_key_name(key: KeyPress) -> str:
     """Return the Textual name of a key. `parse_key_name` is the inverse."""
     modifiers = (("alt", key.alt), ("ctrl", key.ctrl), ("shift", key.shift))
     return "+".join([*(name for name, is_held in modifiers if is_held), key.name])

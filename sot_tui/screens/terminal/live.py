@@ -24,7 +24,7 @@ DEBOUNCE_SECS = 0.15
 _RUNNING_PHASES = frozenset({"starting", "ready"})
 
 
-class LiveTerminal(TerminalDisplay):
+class AutoConnectingTerminalView(TerminalDisplay):
     """A read-only view of an agent's terminal that connects and reconnects by itself."""
 
     class Copied(Message):
@@ -48,9 +48,9 @@ class LiveTerminal(TerminalDisplay):
         """Whether the user's key presses are sent to the agent."""
         return False
 
-    def attach(self, viewer: TerminalViewer) -> None:
+    def attach_viewer(self, viewer: TerminalViewer) -> None:
         """Show a live terminal, and listen for its clipboard requests."""
-        super().attach(viewer)
+        super().attach_viewer(viewer)
         viewer.on_copied(lambda text: self._forward_clipboard_request(viewer, text))
 
     def _forward_clipboard_request(self, viewer: TerminalViewer, text: str) -> None:
@@ -70,7 +70,9 @@ class LiveTerminal(TerminalDisplay):
             self.not_live, self.is_opening = None, row is not None
             self.show_static_screen(None)
             if row is not None:
-                self._connect_viewer(row.id, DEBOUNCE_SECS if monotonic() - self._switched_at < DEBOUNCE_SECS else 0)
+                self._connect_to_agent_terminal(
+                    row.id, DEBOUNCE_SECS if monotonic() - self._switched_at < DEBOUNCE_SECS else 0
+                )
                 self._switched_at = monotonic()
         elif (
             row
@@ -79,16 +81,16 @@ class LiveTerminal(TerminalDisplay):
             and (row.phase != previous.phase or (row != previous and not self.is_opening))
         ):
             self.is_opening = True
-            self._connect_viewer(row.id, 0)
+            self._connect_to_agent_terminal(row.id, 0)
 
     def retry_connection(self) -> None:
         """Connect again if the agent's terminal is running but this view is neither connected nor connecting."""
         if self.row and self.row.phase in _RUNNING_PHASES and not (self.is_live or self.is_opening):
             self.is_opening = True
-            self._connect_viewer(self.row.id, 0)
+            self._connect_to_agent_terminal(self.row.id, 0)
 
     @work(group="open", exclusive=True, exit_on_error=False)
-    async def _connect_viewer(self, row: str, delay: float) -> None:
+    async def _connect_to_agent_terminal(self, row: str, delay: float) -> None:
         await asyncio.sleep(delay)
         viewer = await self._client.open_viewer(row)
         for _ in range(RETRY_COUNT):
@@ -102,12 +104,12 @@ class LiveTerminal(TerminalDisplay):
             self.show_static_screen(viewer.screen)
         else:
             self.not_live = None
-            self.attach(viewer)
+            self.attach_viewer(viewer)
         self.post_message(self.Changed())
 
     @on(TerminalDisplay.Closed)
     def _reconnect_after_close(self, event: TerminalDisplay.Closed) -> None:
         if event.viewer is self._viewer and self.row is not None:
-            self.detach()
+            self.detach_viewer()
             self.is_opening = True
-            self._connect_viewer(self.row.id, 0)
+            self._connect_to_agent_terminal(self.row.id, 0)

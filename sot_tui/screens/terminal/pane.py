@@ -29,7 +29,7 @@ from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.requests import questions, rows
-from sot_tui.screens.requests.view import RequestView
+from sot_tui.screens.requests.view import AgentQuestionView
 from sot_tui.screens.terminal import question
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.widgets.field import TextField
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Request
+    from sot_tui.fleet.values import PendingAgentRequest
     from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.terminal.question import DetectedTerminalDialog
     from sot_tui.screens.window_state import WindowState
@@ -51,7 +51,7 @@ _PLACEHOLDER_ROWS = RECENT_MESSAGES + 6
 """Enough for most agents, so that moving the cursor causes no new layout."""
 
 
-class ShownQuestion(NamedTuple):
+class ShownQuestionState(NamedTuple):
     """The question that the pane shows, and whether the user could read all of it."""
 
     question: AgentQuestion | None = None
@@ -59,7 +59,7 @@ class ShownQuestion(NamedTuple):
     """Whether it is on the screen, and every row of it has been."""
 
     @property
-    def request(self) -> Request | None:
+    def underlying_request(self) -> PendingAgentRequest | None:
         """The request that the agent sent through its hook or server to ask this question.
 
         None if the question was only read from the terminal's screen, and is answered by sending keys.
@@ -71,7 +71,9 @@ class AgentPane(Horizontal):
     """Shows the selected agent's terminal or conversation, and its open question."""
 
     BLANK = True
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.TERMINAL, "screen.")]
+    BINDINGS: ClassVar[list[BindingType]] = [
+        *actions.make_key_bindings_for_context(actions.KeyContext.TERMINAL, "screen.")
+    ]
 
     class Changed(Message):
         """Posted when the question changes, or the terminal connects or disconnects."""
@@ -96,16 +98,18 @@ class AgentPane(Horizontal):
             frozenset({"escape", "enter", "up", "down"}),
             self.handle_search_key,
         )
-        self._labels = {name: show.SafeText(id=name) for name in ("divider", "card", "known", "panel", "row-found")}
+        self._labels = {
+            name: show.SanitizedTextWidget(id=name) for name in ("divider", "card", "known", "panel", "row-found")
+        }
         self._search_line = Horizontal(self.search_field, self._labels["row-found"], id="row-search")
         self.search_field.placeholder = "Search"
-        self.request_view = RequestView(id="ask")
+        self.request_view = AgentQuestionView(id="ask")
         self._further_requests = 0
         self._keys_by_row: dict[int, str] = {}
         """The options of the agent's own dialog, by their row in the window."""
         self._terminal_rows: int | None = None
         """The terminal's maximum height, which keeps the extra answers directly below the agent's own dialog."""
-        self.shown_question = ShownQuestion()
+        self.shown_question = ShownQuestionState()
         self.question_shown_at = 0.0
         """Monotonic time at which the shown question last changed."""
         self._line: AgentListEntry | None = None
@@ -141,45 +145,45 @@ class AgentPane(Horizontal):
     # -- terminal or conversation --------------------------------------------------------------------------------------
 
     @property
-    def visible_view(self) -> TerminalView | ConversationView:
+    def visible_terminal_or_conversation(self) -> TerminalView | ConversationView:
         """The view that is shown now: the terminal or the conversation."""
         return self.conversation if self.shows_conversation else self.view
 
     @property
-    def is_scrolled(self) -> bool:
+    def is_scrolled_away_from_end(self) -> bool:
         """Whether the user has scrolled away from the end."""
         if self.shows_conversation:
             return bool(self._scrolled_back) or not self.conversation.frame.at_end
         return bool(self.view.rows_scrolled_up)
 
-    def go_to_end(self) -> None:
+    def scroll_to_end(self) -> None:
         """Scroll to the end, and return to the terminal if scrolling had switched to the conversation."""
-        self.visible_view.action_last()
+        self.visible_terminal_or_conversation.action_last()
         if self._scrolled_back:
-            self.switch_view(to_conversation=False)
+            self.show_conversation_or_terminal(to_conversation=False)
 
-    def switch_view(self, *, to_conversation: bool) -> None:
+    def show_conversation_or_terminal(self, *, to_conversation: bool) -> None:
         """Switch the pane between showing the selected agent's conversation and its terminal."""
         self.close_search()
         self._prefers_conversation, self._scrolled_back = to_conversation, ""
         self._choose_terminal_or_transcript()
 
     @on(TerminalView.NoScrollback)
-    def _scroll_into_conversation(self, event: TerminalView.NoScrollback) -> None:
+    def _switch_to_conversation_on_scroll(self, event: TerminalView.NoScrollback) -> None:
         if self._line and not self.shows_conversation:
-            self._scrolled_back = self._line.key
+            self._scrolled_back = self._line.key_with_machine_prefix
             self._choose_terminal_or_transcript()
         self.conversation.move_by_lines(event.lines)
 
     @on(ConversationView.ScrolledPastEnd)
     def _scroll_back_to_terminal(self) -> None:
         if self._scrolled_back:
-            self.go_to_end()
+            self.scroll_to_end()
 
     def _choose_terminal_or_transcript(self) -> None:
         fleet, line = self._window_state.fleet, self._line
         transcript = None if self._window_state.outage else transcript_for_agent(self._window_state, line)
-        if line is None or line.key != self._scrolled_back or self.view.is_typing:
+        if line is None or line.key_with_machine_prefix != self._scrolled_back or self.view.is_typing:
             self._scrolled_back = ""
         if line and transcript and rules.find_terminal(fleet, line.agent):
             # A dialog that only keys can answer is read on the terminal itself.
@@ -193,7 +197,7 @@ class AgentPane(Horizontal):
             self.view.has_conversation = False
         self.shows_conversation = transcript is not None
         is_growing = line is not None and line.state is State.WORKING
-        self.conversation.show(transcript if self._watched else None, is_growing=is_growing)
+        self.conversation.show_transcript(transcript if self._watched else None, is_growing=is_growing)
         self._redraw_pane()
 
     @on(TerminalView.Changed)
@@ -202,7 +206,7 @@ class AgentPane(Horizontal):
         self._redraw_pane()
 
     @on(ConversationView.Changed)
-    @on(RequestView.Scrolled)
+    @on(AgentQuestionView.Scrolled)
     def _redraw_pane(self) -> None:
         if not self.is_attached or not self.view.is_attached:
             return
@@ -217,24 +221,26 @@ class AgentPane(Horizontal):
         placeholder = self._placeholder
         has_body = self.shows_conversation or view.current_snapshot or view.is_opening or view.is_live
         if line is not None and (outage := self._window_state.outage):
-            placeholder = wording.format_last_known_state(
+            placeholder = wording.format_last_known_agent_state(
                 fleet, line, now, outage.format_headline_and_reason(self._window_state.local_machine_time())
             )
-        elif line is not None and not asked.request and not has_body:
+        elif line is not None and not asked.underlying_request and not has_body:
             reason = view.not_live.sentence if view.not_live else ""
             placeholder = Content("\n").join(
                 [
-                    wording.format_terminal_placeholder(fleet, line, now, reason),
+                    wording.format_text_for_unavailable_terminal(fleet, line, now, reason),
                     self._format_recent_messages(line, width),
                 ]
             )
-        self._set_label("known", placeholder)
+        self._set_or_hide_label("known", placeholder)
         if placeholder:  # otherwise every change of an age would repaint the whole pane
             needed = placeholder.get_height({}, max(1, self._labels["card"].size.width - 1)) + 1
             self._labels["known"].styles.max_height = max(needed, _PLACEHOLDER_ROWS)
         git_details = status_text.format_git_summary_for_pane(fleet, line, now) if line else ()
         header = (
-            wording.format_pane_header(fleet, line, now, self._format_view_status(asked), width, git_details)
+            wording.format_pane_header(
+                fleet, line, now, self._format_scroll_lag_or_crop_note(asked), width, git_details
+            )
             if line
             else Content("")
         )
@@ -254,24 +260,24 @@ class AgentPane(Horizontal):
         if self.shows_conversation:
             search_status = f" {self.conversation.frame.search_state}"
         self._labels["row-found"].set_content(Content.styled(search_status, "$second"))
-        self._show_divider(marked if asked.fully_visible else range(0))
+        self._draw_divider(marked if asked.fully_visible else range(0))
         if asked != self.shown_question:
             self.shown_question, self.question_shown_at = asked, monotonic()
         if self._last_posted_state != (state := (asked, view.is_live, view.is_opening, self.shows_conversation)):
             self._last_posted_state = state
             self.post_message(self.Changed())
 
-    def _set_label(self, name: str, content: Content) -> None:
+    def _set_or_hide_label(self, name: str, content: Content) -> None:
         self._labels[name].display = bool(content)
         self._labels[name].set_content(content)
 
-    def _format_view_status(self, asked: ShownQuestion) -> str:
+    def _format_scroll_lag_or_crop_note(self, asked: ShownQuestionState) -> str:
         view, snapshot = self.view, self.view.snapshot
         if self.shows_conversation:
             return "" if self.conversation.frame.at_end else "more below ↓"
         if snapshot is None or not view.display:
             return "last screen" if view.not_live and view.not_live.screen else ""
-        if asked.request and view.is_typing:
+        if asked.underlying_request and view.is_typing:
             return "its question is in the list"
         if view.rows_scrolled_up:
             return f"{show.pluralize(view.rows_scrolled_up, 'line')} back"
@@ -281,7 +287,7 @@ class AgentPane(Horizontal):
 
     # -- the question --------------------------------------------------------------------------------------------------
 
-    def _show_question(self, line: AgentListEntry | None, width: int) -> tuple[ShownQuestion, range]:
+    def _show_question(self, line: AgentListEntry | None, width: int) -> tuple[ShownQuestionState, range]:
         """Show the agent's open question, if any. Return what was shown, and the window rows that it occupies."""
         fleet, now, view, entered = (
             self._window_state.fleet,
@@ -289,7 +295,7 @@ class AgentPane(Horizontal):
             self.view,
             self.is_entered,
         )
-        request, dialog = self._find_questions(line)
+        request, dialog = self._find_open_request_and_dialog(line)
         self._keys_by_row, self._terminal_rows = {}, None
         if line and self.shows_conversation:
             return self._show_question_below_conversation(line, request, width)
@@ -298,54 +304,56 @@ class AgentPane(Horizontal):
         if request and not entered:
             is_mail = request.request is not None and request.request.door == MAIL
             view.display = (
-                has_terminal and (dialog is not None or is_mail) and self._question_fits_with_spare_rows(request, width)
+                has_terminal and (dialog is not None or is_mail) and self._does_question_fit_in_pane(request, width)
             )
-            view.hide_rows_from(dialog.rows.start if dialog else None)
-            return self._fill_question_view(request, width)
+            view.hide_rows_starting_at(dialog.rows.start if dialog else None)
+            return self._show_question_in_question_view(request, width)
         view.display = has_terminal
         if dialog and not view.is_typing:
             return self._show_terminal_dialog(dialog, width)
-        view.hide_rows_from(None)
+        view.hide_rows_starting_at(None)
         is_watching = view.current_snapshot and not view.is_typing
-        self.request_view.show_note(
+        self.request_view.show_note_instead_of_question(
             wording.format_note_below_terminal(fleet, line, now) if line and is_watching else Content("")
         )
         # A hook may hold a request that the agent does not draw.
-        return ShownQuestion(None if dialog else request), range(0)
+        return ShownQuestionState(None if dialog else request), range(0)
 
-    def _show_terminal_dialog(self, dialog: DetectedTerminalDialog, width: int) -> tuple[ShownQuestion, range]:
+    def _show_terminal_dialog(self, dialog: DetectedTerminalDialog, width: int) -> tuple[ShownQuestionState, range]:
         """Show a question that an agent asks in its terminal.
 
         The terminal's own dialog is shown with a footer. If it does not fit in the pane, the dashboard may draw the
         question itself instead. Return the question as shown, and the window rows that it occupies.
         """
         view, asked = self.view, dialog.question
-        footer = rows.render_footer(asked, width)
-        room = self._available_rows() - len(footer)
+        footer = rows.render_answer_hints_below_dialog(asked, width)
+        room = self._rows_between_header_and_panel() - len(footer)
         is_cut = asked.dialog is not None and asked.dialog.cut
         if not (is_cut or self.is_entered) and (dialog.columns > width or len(dialog.rows) > room):
-            view.display = self._question_fits_with_spare_rows(asked, width)
-            view.hide_rows_from(dialog.rows.start)
-            return self._fill_question_view(asked, width)
-        view.hide_rows_from(dialog.rows.stop)
+            view.display = self._does_question_fit_in_pane(asked, width)
+            view.hide_rows_starting_at(dialog.rows.start)
+            return self._show_question_in_question_view(asked, width)
+        view.hide_rows_starting_at(dialog.rows.stop)
         self._terminal_rows = dialog.rows.stop
-        self.request_view.show_footer(footer)
-        shown = view.terminal_rows_to_window_rows(dialog.rows, dialog.columns)
+        self.request_view.show_only_footer_rows(footer)
+        shown = view.map_terminal_rows_to_dashboard_rows(dialog.rows, dialog.columns)
         if shown:
             self._keys_by_row = {shown.start + row - dialog.rows.start: key for row, key in dialog.keys_by_row.items()}
-        return ShownQuestion(asked, self._is_question_fully_visible() and bool(shown) and not is_cut), shown
+        return ShownQuestionState(asked, self._is_question_fully_visible() and bool(shown) and not is_cut), shown
 
     def _show_question_below_conversation(
         self, line: AgentListEntry, request: AgentQuestion | None, width: int
-    ) -> tuple[ShownQuestion, range]:
-        fleet, now, note = self._window_state.fleet, self._window_state.now(), self.request_view.show_note
-        self.view.display = False
-        self.conversation.display = (
-            self.is_entered or not request or self._question_fits_with_spare_rows(request, width, 1)
+    ) -> tuple[ShownQuestionState, range]:
+        fleet, now, note = (
+            self._window_state.fleet,
+            self._window_state.now(),
+            self.request_view.show_note_instead_of_question,
         )
+        self.view.display = False
+        self.conversation.display = self.is_entered or not request or self._does_question_fit_in_pane(request, width, 1)
         if request:
-            return self._fill_question_view(
-                request, width, gap=int(self._question_fits_with_spare_rows(request, width, 1))
+            return self._show_question_in_question_view(
+                request, width, gap=int(self._does_question_fit_in_pane(request, width, 1))
             )
         if line.state is State.BLOCKED:
             asks = show.make_sanitized_content(wording.format_agent_summary(fleet, line, now), "$state-blocked")
@@ -358,9 +366,9 @@ class AgentPane(Horizontal):
             note(wording.format_note_below_terminal(fleet, line, now))
         else:
             note(show.make_sanitized_content(wording.format_agent_state_and_summary(fleet, line, now)))
-        return ShownQuestion(), range(0)
+        return ShownQuestionState(), range(0)
 
-    def _find_questions(
+    def _find_open_request_and_dialog(
         self, line: AgentListEntry | None
     ) -> tuple[AgentQuestion | None, DetectedTerminalDialog | None]:
         """Return a blocked agent's first open request, and the dialog detected in its terminal. Either may be None."""
@@ -369,33 +377,37 @@ class AgentPane(Horizontal):
         waiting = rules.list_answerable_requests(self._window_state.fleet, line.agent, self._window_state.now())
         self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
-            return None, None if self.view.is_typing else self._find_terminal_dialog()
+            return None, None if self.view.is_typing else self._detect_dialog_on_terminal_screen()
         request = questions.question_from_request(waiting[0])
         if waiting[0].door == MAIL:  # it blocks nothing in the terminal
             return None if self.is_entered else request, None
-        return request, self._find_terminal_dialog()
+        return request, self._detect_dialog_on_terminal_screen()
 
-    def _available_rows(self) -> int:
+    def _rows_between_header_and_panel(self) -> int:
         """Return the number of rows between the header and the bottom panel."""
         panel = self._labels["panel"]
         return self.size.height - 1 - (panel.outer_size.height if panel.display else 0)
 
-    def _question_fits_with_spare_rows(self, asked: AgentQuestion, width: int, gap: int = 0) -> bool:
-        return self.request_view.rows_needed(asked, width) + gap < self._available_rows()
+    def _does_question_fit_in_pane(self, asked: AgentQuestion, width: int, gap: int = 0) -> bool:
+        return (
+            self.request_view.count_rows_needed_for_question(asked, width) + gap < self._rows_between_header_and_panel()
+        )
 
-    def _fill_question_view(self, asked: AgentQuestion, width: int, gap: int = 0) -> tuple[ShownQuestion, range]:
+    def _show_question_in_question_view(
+        self, asked: AgentQuestion, width: int, gap: int = 0
+    ) -> tuple[ShownQuestionState, range]:
         view = self.request_view
         view.show_question(
             asked,
             width,
-            self._available_rows() - gap,
-            self._window_state.ticks.ticked_keys(asked),
+            self._rows_between_header_and_panel() - gap,
+            self._window_state.ticks.list_ticked_option_keys(asked),
             self._further_requests,
             gap=gap,
         )
         if (is_on_screen := self._is_question_fully_visible()) and self._watched and self.screen.is_active:
-            view.mark_seen()
-        return ShownQuestion(asked, is_on_screen and view.all_seen), view.region.line_range
+            view.mark_visible_rows_seen()
+        return ShownQuestionState(asked, is_on_screen and view.all_seen), view.region.line_range
 
     def _is_question_fully_visible(self) -> bool:
         view = self.request_view
@@ -412,13 +424,13 @@ class AgentPane(Horizontal):
             event.stop()
             self.app.call_later(self.app.run_action, f"act('answer', '{key}')", self.screen)
 
-    def _find_terminal_dialog(self) -> DetectedTerminalDialog | None:
+    def _detect_dialog_on_terminal_screen(self) -> DetectedTerminalDialog | None:
         screen = self.view.current_snapshot if self.view.is_live else None
         if screen is not self._parsed_dialog[0]:
-            self._parsed_dialog = (screen, screen and question.find_dialog(screen))
+            self._parsed_dialog = (screen, screen and question.detect_dialog_on_screen(screen))
         return self._parsed_dialog[1]
 
-    def _show_divider(self, marked: range) -> None:
+    def _draw_divider(self, marked: range) -> None:
         beside = self.has_class("beside")
         thin = ("│", "$primary") if self.is_entered else ("│" if beside else " ", "$foreground 20%")
         thick = ("┃" if beside else "▌", "$state-blocked")
@@ -431,7 +443,7 @@ class AgentPane(Horizontal):
 
     def _format_recent_messages(self, line: AgentListEntry, width: int) -> Content:
         """Return an agent's latest messages. They are reloaded when the agent or its mail changes."""
-        key, mail = line.key, self._window_state.fleet.get_mail(line.agent.handle)
+        key, mail = line.key_with_machine_prefix, self._window_state.fleet.get_mail(line.agent.handle)
         if self.display and not line.agent.label and self._recent_messages_key != (key, mail):
             self._recent_messages_key = (key, mail)
             self._load_recent_messages(line)
@@ -443,7 +455,7 @@ class AgentPane(Horizontal):
     async def _load_recent_messages(self, line: AgentListEntry) -> None:
         client = self._window_state.machine_state_for_entry(line).client
         self._recent_messages = (
-            line.key,
+            line.key_with_machine_prefix,
             (await client.run_command(ReadInbox(line.agent.handle, newest=RECENT_MESSAGES))).letters,
         )
         self._redraw_pane()
@@ -456,7 +468,7 @@ class AgentPane(Horizontal):
 
     def close_search(self) -> None:
         if self._search_line.display:
-            self.screen.set_focus(self.visible_view)
+            self.screen.set_focus(self.visible_terminal_or_conversation)
             self._search_line.display = False
             self.search_field.value = ""
             self.view.end_search()

@@ -55,7 +55,7 @@ class CellPosition(NamedTuple):
     column: int
 
 
-class TerminalMatch(NamedTuple):
+class TerminalSearchMatch(NamedTuple):
     """A search match: its row index, counted from the start of the scrollback, and its columns."""
 
     row_index: int
@@ -67,7 +67,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     """Draws a terminal. `attach` shows a live one, and `show_static_screen` the last screen of one that has ended."""
 
     ALLOW_SELECT = False
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LISTS)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_key_bindings_for_context(actions.KeyContext.LISTS)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {"terminal--selected", "terminal--hit", "terminal--here"}
     DEFAULT_CSS = """
     TerminalDisplay { height: 1fr; width: 1fr; }
@@ -117,7 +117,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._first = self._total = 0
         self._steps = 0
         self._is_stepping = False
-        self._hits: tuple[TerminalMatch, ...] = ()
+        self._hits: tuple[TerminalSearchMatch, ...] = ()
         self._hits_at: dict[int, list[int]] = {}
         self._hit = -1
         self._selected_range: tuple[CellPosition, CellPosition] | None = None
@@ -128,35 +128,35 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     # -- content -------------------------------------------------------------------------------------------------------
 
-    def attach(self, viewer: TerminalViewer) -> None:
+    def attach_viewer(self, viewer: TerminalViewer) -> None:
         """Show a live terminal."""
-        self.detach()
+        self.detach_viewer()
         self._viewer = viewer
         viewer.on_changed(self._has_update.set)
         viewer.on_closed(self._has_update.set)
         self._has_update.set()
         self._following = asyncio.create_task(self._poll_snapshots(viewer), name="terminal")
 
-    def detach(self) -> None:
+    def detach_viewer(self) -> None:
         """Disconnect from the live terminal, which keeps running."""
         viewer, self._viewer = self._viewer, None
         if self._following is not None:
             self._following.cancel()
             self._following = None
         if viewer is not None:
-            self._release_viewer(viewer)
+            self._close_viewer_connection(viewer)
         self.snapshot = None
 
-    def _release_viewer(self, viewer: TerminalViewer) -> None:
+    def _close_viewer_connection(self, viewer: TerminalViewer) -> None:
         self.app.run_worker(viewer.close(), exit_on_error=False)
 
     def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
         """Disconnect, and show a fixed screen or nothing."""
-        self.detach()
+        self.detach_viewer()
         self._scroll_top, self._selected_range, self._is_selecting, self._deferred_screen = None, None, False, None
         self._clear_history_cache()
         self._first = self._total = 0
-        self._set_matches(())
+        self._set_search_matches(())
         self._screen = screen
         self.repaint()
 
@@ -195,7 +195,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
                 self._has_update.clear()
                 requested_at = clock()
                 self._streak = self._streak + 1 if requested_at - ready < BUSY_SECS else 0
-                self._apply_snapshot(await viewer.snapshot())
+                self._show_screen_snapshot(await viewer.fetch_screen_snapshot())
                 if self._scroll_top is not None:
                     await self._fetch_history(viewer)
                     self.repaint()
@@ -211,15 +211,15 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             return TYPED_SECS - spent
         return (FOCUSED_SECS if self.has_focus else BUSY_SECS if self._streak > BUSY_AFTER else PREVIEW_SECS) - spent
 
-    def _apply_snapshot(self, snapshot: TerminalSnapshot) -> None:
+    def _show_screen_snapshot(self, snapshot: TerminalSnapshot) -> None:
         self.snapshot = snapshot
         if self._is_selecting:
             self._deferred_screen = snapshot.screen
         else:
-            self._set_screen(snapshot.screen)
+            self._set_screen_snapshot(snapshot.screen)
         self.post_message(self.Changed())
 
-    def _set_screen(self, screen: ScreenSnapshot) -> None:
+    def _set_screen_snapshot(self, screen: ScreenSnapshot) -> None:
         previous, self._screen = self._screen, screen
         if previous is None or previous.columns != screen.columns:
             self._clear_history_cache()  # scrollback rows depend on the screen's width
@@ -255,13 +255,13 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             self._rows_cut_off_cache = (screen, (height, self._end), max(0, end - height))
         return self._rows_cut_off_cache[2]
 
-    def hide_rows_from(self, row: int | None) -> None:
+    def hide_rows_starting_at(self, row: int | None) -> None:
         """Hide the terminal's row `row` and all rows below it. None shows all rows again."""
         if row != self._end:
             self._end = row
             self.repaint()
 
-    def terminal_rows_to_window_rows(self, rows: range, columns: int) -> range:
+    def map_terminal_rows_to_dashboard_rows(self, rows: range, columns: int) -> range:
         """Convert a range of the agent terminal's rows to rows of the dashboard window.
 
         The result is empty unless all of those rows are fully visible.
@@ -281,7 +281,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             return screen.rows[at] if at < min(screen.lines, screen.lines if self._end is None else self._end) else None
         return self._history_cache.get(at + self._total)
 
-    def _wrapped_cell_count(self, line: int) -> int:
+    def _count_cells_on_soft_wrapped_line(self, line: int) -> int:
         """Return how many cells of a widget line hold text that continues on the next line; 0 if it does not wrap."""
         screen = self._screen
         if screen is None:
@@ -299,7 +299,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         spot = CellPosition(screen.cursor_y - self._hidden_top_row_count, screen.cursor_x)
         return spot if 0 <= spot.line < self.outer_size.height else None
 
-    def _overlay_spans(self, line: int, row: CellRow | None) -> tuple[tuple[int, int, str], ...]:
+    def _list_highlight_and_cursor_spans(self, line: int, row: CellRow | None) -> tuple[tuple[int, int, str], ...]:
         spans: list[tuple[int, int, str]] = []
         if self._hits and row is not None:
             row_index = line + (self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top)
@@ -311,33 +311,37 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
                 start = begin.column if line == begin.line else 0
                 spans.append((start, end.column + 1 if line == end.line else 1 << 16, "selected"))
         cursor = self._cursor_position() if self.has_focus and self._screen and self._screen.cursor_visible else None
-        if cursor is not None and cursor.line == line and not self._uses_real_cursor:
+        if cursor is not None and cursor.line == line and not self._is_cursor_drawn_by_outer_terminal:
             spans.append((cursor.column, cursor.column + 1, "cursor"))
         return tuple(spans)
 
-    def _line_repaint_key(self, line: int) -> tuple[CellRow | None, tuple[tuple[int, int, str], ...], int]:
+    def _get_line_state_for_change_check(
+        self, line: int
+    ) -> tuple[CellRow | None, tuple[tuple[int, int, str], ...], int]:
         row = self._terminal_row_at_widget_line(line)
-        return (row, self._overlay_spans(line, row), self.outer_size.width)
+        return (row, self._list_highlight_and_cursor_spans(line, row), self.outer_size.width)
 
     def repaint(self) -> None:
         """Repaint only the lines that have changed."""
         height = self.size.height
         if len(self._painted) != height:
             self._painted = [()] * height
-        keys = map(self._line_repaint_key, range(height))
+        keys = map(self._get_line_state_for_change_check, range(height))
         if changed := {line: key for line, key in enumerate(keys) if key != self._painted[line]}:
             for line in refresh_changed_lines(self, self._painted, changed):
                 self._painted[line] = changed[line]
 
     def render_line(self, y: int) -> Strip:
-        row, spans, width = state = self._line_repaint_key(y)
+        row, spans, width = state = self._get_line_state_for_change_check(y)
         if y < len(self._painted):
             self._painted[y] = state
-        overlays = [cells.OverlaySpan(start, end, self._overlay_style(name)) for start, end, name in spans]
-        palette = None if self.app.native_ansi_color else themes.terminal_palette(self.app.current_theme)
+        overlays = [
+            cells.StyledColumnRange(start, end, self._get_cursor_or_highlight_style(name)) for start, end, name in spans
+        ]
+        palette = None if self.app.native_ansi_color else themes.get_terminal_palette_for_theme(self.app.current_theme)
         return cells.render_row(row or (), width, palette, overlays)
 
-    def _overlay_style(self, part: str) -> Style:
+    def _get_cursor_or_highlight_style(self, part: str) -> Style:
         if self.app.native_ansi_color and part in _PLAIN:
             return _PLAIN[part]
         if part != "cursor":
@@ -354,7 +358,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._painted = []
 
     @property
-    def _uses_real_cursor(self) -> bool:
+    def _is_cursor_drawn_by_outer_terminal(self) -> bool:
         """Whether the user's real terminal draws the cursor, instead of this widget."""
         return False
 
@@ -365,10 +369,10 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self.post_message(self.Resized())
 
     def on_unmount(self) -> None:
-        self.detach()
+        self.detach_viewer()
 
     @property
-    def text(self) -> str:
+    def visible_text(self) -> str:
         """The visible text, one line per row."""
         rows = [self._terminal_row_at_widget_line(line) or () for line in range(self.size.height)]
         return "\n".join("".join(cell.data for cell in row).rstrip() for row in rows).rstrip("\n")
@@ -397,9 +401,9 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._steps += lines
         if not self._is_stepping:
             self._is_stepping = True
-            self.run_worker(self._apply_scroll_steps(), exit_on_error=False)
+            self.run_worker(self._scroll_by_pending_steps(), exit_on_error=False)
 
-    async def _apply_scroll_steps(self) -> None:
+    async def _scroll_by_pending_steps(self) -> None:
         try:
             while self._steps:
                 steps, self._steps = self._steps, 0
@@ -446,12 +450,16 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     async def search(self, query: str) -> None:
         """Search the scrollback and the screen, and scroll to the last match."""
-        self._set_matches(())
+        self._set_search_matches(())
         lowered = query.lower()
         if lowered and self._screen is not None:
             rows = await self._fetch_all_rows()
-            self._set_matches(
-                [TerminalMatch(row_index, *hit) for row_index, row in rows for hit in cells.find_matches(row, lowered)]
+            self._set_search_matches(
+                [
+                    TerminalSearchMatch(row_index, *hit)
+                    for row_index, row in rows
+                    for hit in cells.find_search_matches_in_row(row, lowered)
+                ]
             )
         if self._hits:
             await self._show_match(len(self._hits) - 1)
@@ -466,10 +474,10 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     def end_search(self) -> None:
         """Remove the search highlights."""
-        self._set_matches(())
+        self._set_search_matches(())
         self.repaint()
 
-    def _set_matches(self, hits: Sequence[TerminalMatch]) -> None:
+    def _set_search_matches(self, hits: Sequence[TerminalSearchMatch]) -> None:
         self._hits, self._hit = tuple(hits), -1
         self._hits_at = {}
         for at, hit in enumerate(self._hits):

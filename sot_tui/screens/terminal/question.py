@@ -31,7 +31,7 @@ class DetectedTerminalDialog(NamedTuple):
     """The key of the numbered option on each row of the screen."""
 
 
-def find_dialog(screen: ScreenSnapshot) -> DetectedTerminalDialog | None:
+def detect_dialog_on_screen(screen: ScreenSnapshot) -> DetectedTerminalDialog | None:
     """Return the dialog on a terminal's screen. It uses the same detection as the engine does to check an answer."""
     from sot_tui.wake import choices, prompt  # noqa: PLC0415  (not in the first frame)
 
@@ -46,14 +46,14 @@ def find_dialog(screen: ScreenSnapshot) -> DetectedTerminalDialog | None:
         offer.is_truncated,
         offer.option_effects,
     )
-    unfinished = frozenset(key for key in offer.option_number_keys if offer.option_keeps_dialog_open(int(key) - 1))
+    unfinished = frozenset(key for key in offer.option_number_keys if offer.does_option_keep_dialog_open(int(key) - 1))
     texts = prompt.read_screen_lines(screen)
     row_of_line = _map_lines_to_screen_rows(offer.lines, texts)
     if row_of_line:
         rows = range(min(row_of_line.values()), max(row_of_line.values()) + 1)
     else:
         rows = range(max(row for row, text in enumerate(texts) if text) + 1)
-    options = zip(dialog.keys, questions.option_line_ranges(dialog), strict=False)
+    options = zip(dialog.keys, questions.find_line_range_of_each_option(dialog), strict=False)
     return DetectedTerminalDialog(
         questions.question_from_dialog(dialog)._replace(unfinished=unfinished),
         rows,

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from textual import work
 
 from sot_tui.base.clock import format_age
-from sot_tui.engine.client import ReadRemoteScreen, RemoteScreen
+from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -39,11 +39,11 @@ class RemoteTerminalScreen(BaseScreen[None]):
     def __init__(self, window_state: WindowState, handle: str) -> None:
         super().__init__(window_state)
         self.handle = handle
-        self._last_result: RemoteScreen | None = None
+        self._last_result: RemoteAgentScreen | None = None
         self._fetched_at = 0.0
 
     def compose(self) -> ComposeResult:
-        yield show.SafeText(id="far-head")
+        yield show.SanitizedTextWidget(id="far-head")
         yield StuckLockBanner(self.window_state)
         yield TextViewer(id="far-text")
         yield StatusMessageLine(self.window_state)
@@ -62,7 +62,9 @@ class RemoteTerminalScreen(BaseScreen[None]):
                 return
             viewed = viewed and bool(result.fault)  # report the user's viewing only once
             if result.fault and self._last_result is not None and self._last_result.lines:
-                result = RemoteScreen(self._last_result.lines, result.fault)  # keep the last screen, labelled as old
+                result = RemoteAgentScreen(
+                    self._last_result.lines, result.fault
+                )  # keep the last screen, labelled as old
             else:
                 self._fetched_at = self.window_state.now()
             self._last_result = result

@@ -22,7 +22,7 @@ _ALSO_BRACKET = frozenset({KeyPress("5", ctrl=True), KeyPress("9", ctrl=True), K
 _F9, _BACKSLASH = KeyPress("f9"), KeyPress("\\", ctrl=True)
 
 
-class ReservedKeys(NamedTuple):
+class KeysReservedForDashboard(NamedTuple):
     """The keys that control the dashboard, and are not passed on, while the user types into an agent's terminal.
 
     Each field holds the key from one setting, or None if that setting is empty.
@@ -44,7 +44,7 @@ class ReservedKeys(NamedTuple):
             return (_BACKSLASH, _F9)
         return (self.next_need_key,) if self.next_need_key else ()
 
-    def match_key(self, key: KeyPress | None) -> KeyPress | None:
+    def match_reserved_key(self, key: KeyPress | None) -> KeyPress | None:
         """Return the dashboard shortcut that a key press triggers, or None if the key should go to the agent.
 
         A shortcut may have alternative keys, so the result can differ from `key`.
@@ -56,12 +56,12 @@ class ReservedKeys(NamedTuple):
         return key if key in self else None
 
 
-def read_reserved_keys(config: Config) -> tuple[ReservedKeys, str]:
+def read_reserved_keys(config: Config) -> tuple[KeysReservedForDashboard, str]:
     """Read from the config which keys the dashboard keeps for itself while the user types to an agent.
 
     Return the keys and an error message, which is empty if all are valid. An invalid key falls back to its default.
     """
-    keys, error = ReservedKeys()._asdict(), ""
+    keys, error = KeysReservedForDashboard()._asdict(), ""
     for name in keys:
         setting = config.get_str(name).strip().lower()
         spelled = re.sub(r"\b(ctrl|alt|shift) *[-+] *", r"\1+", re.sub(r"^(\^|c-|control[-+])", "ctrl+", setting))
@@ -70,15 +70,15 @@ def read_reserved_keys(config: Config) -> tuple[ReservedKeys, str]:
             keys[name] = key
         else:
             error = f'{config.path}: {name} = "{setting}" is not used; write a key like "f12" or "ctrl+g"'
-    if (next_need_key := keys["next_need_key"]) in ReservedKeys(**keys).leave_terminal_keys:
+    if (next_need_key := keys["next_need_key"]) in KeysReservedForDashboard(**keys).leave_terminal_keys:
         keys["next_need_key"] = None
         error = (
             f"{config.path}: {format_key(next_need_key)} leaves a terminal, "
             'so set next_need_key to another key or to ""'
         )
-    return ReservedKeys(**keys), error
+    return KeysReservedForDashboard(**keys), error
 
 
 def format_key(key: KeyPress) -> str:
     """Return the display name of a key, such as `F12` or `^]`."""
-    return re.sub(r"f(?=\d)", "F", key_values.to_key_name(key)).replace("ctrl+", "^")
+    return re.sub(r"f(?=\d)", "F", key_values.format_textual_key_name(key)).replace("ctrl+", "^")

@@ -15,7 +15,7 @@ from textual.message import Message
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import KeyPress, MouseInput
-from sot_tui.screens.terminal.live import LiveTerminal
+from sot_tui.screens.terminal.live import AutoConnectingTerminalView
 from sot_tui.screens.terminal.picture import HISTORY_BATCH_ROWS, CellPosition
 from sot_tui.screens.terminal_driver import TerminalDriver
 
@@ -40,7 +40,7 @@ class _ResizeRequest(NamedTuple):
 _Pending = deque[KeyPress | MouseInput | str | _ResizeRequest]
 
 
-class TerminalView(LiveTerminal):
+class TerminalView(AutoConnectingTerminalView):
     """A live terminal that the user can type into and select text in."""
 
     class Clicked(Message):
@@ -85,9 +85,9 @@ class TerminalView(LiveTerminal):
         self._cursor_state: tuple[Offset, str] | None = None
         self._claimed: _ResizeRequest | None = None
 
-    def attach(self, viewer: TerminalViewer) -> None:
+    def attach_viewer(self, viewer: TerminalViewer) -> None:
         """Show a live terminal, and send the input that was typed while it was connecting."""
-        super().attach(viewer)
+        super().attach_viewer(viewer)
         self._start_sending_input()
 
     def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
@@ -121,13 +121,13 @@ class TerminalView(LiveTerminal):
         self._is_typing, self._claimed = typing, None
         if typing:
             self._reset_scroll()
-        self._sync_exact_key_mode()
+        self._sync_driver_key_parsing_mode()
         self.repaint()
 
     # -- the cursor --------------------------------------------------------------------------------------------------
 
     @property
-    def _uses_real_cursor(self) -> bool:
+    def _is_cursor_drawn_by_outer_terminal(self) -> bool:
         """Whether the real terminal cursor shows the agent's cursor, so that its shape and input methods work."""
         return self._is_typing and not self.app.is_headless
 
@@ -136,7 +136,11 @@ class TerminalView(LiveTerminal):
 
         This is done even if the agent hides its cursor, because an input method composes text at that position.
         """
-        cursor = self._cursor_position() if self._uses_real_cursor and self.app.screen is self.screen else None
+        cursor = (
+            self._cursor_position()
+            if self._is_cursor_drawn_by_outer_terminal and self.app.screen is self.screen
+            else None
+        )
         column = -1 if cursor is None else cursor.column
         state = None
         if cursor is not None and self._screen is not None and 0 <= column < self.size.width:
@@ -159,7 +163,7 @@ class TerminalView(LiveTerminal):
         if driver is not None and not self.app.is_headless:
             driver.write(sequence)
 
-    def _sync_exact_key_mode(self) -> None:
+    def _sync_driver_key_parsing_mode(self) -> None:
         driver = self.app._driver  # noqa: SLF001  (as above)
         if isinstance(driver, TerminalDriver):
             driver.exact = self._is_typing
@@ -169,12 +173,12 @@ class TerminalView(LiveTerminal):
     def on_unmount(self) -> None:
         """Leave typing mode, and reset the real cursor."""
         self._is_typing = False
-        self._sync_exact_key_mode()
+        self._sync_driver_key_parsing_mode()
         if self._cursor_state is not None:
             self._cursor_state = None
             self._write_to_outer_terminal(_HIDE)
 
-    def request_resize_to_window(self, size: tuple[int, int], owner: str) -> None:
+    def queue_resize_to_dashboard_size(self, size: tuple[int, int], owner: str) -> None:
         """Resize the agent's terminal to this window's size before the next key is sent."""
         if self._claimed != (request := _ResizeRequest(*size, owner)):
             self._claimed = request
@@ -204,9 +208,9 @@ class TerminalView(LiveTerminal):
             self._sending_to = self._viewer
             self.run_worker(self._send_queued_input(self._viewer, self._pending), exit_on_error=False)
 
-    def _release_viewer(self, viewer: TerminalViewer) -> None:
+    def _close_viewer_connection(self, viewer: TerminalViewer) -> None:
         if viewer is not self._sending_to:  # otherwise `_send_queued_input` closes it after the remaining input
-            super()._release_viewer(viewer)
+            super()._close_viewer_connection(viewer)
 
     async def _send_queued_input(self, viewer: TerminalViewer, pending: _Pending) -> None:
         try:
@@ -298,7 +302,7 @@ class TerminalView(LiveTerminal):
                 newest, self._deferred_screen = self._deferred_screen, None
                 text = self.selected_text
                 if self._scroll_top is not None or self._selected_range is None:
-                    self._set_screen(newest)
+                    self._set_screen_snapshot(newest)
                 else:
                     self._screen, marks = newest, self._selected_range
                     self._selected_range = marks if text == self.selected_text else None
@@ -337,21 +341,23 @@ class TerminalView(LiveTerminal):
         if self._selected_range is None:
             return ""
         begin, end = sorted(self._selected_range)
-        return self._text_between(begin, end)
+        return self._get_text_between_cells(begin, end)
 
     @property
     def unwrapped_text(self) -> str:
         """The visible text, with wrapped lines joined as the program wrote them."""
-        return self._text_between(CellPosition(0, 0), CellPosition(max(0, self.size.height - 1), 1 << 16)).rstrip("\n")
+        return self._get_text_between_cells(
+            CellPosition(0, 0), CellPosition(max(0, self.size.height - 1), 1 << 16)
+        ).rstrip("\n")
 
-    def _text_between(self, begin: CellPosition, end: CellPosition) -> str:
+    def _get_text_between_cells(self, begin: CellPosition, end: CellPosition) -> str:
         """Return the text between two cells. A line that the terminal wrapped is joined, keeping its spaces."""
         parts = []
         for line in range(begin.line, end.line + 1):
             row = self._terminal_row_at_widget_line(line) or ()
             start = begin.column if line == begin.line else 0
             stop = end.column + 1 if line == end.line else len(row)
-            wrapped_cells = self._wrapped_cell_count(line) if line < end.line else 0
+            wrapped_cells = self._count_cells_on_soft_wrapped_line(line) if line < end.line else 0
             wrapped_text = "".join(cell.data for cell in row[start:wrapped_cells])
             parts.append(wrapped_text + "".join(cell.data for cell in row[max(start, wrapped_cells) : stop]).rstrip())
             if not wrapped_cells:

@@ -15,7 +15,7 @@ from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
@@ -27,7 +27,7 @@ from sot_tui.screens.list import wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.questions import AgentQuestion
-from sot_tui.screens.terminal.live import LiveTerminal
+from sot_tui.screens.terminal.live import AutoConnectingTerminalView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
@@ -80,20 +80,20 @@ def choose_agents_for_tiles(
             (key for key in sections if key not in wanted),
             key=lambda key: (not (key == selected and key in previous), sections[key], key not in previous),
         )
-        wanted += [key for key in ranked if sections[key] is not ListSection.QUIET or key in previous]
+        wanted += [key for key in ranked if sections[key] is not AgentListSection.QUIET or key in previous]
         wanted += [key for key in ranked if key not in wanted] if len(wanted) < MIN_TILES else []
     wanted = wanted[:capacity]
     new = (key for key in wanted if key not in previous)
     return [*filter(None, [key if key in wanted else next(new, "") for key in previous]), *new]
 
 
-class _TerminalTile(LiveTerminal, can_focus=False):
+class _TerminalTile(AutoConnectingTerminalView, can_focus=False):
     def _next_poll_delay(self, spent: float) -> float:
         del spent
         return POLL_SECS - monotonic() % POLL_SECS
 
-    @on(LiveTerminal.Changed)
-    def _stop_change_event_bubbling(self, event: LiveTerminal.Changed) -> None:
+    @on(AutoConnectingTerminalView.Changed)
+    def _stop_change_event_bubbling(self, event: AutoConnectingTerminalView.Changed) -> None:
         event.stop()
 
 
@@ -120,7 +120,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         self.selected, self.shown = selected, list(previous)
         self._views = [_TerminalTile(window_state.client) for _ in range(MAX_TILES)]
         self._conversations = [_ConversationTile() for _ in range(MAX_TILES)]
-        self._questions = [show.SafeText(classes="question") for _ in range(MAX_TILES)]
+        self._questions = [show.SanitizedTextWidget(classes="question") for _ in range(MAX_TILES)]
         parts = zip(self._views, self._conversations, self._questions, strict=True)
         self._tiles = [Vertical(*children, classes="tile") for children in parts]
         self._titles = [Content("")] * MAX_TILES
@@ -128,7 +128,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
 
     def compose(self) -> ComposeResult:
         yield StuckLockBanner(self.window_state)
-        yield show.SafeText(
+        yield show.SanitizedTextWidget(
             Content(
                 f"No terminals are running here. Press {key_label_for('back', KeyContext.WALL)}, then "
                 f"{key_label_for('new_agent')} to start an agent."
@@ -152,11 +152,11 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
             grid := self.get_cached_child("tiles", show.NonPaintingContainer).styles
         ).grid_size_columns != self._grid_columns:
             grid.grid_size_columns = self._grid_columns  # assigning even the same number would repaint everything
-        self.get_cached_child("none", show.SafeText).display = not shown
+        self.get_cached_child("none", show.SanitizedTextWidget).display = not shown
         for at, (tile, view, conversation) in enumerate(
             zip(self._tiles, self._views, self._conversations, strict=True)
         ):
-            line = self.window_state.find_entry(shown[at]) if at < len(shown) else None
+            line = self.window_state.find_agent_list_entry(shown[at]) if at < len(shown) else None
             tile.display = line is not None
             machine = self.window_state.machine_state_for_entry(line)
             fleet = machine.fleet
@@ -164,10 +164,10 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
             view.display, conversation.display = row is not None, row is None
             view.switch_to_agent_terminal(row, machine.client)
             is_growing = line is not None and line.state is State.WORKING
-            conversation.show(None if row else transcript_for_agent(machine, line), is_growing=is_growing)
+            conversation.show_transcript(None if row else transcript_for_agent(machine, line), is_growing=is_growing)
             if line is not None:
                 tile_rows = (height - 3) // math.ceil(len(shown) / self._grid_columns) - 2
-                question = self._question_preview(line, width // self._grid_columns - 2, tile_rows)
+                question = self._render_question_preview_for_tile(line, width // self._grid_columns - 2, tile_rows)
                 self._questions[at].display = bool(question)
                 self._questions[at].set_content(question)
                 tile.set_class(line.why is AttentionReason.BLOCKED, "asks").set_class(
@@ -184,7 +184,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
 
     on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick
 
-    def _question_preview(self, line: AgentListEntry, width: int, height: int) -> Content:
+    def _render_question_preview_for_tile(self, line: AgentListEntry, width: int, height: int) -> Content:
         """Return the first lines of the question that an agent is waiting on, to show in its tile of the grid.
 
         The tile's own content is not enough: a terminal may show only the answer options, and a conversation may not
@@ -208,7 +208,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
     def on_mount(self) -> None:
         """Show the tiles, and report any marked agents that did not get one."""
         self.refresh_on_clock_tick()
-        if names := self.window_state.format_names(self.window_state.marked.difference(self.shown)):
+        if names := self.window_state.format_agent_names(self.window_state.marked.difference(self.shown)):
             self.call_later(self.window_state.show_success, f"No room or no terminal here for {names}")
 
     def explain_why_action_unavailable(self, name: str) -> str:
@@ -222,7 +222,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
 
     def get_key_hint_label(self, action: UserAction) -> str:
         """Return a key hint's label. Enter is labelled "read" if the selected tile shows a conversation."""
-        line = self.window_state.find_entry(self.selected)
+        line = self.window_state.find_agent_list_entry(self.selected)
         return (
             "read"
             if action.name == "open"

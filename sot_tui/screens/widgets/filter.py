@@ -31,7 +31,7 @@ class FilterLine(Horizontal):
 
     DEFAULT_CSS = """
     FilterLine { height: 1; display: none; background: $panel; padding: 0 1; }
-    FilterLine SafeText { width: auto; height: 1; color: $second; }
+    FilterLine SanitizedTextWidget { width: auto; height: 1; color: $second; }
     FilterLine Input { width: 1fr; height: 1; border: none; padding: 0; background: transparent; }
     FilterLine Input:focus { border: none; background: $foreground 8%; }
     """
@@ -44,19 +44,22 @@ class FilterLine(Horizontal):
         self._list_id = list_id
 
     def compose(self) -> ComposeResult:
-        yield show.SafeText(Content("Filter "))
+        yield show.SanitizedTextWidget(Content("Filter "))
         field = TextField(
             id=FILTER_INPUT_ID, restrict=_ALLOWED_INPUT, max_length=_MAX_LENGTH, compact=True, select_on_focus=False
         )
-        field.intercepted_keys, field.key_handler = frozenset({"enter", "up", "down", "escape"}), self._handle_exit_key
+        field.intercepted_keys, field.key_handler = (
+            frozenset({"enter", "up", "down", "escape"}),
+            self._clear_filter_or_focus_list,
+        )
         yield field
         yield show.ClickableText(self.clear, id="filter-count")
 
-    def _handle_exit_key(self, key: str) -> bool:
+    def _clear_filter_or_focus_list(self, key: str) -> bool:
         (self.clear if key == "escape" else self.focus_list)()
         return True
 
-    def toggle(self, text: str) -> None:
+    def toggle_filter_text(self, text: str) -> None:
         """Filter by this text, or clear the filter if it is already set to this text."""
         self.query_one(Input).value = "" if self.text == text else text
         self.display = True
@@ -84,10 +87,10 @@ class FilterLine(Horizontal):
         else:
             self.clear()
 
-    def show_count(self, count: Content) -> None:
-        self.query_one("#filter-count", show.SafeText).set_content(count)
+    def show_match_count(self, count: Content) -> None:
+        self.query_one("#filter-count", show.SanitizedTextWidget).set_content(count)
 
     @on(Input.Changed)
-    def _forward_input_change(self, event: Input.Changed) -> None:
+    def _post_filter_changed_message(self, event: Input.Changed) -> None:
         event.stop()
         self.post_message(self.Changed())

@@ -38,7 +38,7 @@ _MAX_CACHED_LINES = 1000
 """Size limit of the cache of painted lines; larger than any screen."""
 
 
-class LineSpan(NamedTuple):
+class StyledTextSpan(NamedTuple):
     """A span of a line: sanitized text and the name of its component class in the style sheet."""
 
     text: str
@@ -88,7 +88,7 @@ class _LineNumberKeyIndex(Mapping[str, int]):
         return iter(self._keys)
 
 
-class _LayoutSnapshot(NamedTuple):
+class _LinePositionsSnapshot(NamedTuple):
     """A snapshot of which line is on which screen row."""
 
     top: int
@@ -103,8 +103,8 @@ class _LayoutSnapshot(NamedTuple):
         return self.keys[line] if row >= self.top and line < len(self.keys) else None
 
 
-class _PaintedLine(NamedTuple):
-    spans: tuple[LineSpan, ...]
+class _LineSpansAndStyle(NamedTuple):
+    spans: tuple[StyledTextSpan, ...]
     base: str
     width: int
 
@@ -113,7 +113,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
     """A scrollable list. The callback `paint(key, width, is_selected)` returns the spans of a line."""
 
     ALLOW_SELECT = False
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LISTS)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_key_bindings_for_context(actions.KeyContext.LISTS)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {
         "lines--cursor",
         "lines--cursor-blurred",
@@ -192,7 +192,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
 
     def __init__(
         self,
-        paint: Callable[[str, int, bool], tuple[LineSpan, ...]],
+        paint: Callable[[str, int, bool], tuple[StyledTextSpan, ...]],
         *,
         id: str | None = None,  # noqa: A002  (Textual's own name)
     ) -> None:
@@ -203,24 +203,24 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         self._selected: str | None = None
         self._hover: str | None = None
         self._first_click_key: str | None = None
-        self._painted: dict[int, _PaintedLine] = {}
+        self._painted: dict[int, _LineSpansAndStyle] = {}
         self._styles: dict[tuple[str, str], Style] = {}
-        self._layout_snapshot = _LayoutSnapshot(0, 0, ())
-        self._recent_layouts: list[tuple[float, _LayoutSnapshot]] = []
+        self._layout_snapshot = _LinePositionsSnapshot(0, 0, ())
+        self._recent_layouts: list[tuple[float, _LinePositionsSnapshot]] = []
         """Recent layouts from before the lines moved without user input, each with the time it was replaced."""
 
     # -- content -------------------------------------------------------------------------------------------------------
 
     @property
-    def selected(self) -> str | None:
+    def selected_key(self) -> str | None:
         """The key of the selected line, or None if the list is empty."""
         return self._selected
 
     @property
-    def keys(self) -> Sequence[str]:
+    def line_keys(self) -> Sequence[str]:
         return self._keys
 
-    def show(self, keys: Sequence[str], first: str = "") -> None:
+    def set_line_keys(self, keys: Sequence[str], first: str = "") -> None:
         """Replace the list's lines with those for `keys`. The selected line stays selected if it is still there.
 
         Otherwise the line with the key `first` is selected or, failing that, the line nearest to the old position.
@@ -242,10 +242,10 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
                 nearest = self._keys[min(old_index, len(self._keys) - 1)] if self._keys else None
                 self._set_selection(first if first in self._index_by_key else nearest)
             self._scroll_to_selection()
-            self._record_layout_change(old_layout)
+            self._remember_previous_line_positions(old_layout)
         self.repaint()
 
-    def select(self, key: str) -> None:
+    def select_key(self, key: str) -> None:
         """Select a line and scroll it into view. An unknown key is ignored."""
         if key in self._index_by_key and key != self._selected:
             self._set_selection(key)
@@ -256,13 +256,13 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         """Repaint the visible lines whose content has changed."""
         top, (width, height) = self.scroll_offset.y, self.size
         for y in range(top, top + height):
-            if y not in self._painted or self._painted[y] != self._build_line(y, width):
+            if y not in self._painted or self._painted[y] != self._build_spans_and_style_for_line(y, width):
                 self._painted.pop(y, None)  # recomputed when the line is painted
                 self.refresh_line(y)
 
     def render_line(self, y: int) -> Strip:
         line = y + self.scroll_offset.y
-        painted = self._build_line(line, self.size.width)
+        painted = self._build_spans_and_style_for_line(line, self.size.width)
         if len(self._painted) > _MAX_CACHED_LINES:
             self._painted.clear()
         self._painted[line] = painted
@@ -273,16 +273,16 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         used = sum(cells(segment.text) for segment in segments)
         return Strip(segments, used).adjust_cell_length(painted.width, self._get_cached_style(painted.base, ""))
 
-    def _build_line(self, line: int, width: int) -> _PaintedLine:
-        key, pieces = self._key_and_spans_at(line, width)
+    def _build_spans_and_style_for_line(self, line: int, width: int) -> _LineSpansAndStyle:
+        key, pieces = self._get_line_key_and_spans_at_row(line, width)
         base = ""
         if key is not None and key == self._selected:
             base = "lines--cursor" if self.has_focus else "lines--cursor-blurred"
         elif key is not None and key == self._hover:
             base = "lines--hover"
-        return _PaintedLine(pieces, base, width)
+        return _LineSpansAndStyle(pieces, base, width)
 
-    def _key_and_spans_at(self, row: int, width: int) -> tuple[str | None, tuple[LineSpan, ...]]:
+    def _get_line_key_and_spans_at_row(self, row: int, width: int) -> tuple[str | None, tuple[StyledTextSpan, ...]]:
         if not 0 <= row < len(self._keys):
             return None, ()
         key = self._keys[row]
@@ -293,7 +293,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         """The key of the line on each row of the list. None stands for a row that is not a list entry."""
         return self._keys
 
-    def visible_row_for_key(self, key: str) -> int:
+    def get_visible_row_of_line_key(self, key: str) -> int:
         """Return the row on which the line with this key appears, counted from the top of the widget."""
         return self._row_keys.index(key) - self.scroll_offset.y
 
@@ -308,10 +308,10 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
     def _get_cached_style(self, base: str, part: str) -> Style:
         style = self._styles.get((base, part))
         if style is None:
-            style = self._styles[base, part] = self._resolve_style(base, part)
+            style = self._styles[base, part] = self._combine_line_and_span_styles(base, part)
         return style
 
-    def _resolve_style(self, base: str, part: str) -> Style:
+    def _combine_line_and_span_styles(self, base: str, part: str) -> Style:
         if base and self.get_component_styles(base).text_style.reverse:
             # With reversed terminal colours, a span's own colour would become its background, so drop it.
             bold = part and self.get_component_styles(f"lines--{part}").text_style.bold
@@ -344,7 +344,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         if not self._keys:
             return
         index = self._index_by_key.get(self._selected or "", 0)
-        self.select(self._keys[max(0, min(len(self._keys) - 1, index + lines))])
+        self.select_key(self._keys[max(0, min(len(self._keys) - 1, index + lines))])
 
     def action_first(self) -> None:
         self.move_by_lines(-len(self._keys))
@@ -359,7 +359,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         self._update_virtual_size()
         self._painted.clear()
         self._scroll_to_selection()
-        self._record_layout_change(old_layout)
+        self._remember_previous_line_positions(old_layout)
         self.refresh()
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
@@ -368,15 +368,15 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         A click just after lines have moved is normally ignored, but here the user moved them on purpose.
         """
         super().watch_scroll_y(old_value, new_value)
-        self._layout_snapshot = self._snapshot_layout()
+        self._layout_snapshot = self._snapshot_line_positions()
 
-    def _snapshot_layout(self) -> _LayoutSnapshot:
+    def _snapshot_line_positions(self) -> _LinePositionsSnapshot:
         # Before the first layout, no line has been visible.
-        return _LayoutSnapshot(self.region.y, self.scroll_offset.y, self._row_keys if self.region.height else ())
+        return _LinePositionsSnapshot(self.region.y, self.scroll_offset.y, self._row_keys if self.region.height else ())
 
-    def _record_layout_change(self, old_layout: _LayoutSnapshot) -> None:
+    def _remember_previous_line_positions(self, old_layout: _LinePositionsSnapshot) -> None:
         """Remember briefly which line was on which row, to detect clicks aimed at a line that has just moved."""
-        layout = self._layout_snapshot = self._snapshot_layout()
+        layout = self._layout_snapshot = self._snapshot_line_positions()
         if old_layout.keys and old_layout != layout:
             now = monotonic()
             self._recent_layouts = [entry for entry in self._recent_layouts if now - entry[0] < CLICK_GRACE_SECS] + [
@@ -422,7 +422,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         self._first_click_key = key
         if key is None:
             return
-        self.select(key)
+        self.select_key(key)
         self.post_message(self.Clicked(self, key))
 
     def _line_key_at_row(self, y: int) -> str | None:

@@ -26,7 +26,7 @@ class RadioOption(NamedTuple):
     label: str
 
 
-class RadioGroup(show.SafeText, can_focus=True):
+class RadioGroup(show.SanitizedTextWidget, can_focus=True):
     """A row of radio options that wraps onto as many lines as it needs."""
 
     ALLOW_SELECT = False

@@ -30,7 +30,7 @@ CHUNK_CHARS = 8000
 class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
     """A read-only text view that scrolls with the list keys while it has focus."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_bindings(actions.KeyContext.LISTS)]
+    BINDINGS: ClassVar[list[BindingType]] = [*actions.make_key_bindings_for_context(actions.KeyContext.LISTS)]
     COMPONENT_CLASSES: ClassVar[set[str]] = {"reader--quote", "reader--hit", "reader--note", "reader--selected"}
     DEFAULT_CSS = """
     TextViewer {
@@ -60,12 +60,12 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
             self._start_wrapping()
 
     @property
-    def wrapped_text(self) -> str:
+    def text_wrapped_so_far(self) -> str:
         """The text that has been wrapped so far."""
         return "\n".join(line for line, _ in self._lines)
 
     @property
-    def line_width(self) -> int:
+    def line_width_in_cells(self) -> int:
         """The line width in cells. Space for the scrollbar is always reserved."""
         return self.scrollable_content_region.width
 
@@ -77,7 +77,7 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
     def _start_wrapping(self) -> None:
         self._generation += 1
         self._lines = []
-        self._pending_chunks = _wrap_in_chunks(self._text, self._note, self.line_width)
+        self._pending_chunks = _wrap_in_chunks(self._text, self._note, self.line_width_in_cells)
         self._wrap_next_chunk(self._generation)
 
     def _wrap_next_chunk(self, generation: int) -> None:
@@ -88,13 +88,13 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
         if chunk is not None:
             self._lines += chunk
             self.call_later(self._wrap_next_chunk, generation)
-        self.virtual_size = Size(self.line_width, len(self._lines))
+        self.virtual_size = Size(self.line_width_in_cells, len(self._lines))
         self.refresh()
 
     # -- painting ----------------------------------------------------------------------------------------------------
 
     def render_line(self, y: int) -> Strip:
-        width, index = self.line_width, y + self.scroll_offset.y
+        width, index = self.line_width_in_cells, y + self.scroll_offset.y
         if index >= len(self._lines):
             return Strip.blank(width, self.rich_style)
         line, part = self._lines[index]
@@ -124,7 +124,7 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
         return self.get_visual_style(f"reader--{part}").rich_style
 
     def get_selection(self, selection: Selection) -> tuple[str, str] | None:
-        return selection.extract(self.wrapped_text), "\n"
+        return selection.extract(self.text_wrapped_so_far), "\n"
 
     def selection_updated(self, selection: Selection | None) -> None:
         del selection

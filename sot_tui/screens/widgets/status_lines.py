@@ -21,7 +21,7 @@ LOCK_CLEARED_NOTICE_SECS = 10.0
 """How long the banner shows who cleared a dead process's lock."""
 
 
-class StatusMessageLine(show.SafeText):
+class StatusMessageLine(show.SanitizedTextWidget):
     """Shows the result of the last action or, without one, the error of a failing engine service."""
 
     DEFAULT_CSS = """
@@ -45,7 +45,7 @@ class StatusMessageLine(show.SafeText):
         self.set_content(show.make_sanitized_content(status.sentence) if status is not None else Content(" "))
 
 
-class StuckLockBanner(show.SafeText):
+class StuckLockBanner(show.SanitizedTextWidget):
     """A one-line banner shown while the registry lock is held too long. A click opens the recovery dialog."""
 
     DEFAULT_CSS = "StuckLockBanner { text-wrap: nowrap; text-overflow: ellipsis; }"
@@ -103,7 +103,7 @@ class StuckLockBanner(show.SafeText):
         await self.screen.run_action("act('clear_lock')")
 
 
-class KeyHintLine(show.Buttons):
+class KeyHintLine(show.ClickableButtonLine):
     """Clickable hints for the keys of the current screen, as many as fit on one line."""
 
     DEFAULT_CSS = (
@@ -115,7 +115,7 @@ class KeyHintLine(show.Buttons):
         self._shown = list_actions_for_key_hints(where)
         self._lead: list[tuple[Content, str]] = []
 
-    def show(self, shown_actions: Iterable[actions.UserAction], lead: Iterable[tuple[Content, str]] = ()) -> None:
+    def show_hints(self, shown_actions: Iterable[actions.UserAction], lead: Iterable[tuple[Content, str]] = ()) -> None:
         """Show the key hints for `shown_actions`. `lead` holds (text, click action) pairs to show before them."""
         new_state = list(shown_actions), list(lead)
         if new_state != (self._shown, self._lead):
@@ -132,9 +132,9 @@ class KeyHintLine(show.Buttons):
             if (key := actions.format_primary_key(action))
         ]
         parts = _keep_hint_groups_that_fit(
-            self._lead, room - sum(hint.cells for hint in hints if hint.action.name == "help")
+            self._lead, room - sum(hint.width_with_gap for hint in hints if hint.action.name == "help")
         )
-        for hint in _choose_hints(hints, room - sum(text.cell_length for text, _ in parts)):
+        for hint in _choose_hints_that_fit(hints, room - sum(text.cell_length for text, _ in parts)):
             parts += [(hint.text, actions.to_namespaced_action_string(hint.action)), GAP]
         self.set_buttons([*parts[:-1], (parts[-1][0].rstrip(), parts[-1][1])] if parts else [])
 
@@ -146,7 +146,7 @@ class _KeyHint(NamedTuple):
     text: Content
 
     @property
-    def cells(self) -> int:
+    def width_with_gap(self) -> int:
         return self.text.cell_length + _GAP
 
 
@@ -162,7 +162,7 @@ def _keep_hint_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> li
     return lead[: max(cuts, default=0)]
 
 
-def _choose_hints(hints: list[_KeyHint], room: int) -> list[_KeyHint]:
+def _choose_hints_that_fit(hints: list[_KeyHint], room: int) -> list[_KeyHint]:
     """Return the key hints that fit in `room` cells, in their original order.
 
     If not all fit, the priority is: help, back, the first two hints, quit, then the rest.
@@ -170,9 +170,9 @@ def _choose_hints(hints: list[_KeyHint], room: int) -> list[_KeyHint]:
     names = ["help", "back", *(hint.action.name for hint in hints[:2]), "quit", *(hint.action.name for hint in hints)]
     chosen = []
     for hint in sorted(hints, key=lambda hint: names.index(hint.action.name)):
-        if hint.cells > room:
+        if hint.width_with_gap > room:
             break  # never show a less useful hint in place of a more useful one
-        room -= hint.cells
+        room -= hint.width_with_gap
         chosen.append(hint.action)
     return [hint for hint in hints if hint.action in chosen]
 

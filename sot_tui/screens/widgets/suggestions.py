@@ -36,12 +36,12 @@ class Autocomplete:
     def is_open(self) -> bool:
         return bool(self._container.display)
 
-    def show(self, suggestions: Sequence[str], max_lines: int) -> None:
+    def show_suggestions(self, suggestions: Sequence[str], max_lines: int) -> None:
         """Show the suggestions in at most `max_lines` lines. The list stays hidden unless the input has focus."""
         self._container.display = bool(suggestions) and self._field.has_focus
         if self.is_open:
             self._lines.styles.height = min(max_lines, len(suggestions))
-            self._lines.show(suggestions)
+            self._lines.set_line_keys(suggestions)
 
     def select_previous(self) -> None:
         self._lines.action_up()
@@ -49,16 +49,16 @@ class Autocomplete:
     def select_next(self) -> None:
         self._lines.action_down()
 
-    def accept_selected(self) -> bool:
+    def accept_selected_suggestion(self) -> bool:
         """Put the selected suggestion into the input. Return False if no suggestion is shown."""
-        if not (self._field.has_focus and self.is_open and self._lines.selected):
+        if not (self._field.has_focus and self.is_open and self._lines.selected_key):
             return False
-        self._field.value = self._accept_callback(self._lines.selected)
+        self._field.value = self._accept_callback(self._lines.selected_key)
         self._field.cursor_position = len(self._field.value)
         self._container.display = False
         return True
 
-    def accept_clicked(self) -> None:
+    def accept_clicked_suggestion(self) -> None:
         """Accept the clicked suggestion and return focus to the input."""
         self._field.focus()
-        self.accept_selected()
+        self.accept_selected_suggestion()

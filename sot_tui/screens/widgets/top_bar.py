@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _NARROW_BELOW = 60
 
 
-class TopBar(show.Buttons):
+class TopBar(show.ClickableButtonLine):
     """The bar at the top of every screen, with counts of waiting agents, unread messages and drafts.
 
     `has_list` is a callback that returns whether the agent list has focus. The list shows the key for the next waiting
@@ -40,9 +40,9 @@ class TopBar(show.Buttons):
     on_resize = on_mount
 
     def update_text(self) -> None:
-        window_state = self._window_state.local
+        window_state = self._window_state.local_machine_state
         fleet, needs, unsent = window_state.fleet, window_state.all_agents.needs, window_state.drafts.list_unsent()
-        mail = sum(machine.unseen_messages for machine in window_state.machines.values())
+        mail = sum(machine.unopened_message_count for machine in window_state.machines.values())
         headline = (
             overview.format_need_you_count(needs) if needs else outage.format_no_waiting_agents_text(window_state)
         )
@@ -53,7 +53,7 @@ class TopBar(show.Buttons):
             parts = [] if window_state.outage else [("Loading …", "$faint", "")]
         elif fleet.registry.reading is RegistryReadStatus.UNREADABLE:
             parts = [*(parts if needs else []), ("Address book unreadable", "b $error", "")]
-        if problems := outage.describe_machines_of_unknown_state(window_state):
+        if problems := outage.describe_machines_with_stale_data(window_state):
             text = ", ".join(problems)
             if problems[1:] and show.cell_width(text) > self.size.width // 2:
                 text = f"{problems[0]}, and {len(problems) - 1} more"

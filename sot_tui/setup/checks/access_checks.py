@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 _DEPTH = 3
 
 
-def prepend_access_problems(
+def prepend_permission_findings(
     findings: list[DoctorFinding], home: CommHome, environ: Mapping[str, str]
 ) -> list[DoctorFinding]:
     """Return `findings` with any problem of root-owned or read-only folders added at the front.

@@ -6,13 +6,13 @@ import os
 
 from sot_tui.base import crash_log
 from sot_tui.base.clock import format_age
-from sot_tui.setup.checks.finding import CheckContext, DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, quote_for_shell
 
 RECENT_SECS = 7 * 86400
 """An older crash is still mentioned, but is no longer a warning."""
 
 
-def check_crash_log(subject: CheckContext) -> list[DoctorFinding]:
+def check_crash_log(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Report when the dashboard last crashed, and where the traceback is."""
     path = crash_log.crash_log_path(os.environ)
     try:

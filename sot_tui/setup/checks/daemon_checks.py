@@ -14,14 +14,14 @@ from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_
 from sot_tui.setup.services import ServiceFileState as ServiceState
 from sot_tui.wire import client as wire, daemon_lock, endpoints, topology, versions
 from sot_tui.wire.endpoints import SshEndpoint
-from sot_tui.wire.topology import NoRoute, Topology
+from sot_tui.wire.topology import MachineTopology, NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.mounts import Mount
-    from sot_tui.setup.checks.finding import CheckContext
+    from sot_tui.setup.checks.finding import DoctorCheckInputs
     from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 
 
@@ -33,13 +33,13 @@ _MISSING_SETTING_EFFECTS = {
 """The severity and consequence of each setting that a service file may lack."""
 
 
-def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
+def check_daemon(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the list of machines (`hosts.toml`), the daemon, and its connections to other machines."""
     home, host = subject.home, subject.host
     if not host:
         return []
     machines = topology.read_topology(os.environ, home.disk)
-    findings = list(assess_topology(paths.hosts_file_path(os.environ), host, machines))
+    findings = list(assess_hosts_file(paths.hosts_file_path(os.environ), host, machines))
     local = endpoints.find_local_daemon(home, os.environ)
     socket, ping_error = endpoints.local_socket_path(home, os.environ), probes.ping_daemon(home, host, local.endpoint)
     pid = (
@@ -53,15 +53,15 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
         findings.append(DoctorFinding(FindingLevel.WARN, "away", fact, "sotd run"))
     if not ping_error:
         findings += assess_daemon_version(
-            versions.query_engine_version(home, os.environ, host, local.endpoint), about.version()
+            versions.query_engine_version(home, os.environ, host, local.endpoint), about.get_package_version()
         )
     if not os.environ.get("SOT_SELF_HOST"):
-        findings += explain_renamed_host(
+        findings += report_machine_was_renamed(
             host, machine_name.short_host_name(home.procs).lower(), machine_name.machine_name_file_path(os.environ)
         )
     if all(finding.level is not FindingLevel.FAULT for finding in findings):  # a fault above would only be repeated
         hub_route = endpoints.find_hub(home, os.environ, host)
-        missing_socket, hub = "", machines.hub if isinstance(machines, topology.Topology) else ""
+        missing_socket, hub = "", machines.hub if isinstance(machines, topology.MachineTopology) else ""
         if hub and hub != host and hub_route.endpoint.startswith("unix:"):
             path = hub_route.endpoint.removeprefix("unix:")
             missing_socket = "" if os.path.exists(path) else path
@@ -77,22 +77,22 @@ def check_daemon(subject: CheckContext) -> list[DoctorFinding]:
             if (
                 link_probe.concern.hub
                 and not mounts.is_on_local_disk(home)
-                and mounts.get_lock_manager_if_append_allowed(home, daemon=True) is None
+                and mounts.get_lock_manager_if_may_write_inbox(home, daemon=True) is None
             ):
                 findings.append(report_unwritable_inboxes(home.path, mounts.find_comm_home_mount(home)))
     return findings
 
 
-def check_service(subject: CheckContext) -> list[DoctorFinding]:
+def check_service(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the daemon's service file, without querying systemd or launchd."""
-    return list(assess_service(_gather_service_diagnostics(subject.home)))
+    return list(assess_daemon_service(_gather_service_diagnostics(subject.home)))
 
 
-def describe_topology_role(host: str, machines: Topology | NoRoute | None) -> str:
+def describe_topology_role(host: str, machines: MachineTopology | NoRouteToMachine | None) -> str:
     """Describe a machine's role in `hosts.toml`, such as "the hub"; "" if it is unlisted or the file is invalid."""
     if machines is None:
         return "on its own: no other machines are set up"
-    if isinstance(machines, NoRoute) or host not in machines.machines:
+    if isinstance(machines, NoRouteToMachine) or host not in machines.machines:
         return ""
     if host == machines.hub:
         return "the hub"
@@ -108,10 +108,12 @@ def format_machine_role(role_name: str) -> str:
     return role_name.replace("a box of", "a member of", 1)
 
 
-def assess_topology(path: str, host: str, machines: Topology | NoRoute | None) -> tuple[DoctorFinding, ...]:
+def assess_hosts_file(
+    path: str, host: str, machines: MachineTopology | NoRouteToMachine | None
+) -> tuple[DoctorFinding, ...]:
     """Report whether `hosts.toml` is valid and lists this machine. Both are needed to message other machines."""
     what, edit = "topology", f"${{EDITOR:-vi}} {quote_for_shell(path)}"
-    if isinstance(machines, NoRoute):
+    if isinstance(machines, NoRouteToMachine):
         return (DoctorFinding(FindingLevel.FAULT, what, machines.reason, edit),)
     role_name = describe_topology_role(host, machines)
     if not role_name:
@@ -149,7 +151,7 @@ def assess_daemon(endpoint: str, notes: Sequence[str], ping_error: str = "", pid
     return DoctorFinding(FindingLevel.OK, "daemon", "not running; it starts when you open the dashboard")
 
 
-def explain_renamed_host(kept: str, now: str, path: str) -> tuple[DoctorFinding, ...]:
+def report_machine_was_renamed(kept: str, now: str, path: str) -> tuple[DoctorFinding, ...]:
     """Explain why a renamed machine still uses its earlier host name."""
     fact = f"this machine is now called {now} and its agents keep {kept}; to switch, delete {path} and restart"
     return (DoctorFinding(FindingLevel.OK, "host name", fact),) if kept != now else ()
@@ -263,7 +265,7 @@ class ServiceDiagnostics(NamedTuple):
     """A message about secrets that the file cannot include; empty if there are none."""
 
 
-def assess_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...]:
+def assess_daemon_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...]:
     """Report whether agent terminals survive the daemon's exit, and whether they and the daemon survive a logout.
 
     Having no service installed is fine.
@@ -312,7 +314,7 @@ def assess_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...]:
 def _gather_service_diagnostics(home: CommHome) -> ServiceDiagnostics:
     path = "the service file"
     try:
-        service_file = services.build_service_file(os.environ, services.find_daemon_command())
+        service_file = services.build_service_file(os.environ, services.find_sotd_executable())
         path, status = service_file.path, services.inspect_service_file(home.disk, service_file)
         systemd = service_file.manager is services.ServiceManager.SYSTEMD
         lacks = (
@@ -323,7 +325,7 @@ def _gather_service_diagnostics(home: CommHome) -> ServiceDiagnostics:
         lingers = services.is_linger_enabled(home.disk) if systemd else None
         exists = status.state is not services.ServiceFileState.MISSING
         sends = (
-            services.read_notification_state(home.disk, service_file, status.text)
+            services.read_service_notification_state(home.disk, service_file, status.text)
             if exists
             else services.ServiceNotificationState.NONE
         )

@@ -40,7 +40,7 @@ class DoctorFinding(NamedTuple):
     """Listed only in `--json`: the feature is not in use, or the finding adds nothing for the user."""
 
 
-class CheckContext(NamedTuple):
+class DoctorCheckInputs(NamedTuple):
     """The inputs of every `doctor` check: the message folder (comm home), the settings and the host name."""
 
     home: CommHome
@@ -50,7 +50,7 @@ class CheckContext(NamedTuple):
     """Why the host name could not be determined; empty if it could."""
 
 
-class PathInfo(NamedTuple):
+class PathStatResult(NamedTuple):
     """The result of calling stat on a path."""
 
     error: str = ""
@@ -83,12 +83,13 @@ def quote_for_shell(text: str) -> str:
     if text.isprintable() and sanitize_line(text, len(text)) == text:
         return shlex.quote(text)
     escaped = (
-        f"\\x{byte:02x}" if byte < 0x20 or byte > 0x7E or byte in b"'\\" else chr(byte) for byte in _encode_path(text)
+        f"\\x{byte:02x}" if byte < 0x20 or byte > 0x7E or byte in b"'\\" else chr(byte)
+        for byte in _encode_path_as_bytes(text)
     )
     return "$'" + "".join(escaped) + "'"
 
 
-def _encode_path(text: str) -> bytes:
+def _encode_path_as_bytes(text: str) -> bytes:
     return os.fsencode(text.encode("utf-8", "surrogateescape"))
 
 

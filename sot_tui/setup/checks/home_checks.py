@@ -11,9 +11,9 @@ from sot_tui.base import paths
 from sot_tui.base.clock import format_age, has_timestamp_format
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.process_proof import UNREADABLE_FIELD, current_process_record
+from sot_tui.base.process_proof import UNREADABLE_FIELD, build_record_for_this_process
 from sot_tui.comm import cursor, letter_case, lock_inspection, mounts, names, registry
-from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, is_folder_used_for_other_purpose
+from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, has_unrelated_files_in_comm_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
@@ -27,8 +27,8 @@ from sot_tui.setup.checks.finding import (
     DoctorFinding,
     FindingLevel,
     FreeSpace,
-    PathInfo,
     PathReadError,
+    PathStatResult,
     quote_for_shell,
     report_broken_symlink,
 )
@@ -39,9 +39,9 @@ if TYPE_CHECKING:
 
     from sot_tui.base.process_proof import ProcessRecord
     from sot_tui.comm.home import CommHome
-    from sot_tui.comm.lock_inspection import LockSnapshot
-    from sot_tui.comm.mounts import LockManagerRecord
-    from sot_tui.setup.checks.finding import CheckContext
+    from sot_tui.comm.lock_inspection import RegistryLockSnapshot
+    from sot_tui.comm.mounts import InboxLockManagerRecord
+    from sot_tui.setup.checks.finding import DoctorCheckInputs
 
 LOW_SPACE_BYTES = 1 << 20
 """Less free space than this is a warning. It fits two copies of a large registry and a day's messages."""
@@ -54,30 +54,32 @@ _INVALID_FILE_ERRNOS = frozenset({0, errno.ENXIO, errno.EISDIR, errno.EFBIG})
 _CREATE_MACHINE_ID = "sudo systemd-machine-id-setup"
 
 
-def check_comm_home(subject: CheckContext) -> list[DoctorFinding]:
+def check_comm_home(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the message folder (comm home) and, if it is usable, its contents."""
     home = subject.home
     info = probes.stat_path(home, home.path)
     is_folder = info.mode is not None and stat.S_ISDIR(info.mode)
-    findings = [assess_home_folder(home.path, info, os.geteuid(), anothers=is_folder and _has_unrelated_files(home))]
+    findings = [
+        assess_home_folder(home.path, info, os.geteuid(), anothers=is_folder and _has_non_sot_files_in_comm_home(home))
+    ]
     if info.mode is not None and is_folder and info.mode & FOLDER_MODE == FOLDER_MODE:
         if stat.S_IMODE(info.mode) == FOLDER_MODE:  # the fix for an open folder also covers its contents
             findings.append(_check_home_permissions(home))
-        findings += _check_home_contents(home, subject.host)
+        findings += _check_message_folder_contents(home, subject.host)
     return findings
 
 
-def check_state_root(subject: CheckContext) -> list[DoctorFinding]:
+def check_state_root(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the folder for this machine's own data (state root), and its free space."""
     home, root = subject.home, paths.daemon_state_folder(os.environ)
-    folder = machine_checks.assess_state_root(
+    folder = machine_checks.assess_state_folder(
         root, mounts.find_mount_for_path_cached(home, root), probes.stat_path(home, root)
     )
     space = assess_free_space(root, probes.read_free_space(home, root), "state root")
     return [folder, space] if os.path.isdir(root) and space.level is not FindingLevel.OK else [folder]
 
 
-def assess_home_folder(path: str, info: PathInfo, uid: int, *, anothers: bool = False) -> DoctorFinding:
+def assess_home_folder(path: str, info: PathStatResult, uid: int, *, anothers: bool = False) -> DoctorFinding:
     """Report on the existence, type, owner and permissions of the message folder.
 
     Pass `anothers` if the folder holds files that are not sot-tui's. `chmod` is then not suggested as a fix.
@@ -200,7 +202,7 @@ def assess_registry(home: CommHome, snapshot: Registry | RegistryReadFailed, *, 
     The suggested fix moves the file aside only if its contents are invalid, since an unreadable file may be intact.
     """
     if isinstance(snapshot, Registry):
-        handles = len(snapshot.agents)
+        handles = len(snapshot.entries_by_handle)
         return DoctorFinding(
             FindingLevel.OK, "registry", f"readable, and lists {handles} agent{'' if handles == 1 else 's'}"
         )
@@ -235,7 +237,7 @@ def assess_protocol_version(version: object) -> DoctorFinding:
     return DoctorFinding(FindingLevel.WARN, "protocol", fact, "sot-tui --version")
 
 
-def assess_registry_lock(path: str, inspection: LockSnapshot, *, here: bool) -> DoctorFinding:
+def assess_registry_lock(path: str, inspection: RegistryLockSnapshot, *, here: bool) -> DoctorFinding:
     """Report the state of the registry lock. `here` is whether its holder is on this machine."""
     what = "registry lock"
     if inspection.state is LockFileState.FREE:
@@ -262,7 +264,7 @@ def assess_registry_lock(path: str, inspection: LockSnapshot, *, here: bool) -> 
     return DoctorFinding(FindingLevel.WARN, what, f"{who}: {inspection.verdict}. {inspection.recovery}", step)
 
 
-def is_lock_holder_on_this_machine(inspection: LockSnapshot, me: ProcessRecord) -> bool:
+def is_lock_holder_on_this_machine(inspection: RegistryLockSnapshot, me: ProcessRecord) -> bool:
     """Return whether a lock's holder is on this machine, by machine id or, if that is unknown, by host name."""
     if inspection.record is None:
         return False
@@ -272,7 +274,7 @@ def is_lock_holder_on_this_machine(inspection: LockSnapshot, me: ProcessRecord) 
 
 
 def assess_delivery_without_daemon(
-    home: CommHome, own: str, record: LockManagerRecord | str | None, *, hub: bool, linux: bool
+    home: CommHome, own: str, record: InboxLockManagerRecord | str | None, *, hub: bool, linux: bool
 ) -> DoctorFinding:
     """Report whether sessions on this machine can deliver mail directly, without a daemon.
 
@@ -331,10 +333,10 @@ def assess_inboxes(home: CommHome, unread: Sequence[tuple[str, PathReadError]]) 
     return DoctorFinding(FindingLevel.FAULT, what, fact, _suggest_fix_for_read_error(home.inbox_path(handle), error))
 
 
-def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
+def _check_message_folder_contents(home: CommHome, host: str) -> list[DoctorFinding]:
     linux = sys.platform == "linux"
-    mount, fresh = mounts.find_comm_home_mount(home), mounts.comm_home_guarantees_fresh_reads(home)
-    me = current_process_record(home.procs, fresh_reads=fresh)
+    mount, fresh = mounts.find_comm_home_mount(home), mounts.is_message_folder_never_read_stale(home)
+    me = build_record_for_this_process(home.procs, fresh_reads=fresh)
     snapshot, lock = registry.read_registry(home), lock_inspection.inspect_lock(home)
     findings = [
         assess_home_file_system(home.path, mount, linux=linux),
@@ -343,10 +345,10 @@ def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
         assess_registry(home, snapshot, dangling=probes.stat_path(home, home.registry_path).broken_symlink),
     ]
     if isinstance(snapshot, Registry):
-        findings.append(assess_protocol_version(snapshot.version))
+        findings.append(assess_protocol_version(snapshot.protocol_version))
     findings.append(assess_registry_lock(home.lock_path, lock, here=is_lock_holder_on_this_machine(lock, me)))
     hub = topology.is_hub(os.environ, host, home.disk) or mounts.is_on_local_disk(home)
-    own, record = mounts.identify_lock_manager(home), _read_lock_record(home)
+    own, record = mounts.identify_file_locking_system(home), _read_lock_record(home)
     findings.append(assess_delivery_without_daemon(home, own, record, hub=hub, linux=linux))
     if isinstance(snapshot, Registry):
         findings.append(assess_inboxes(home, _find_unreadable_inboxes(home, snapshot)))
@@ -357,8 +359,8 @@ def _check_home_contents(home: CommHome, host: str) -> list[DoctorFinding]:
 
 def _report_shared_inboxes(home: CommHome, snapshot: Registry) -> list[DoctorFinding]:
     """Report two registered addresses that share an inbox file. An older release or another client can cause it."""
-    for handle in filter(names.is_file_safe_handle, snapshot.agents):
-        for other in letter_case.find_handles_sharing_inbox(home, handle, snapshot.agents):
+    for handle in filter(names.is_file_safe_handle, snapshot.entries_by_handle):
+        for other in letter_case.find_handles_sharing_inbox(home, handle, snapshot.entries_by_handle):
             fact = f"@{handle} and @{other} read each other's messages, because this disk ignores letter case"
             step = f"sot-tui leave --name {quote_for_shell(other)}"
             return [DoctorFinding(FindingLevel.FAULT, "letter case", fact, step)]
@@ -373,7 +375,7 @@ def _check_home_permissions(home: CommHome) -> DoctorFinding:
         return DoctorFinding(FindingLevel.FAULT, "modes", fact, f"ls -la {quote_for_shell(home.path)}")
 
 
-def _read_lock_record(home: CommHome) -> LockManagerRecord | str | None:
+def _read_lock_record(home: CommHome) -> InboxLockManagerRecord | str | None:
     try:
         return mounts.read_lock_manager_record(home)
     except OSError as error:
@@ -383,7 +385,7 @@ def _read_lock_record(home: CommHome) -> LockManagerRecord | str | None:
 def _find_unreadable_inboxes(home: CommHome, snapshot: Registry) -> list[tuple[str, PathReadError]]:
     """Return the address and error for each registered agent whose inbox cannot be opened. A missing one is fine."""
     errors = []
-    for handle in filter(names.is_file_safe_handle, snapshot.agents):  # other handles cannot have an inbox
+    for handle in filter(names.is_file_safe_handle, snapshot.entries_by_handle):  # other handles cannot have an inbox
         try:
             home.disk.close(home.disk.open(home.inbox_path(handle), os.O_RDONLY))
         except FileNotFoundError:
@@ -393,18 +395,18 @@ def _find_unreadable_inboxes(home: CommHome, snapshot: Registry) -> list[tuple[s
     return errors
 
 
-def _has_unrelated_files(home: CommHome) -> bool:
+def _has_non_sot_files_in_comm_home(home: CommHome) -> bool:
     try:
-        return is_folder_used_for_other_purpose(home)
+        return has_unrelated_files_in_comm_home(home)
     except OSError:
         return False
 
 
 def _find_invalid_cursors(home: CommHome, snapshot: Registry) -> list[str]:
     handles = []
-    for handle in filter(names.is_file_safe_handle, snapshot.agents):
+    for handle in filter(names.is_file_safe_handle, snapshot.entries_by_handle):
         try:
-            contents = home.disk.read_up_to(home.cursor_path(handle), 1 << 16)
+            contents = home.disk.read_with_size_limit(home.cursor_path(handle), 1 << 16)
         except OSError:
             continue  # its messages are shown again, so none is lost
         first_word = contents.replace(b"\0", b"").strip().partition(b" ")[0].decode("latin-1")

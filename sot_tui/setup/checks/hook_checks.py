@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.install_targets import InstallTarget
-    from sot_tui.setup.checks.finding import CheckContext
+    from sot_tui.setup.checks.finding import DoctorCheckInputs
 
 
 class HookInstallStatus(NamedTuple):
@@ -40,13 +40,13 @@ class HookInstallStatus(NamedTuple):
     """Why the settings could not be read."""
 
 
-def check_agents(subject: CheckContext) -> list[DoctorFinding]:
+def check_hooks_and_plugins_of_agents(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check each agent's hooks, and report how the dashboard can send answers and prompts to each installed agent."""
-    findings = [finding for table in BUILT_IN.values() for finding in _check_agent(subject.home, table)]
+    findings = [finding for table in BUILT_IN.values() for finding in _check_agent_installation(subject.home, table)]
     return findings + start_checks.check_plugin_connections(subject.home, os.environ)
 
 
-def _check_agent(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
+def _check_agent_installation(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
     """Check the setup of one kind of agent, for each of its accounts.
 
     If no problem is found, a finding says how the agent can be answered and messaged. An account without hooks gets no
@@ -72,7 +72,7 @@ def _check_agent(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
     return [*findings, DoctorFinding(FindingLevel.OK, f"doors of {table.key}", abilities, quiet=has_problem)]
 
 
-def assess_hooks(status: HookInstallStatus) -> DoctorFinding:
+def assess_hook_installation(status: HookInstallStatus) -> DoctorFinding:
     """Report whether an agent's hooks are installed. Without them its sessions do not report their state."""
     what = f"hooks of {status.agent}"
     if not status.has_folder:
@@ -104,7 +104,7 @@ def _check_account_hooks_and_skills(
     home: CommHome, target: InstallTarget, hooks: HookInstallStatus
 ) -> list[DoctorFinding]:
     """Check that one account's hooks are installed and enabled, and then its skills and other files."""
-    finding = assess_hooks(hooks)._replace(what=f"hooks of {target.name}")
+    finding = assess_hook_installation(hooks)._replace(what=f"hooks of {target.agent_key_and_account}")
     if not hooks.has_folder:
         return [finding]
     disabled = [
@@ -113,8 +113,8 @@ def _check_account_hooks_and_skills(
     ]
     if finding.level is not FindingLevel.OK:
         return [finding, *disabled]
-    findings, what = disabled or [finding], f"files of {target.name}"
-    for name, path in target.extra_files().items():
+    findings, what = disabled or [finding], f"files of {target.agent_key_and_account}"
+    for name, path in target.get_extra_files_to_install().items():
         try:
             is_stale = skills.check_skill_file_state(home, path, name) in {
                 skills.SkillFileState.MISSING,
@@ -130,7 +130,7 @@ def _check_account_hooks_and_skills(
 
 def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatus:
     """Count the hooks missing from an account's settings, by the same rules that `install` uses."""
-    agent, path = target.table.key, target.path
+    agent, path = target.table.key, target.hook_settings_path
     status = HookInstallStatus(
         agent, path, probes.stat_path(home, target.folder).mode is not None, total=len(target.table.hooks)
     )
@@ -140,7 +140,7 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
     try:
         current = hook_settings.read_settings(home, path).settings
         missing = hook_entries.find_missing_hook_entries(
-            current, agent, hook_settings.quoted_executable(os.environ), notify=notify
+            current, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
         )
         status = status._replace(total=len(hook_entries.required_hook_entries(current, agent, notify=notify)))
     except SotError as error:

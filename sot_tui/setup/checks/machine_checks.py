@@ -16,17 +16,23 @@ from sot_tui.comm.registry import LIVE_SECS, Registry
 from sot_tui.fleet import former_names, from_registry, snoozes
 from sot_tui.keys.settings import load_keymap
 from sot_tui.setup import libraries, missing_steps, probes, scripts
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, PathInfo, quote_for_shell, report_broken_symlink
-from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsState
+from sot_tui.setup.checks.finding import (
+    DoctorFinding,
+    FindingLevel,
+    PathStatResult,
+    quote_for_shell,
+    report_broken_symlink,
+)
+from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.setup.checks.finding import CheckContext
+    from sot_tui.setup.checks.finding import DoctorCheckInputs
 
 
-class ObservedTimestamp(NamedTuple):
+class TimestampFromOtherProcess(NamedTuple):
     """A timestamp written by another process or machine, to compare with the local clock."""
 
     source: str
@@ -34,22 +40,24 @@ class ObservedTimestamp(NamedTuple):
     at: float
 
 
-def check_host_name_and_user_address(subject: CheckContext) -> list[DoctorFinding]:
+def check_host_name_and_user_address(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the machine's name and the user's address."""
     host, settings = subject.host, subject.settings
     if not host:
         return [assess_host_name(host, subject.host_error)]
     return [
         assess_host_name(host, ""),
-        assess_operator_handle(
-            from_registry.operator_handle(host, settings), settings.get_str("operator"), settings.path
+        assess_user_address(
+            from_registry.get_user_mail_address(host, settings), settings.get_str("operator"), settings.path
         ),
     ]
 
 
-def check_snoozes_and_old_data(subject: CheckContext) -> list[DoctorFinding]:
+def check_snooze_file_and_orphaned_data(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the snooze file, and look for data stored under an earlier host name or message folder name."""
-    unreadable = assess_snooze_file(paths.snooze_file(os.environ), snoozes.read_snoozes(subject.home, os.environ).error)
+    unreadable = assess_snooze_file(
+        paths.snoozed_agents_file_path(os.environ), snoozes.read_snoozes(subject.home, os.environ).error
+    )
     former = former_names.find_data_left_under_old_names(subject.home, os.environ, subject.host)
     return [
         *unreadable,
@@ -63,33 +71,33 @@ def check_scripts(home: CommHome) -> DoctorFinding:
     Missing scripts are not shown as a problem if an agent's hooks are missing too, because installing the hooks also
     installs the scripts.
     """
-    status = scripts.inspect_scripts(home, probes.current_release())
-    awaits_setup = status.state is ScriptsState.MISSING and missing_steps.find_accounts_without_hooks(
+    status = scripts.inspect_scripts(home, probes.get_release_version())
+    awaits_setup = status.state is ScriptsInstallState.MISSING and missing_steps.find_accounts_without_hooks(
         home, os.environ, notify=False
     )
-    return assess_scripts(status)._replace(quiet=bool(awaits_setup))
+    return assess_installed_scripts(status)._replace(quiet=bool(awaits_setup))
 
 
 def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed) -> DoctorFinding:
     """Compare the local clock with each agent's `last_seen` and with the registry's modification time."""
-    timestamps: list[ObservedTimestamp] = []
+    timestamps: list[TimestampFromOtherProcess] = []
     if isinstance(snapshot, Registry):
-        for handle in snapshot.agents:
+        for handle in snapshot.entries_by_handle:
             entry = snapshot.entry(handle) or {}
             at = parse_timestamp(entry.get("last_seen"))
             if at is not None:
                 host = entry.get("host")
                 timestamps.append(
-                    ObservedTimestamp(
+                    TimestampFromOtherProcess(
                         f"@{handle} on {host if isinstance(host, str) and host else 'an unknown machine'}", at
                     )
                 )
     with suppress(OSError):  # the registry check reports this
-        timestamps.append(ObservedTimestamp("registry.json", home.disk.stat(home.registry_path).st_mtime))
+        timestamps.append(TimestampFromOtherProcess("registry.json", home.disk.stat(home.registry_path).st_mtime))
     return assess_clock(home.clock.now(), timestamps)
 
 
-def check_settings(subject: CheckContext) -> list[DoctorFinding]:
+def check_settings(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the settings file and the environment variables."""
     home, settings = subject.home, subject.settings
     there = probes.stat_path(home, settings.path).mode is not None
@@ -102,7 +110,7 @@ def check_settings(subject: CheckContext) -> list[DoctorFinding]:
     return findings
 
 
-def check_installation(_subject: CheckContext) -> list[DoctorFinding]:
+def check_installation(_subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check where this program is installed, and with which libraries."""
     if why := program.format_temporary_install_warning(os.environ):
         command = DoctorFinding(FindingLevel.WARN, "command", why, program.INSTALL_ADVICE)
@@ -114,7 +122,7 @@ def check_installation(_subject: CheckContext) -> list[DoctorFinding]:
     return [command, DoctorFinding(level, "libraries", fact, step)] if fact else [command]
 
 
-def assess_clock(now: float, newest: Sequence[ObservedTimestamp]) -> DoctorFinding:
+def assess_clock(now: float, newest: Sequence[TimestampFromOtherProcess]) -> DoctorFinding:
     """Report a timestamp that lies in the future: either this machine's clock is slow, or its writer's is fast.
 
     This check cannot detect a local clock that is too fast, because that only makes every agent look idle.
@@ -141,7 +149,7 @@ def assess_host_name(host: str, error: str) -> DoctorFinding:
     return DoctorFinding(FindingLevel.OK, "host", host)
 
 
-def assess_operator_handle(handle: str, wanted: str, path: str) -> DoctorFinding:
+def assess_user_address(handle: str, wanted: str, path: str) -> DoctorFinding:
     """Report the user's own address (handle). An empty `handle` means that the configured name is invalid."""
     if handle:
         return DoctorFinding(FindingLevel.OK, "operator", f"agents send them to @{handle}")
@@ -164,7 +172,7 @@ def report_invalid_env_variable(message: str, name: str) -> DoctorFinding:
     return DoctorFinding(FindingLevel.FAULT, "environment", message, f"unset {name}")
 
 
-def assess_state_root(path: str, mount: Mount | None, info: PathInfo) -> DoctorFinding:
+def assess_state_folder(path: str, mount: Mount | None, info: PathStatResult) -> DoctorFinding:
     what = "state root"
     if info.broken_symlink:
         return report_broken_symlink(what, path, info.broken_symlink)
@@ -218,29 +226,29 @@ def assess_command_on_path(name: str, resolved: str, own: str, link: str) -> Doc
     return DoctorFinding(FindingLevel.OK, what, f"{name} is {resolved}")
 
 
-def assess_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
+def assess_installed_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
     """Report whether the `comm-*.sh` scripts, which agents are told to run, are installed and current."""
     what, install = "scripts", "sot-tui install"
     listed = f"{', '.join(status.names[:3])}{', …' if len(status.names) > 3 else ''}"
     version_note = f"VERSION says {status.version!r}" if status.version else "there is no VERSION"
     match status.state:
-        case ScriptsState.INSTALLED:
+        case ScriptsInstallState.INSTALLED:
             return DoctorFinding(FindingLevel.OK, what, f"all {len(SCRIPTS)} in {status.folder}, of {status.version}")
-        case ScriptsState.MISSING:
+        case ScriptsInstallState.MISSING:
             fact = f"none in {status.folder}, so agents in other terminals may fail to read their messages"
             return DoctorFinding(FindingLevel.WARN, what, fact, install)
-        case ScriptsState.INCOMPLETE:
+        case ScriptsInstallState.INCOMPLETE:
             return DoctorFinding(FindingLevel.WARN, what, f"missing from {status.folder}: {listed}", install)
-        case ScriptsState.OTHER_VERSION if not status.names:
+        case ScriptsInstallState.OTHER_VERSION if not status.names:
             return DoctorFinding(FindingLevel.OK, what, f"all {len(SCRIPTS)} in {status.folder} are up to date")
-        case ScriptsState.OTHER_VERSION:
+        case ScriptsInstallState.OTHER_VERSION:
             return DoctorFinding(
                 FindingLevel.WARN, what, f"those in {status.folder} are from another release: {version_note}", install
             )
-        case ScriptsState.FOREIGN:
+        case ScriptsInstallState.FOREIGN:
             fact = f"{status.folder} has another program's scripts ({listed}); {version_note}; --force replaces them"
             return DoctorFinding(FindingLevel.WARN, what, fact, f"{install} --force")
-        case ScriptsState.UNREAD:
+        case ScriptsInstallState.UNREAD:
             return DoctorFinding(
                 FindingLevel.FAULT, what, f"{status.folder}: {status.error}", f"ls -la {quote_for_shell(status.folder)}"
             )

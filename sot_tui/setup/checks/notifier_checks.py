@@ -12,12 +12,12 @@ from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_
 if TYPE_CHECKING:
     from sot_tui.base.config import Config
     from sot_tui.comm.home import CommHome
-    from sot_tui.setup.checks.finding import CheckContext
+    from sot_tui.setup.checks.finding import DoctorCheckInputs
 
 TEST_COMMAND, INFO_COMMAND = "sot-tui notify test", "sot-tui info"
 
 
-class SenderWithDifferentSettings(NamedTuple):
+class NotifierWithDifferentSettings(NamedTuple):
     """A running notification sender whose settings differ from this shell's."""
 
     pid: int
@@ -33,15 +33,15 @@ class SenderWithDifferentSettings(NamedTuple):
     """Its settings file, if that differs from this shell's. Untrusted text."""
 
 
-def check_notifications(subject: CheckContext) -> list[DoctorFinding]:
+def check_notifications(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the push notification setup without sending anything."""
     return [
         *assess_notifications(_gather_notification_diagnostics(subject.home, subject.settings)),
-        *_check_socket_owner(subject.home, notifier.get_notify_socket_path(os.environ)),
+        *_check_notifier_socket_owner(subject.home, notifier.get_notify_socket_path(os.environ)),
     ]
 
 
-def assess_sender_settings_mismatch(process: SenderWithDifferentSettings, *, here: bool) -> DoctorFinding:
+def assess_notifier_settings_mismatch(process: NotifierWithDifferentSettings, *, here: bool) -> DoctorFinding:
     """Report that the running process that sends phone notifications has different settings from this shell.
 
     This is not a problem if that process has an ntfy topic and this shell has none.
@@ -57,10 +57,10 @@ def assess_sender_settings_mismatch(process: SenderWithDifferentSettings, *, her
     fact = f"the {process.what} (pid {process.pid}) {' and '.join(facts)}; it keeps the settings it started with{until}"
     if not (here or process.settings):
         return DoctorFinding(FindingLevel.OK, "pushes", fact)
-    return DoctorFinding(FindingLevel.WARN, "pushes", fact, _format_sender_restart_command(process))
+    return DoctorFinding(FindingLevel.WARN, "pushes", fact, _format_notifier_restart_command(process))
 
 
-def _format_sender_restart_command(process: SenderWithDifferentSettings) -> str:
+def _format_notifier_restart_command(process: NotifierWithDifferentSettings) -> str:
     """Return the shell command that restarts the push notification sender with this shell's environment.
 
     Running that command does not stop any agent.
@@ -88,7 +88,7 @@ class NotificationDiagnostics(NamedTuple):
     last: str
     """The outcome of the last notification; empty if there was none. Untrusted text."""
     last_failed: bool
-    mismatched: tuple[SenderWithDifferentSettings, ...] = ()
+    mismatched: tuple[NotifierWithDifferentSettings, ...] = ()
     problems: tuple[str, ...] = ()
     """One message for each configuration problem."""
 
@@ -122,7 +122,7 @@ def assess_notifications(facts: NotificationDiagnostics) -> tuple[DoctorFinding,
         findings.append(
             DoctorFinding(FindingLevel.OK, "quiet hours", f"{facts.quiet_hours or 'none'}{now}; {facts.held} held back")
         )
-    findings += [assess_sender_settings_mismatch(process, here=facts.sender) for process in facts.mismatched]
+    findings += [assess_notifier_settings_mismatch(process, here=facts.sender) for process in facts.mismatched]
     return tuple(findings)
 
 
@@ -138,7 +138,7 @@ def report_wrong_socket_owner(path: str) -> DoctorFinding:
 def _gather_notification_diagnostics(home: CommHome, settings: Config) -> NotificationDiagnostics:
     from sot_tui.notify import notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
     from sot_tui.notify.decision_outcome import PushOutcome  # noqa: PLC0415
-    from sot_tui.notify.running_senders import TopicComparison  # noqa: PLC0415
+    from sot_tui.notify.running_senders import PushTopicMatch  # noqa: PLC0415
 
     status = notifier_status.read_notifier_status(home, os.environ, settings)
     server, last = status.server, status.last
@@ -152,22 +152,22 @@ def _gather_notification_diagnostics(home: CommHome, settings: Config) -> Notifi
         f"{last.result} at {last.at}" + (f" ({last.failure_cause})" if last.failure_cause else "") if last else "",
         last is not None and last.result == PushOutcome.FAILED.value,
         tuple(
-            SenderWithDifferentSettings(
+            NotifierWithDifferentSettings(
                 process.pid,
                 process.what,
                 process.managed,
-                sends=process.sends is not TopicComparison.NOWHERE,
-                same=process.sends is TopicComparison.AS_HERE,
+                sends=process.sends is not PushTopicMatch.NOWHERE,
+                same=process.sends is PushTopicMatch.AS_HERE,
                 settings=process.settings,
             )
             for process in status.serving
-            if process.sends is not TopicComparison.AS_HERE or process.settings
+            if process.sends is not PushTopicMatch.AS_HERE or process.settings
         ),
         status.doubts,
     )
 
 
-def _check_socket_owner(home: CommHome, socket: str) -> list[DoctorFinding]:
+def _check_notifier_socket_owner(home: CommHome, socket: str) -> list[DoctorFinding]:
     """Check that this user owns the notifier's socket and its folder."""
     for path in (os.path.dirname(socket), socket):
         with suppress(OSError):

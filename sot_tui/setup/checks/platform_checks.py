@@ -7,7 +7,7 @@ from importlib.util import find_spec
 
 from sot_tui.base import processes
 from sot_tui.base.process_backends import procfs
-from sot_tui.setup.checks.finding import CheckContext, DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, quote_for_shell
 
 _MACOS_LIMITS = {
     "detached jobs": "on macOS an agent's background job is refused, unless it clears its environment and opens a "
@@ -16,7 +16,7 @@ _MACOS_LIMITS = {
 }
 
 
-def check_process_inspection(subject: CheckContext) -> list[DoctorFinding]:
+def check_process_inspection(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Report whether other processes can be inspected.
 
     If they cannot, the safety checks on answering agents and on worktrees refuse the action.

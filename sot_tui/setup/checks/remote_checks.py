@@ -14,11 +14,11 @@ from sot_tui.wire.machines.status import MachineNeedsUpgrade
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.setup.checks.finding import CheckContext
+    from sot_tui.setup.checks.finding import DoctorCheckInputs
     from sot_tui.wire.machines.stored import RemoteMachine
 
 
-def check_for_other_sotd_on_path(_subject: CheckContext) -> list[DoctorFinding]:
+def check_for_other_sotd_on_path(_subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Report a second program named `sotd` on PATH, and which of the two runs when the user types `sotd`."""
     other = other_sotd.find_other_sotd(os.environ)
     if other is None:
@@ -31,7 +31,7 @@ def check_for_other_sotd_on_path(_subject: CheckContext) -> list[DoctorFinding]:
     return [DoctorFinding(FindingLevel.OK, "other sotd", fact)]
 
 
-def check_machines(subject: CheckContext) -> list[DoctorFinding]:
+def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Try to connect to each machine that the user has added, without starting a daemon on it."""
     try:
         added = [machine for machine in stored.list_machines(subject.home, os.environ) if not machine.is_hub]
@@ -64,5 +64,7 @@ def _check_machine_connection(home: CommHome, machine: RemoteMachine) -> DoctorF
     except SotError as error:
         level = FindingLevel.FAULT if isinstance(error, MachineNeedsUpgrade) else FindingLevel.WARN
         return DoctorFinding(level, "machines", f"{machine.name}: {error.message}", add)
-    same = "" if version == about.version() else f", which works with this one's {about.version()}"
+    same = (
+        "" if version == about.get_package_version() else f", which works with this one's {about.get_package_version()}"
+    )
     return DoctorFinding(FindingLevel.OK, "machines", f"{machine.name} answers, with sot-tui {version}{same}")

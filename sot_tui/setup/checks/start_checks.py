@@ -20,10 +20,10 @@ _FALLBACK = "prompts are typed, and only into agents started here"
 
 def check_start_options(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> list[DoctorFinding]:
     """Report the hooks, skills and plugins that an agent gets when sot-tui starts it, or why it cannot get them."""
-    what, summary = f"{table.name} started here", start_options.get_start_options(table).summary
-    if why := plugin.plugin_unsupported_reason(home, table, environ):
+    what, summary = f"{table.name} started here", start_options.get_hook_loading_options(table).summary
+    if why := plugin.explain_why_plugin_is_unsupported(home, table, environ):
         return [DoctorFinding(FindingLevel.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
-    if why := plugin.why_plugin_option_is_rejected(home, table, environ):
+    if why := plugin.explain_why_plugin_option_is_rejected(home, table, environ):
         fact = f"{why}, so it starts without the sot-tui plugins; where none is loaded, {_FALLBACK}"
         return [
             DoctorFinding(
@@ -46,12 +46,12 @@ def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list
 
 def check_plugin(home: CommHome, target: InstallTarget, *, has_hooks: bool) -> list[DoctorFinding]:
     """Report whether a Claude Code account has the current plugin, which sessions outside the dashboard load."""
-    if not plugin.is_supported_by_agent(target.table):
+    if not plugin.is_plugin_supported_by_agent(target.table):
         return []
-    what, folder = f"plugin of {target.name}", f"{target.folder}/{plugin.INSTALL_FOLDER}"
-    if plugin.is_up_to_date(home, target.folder):
+    what, folder = f"plugin of {target.agent_key_and_account}", f"{target.folder}/{plugin.INSTALL_FOLDER}"
+    if plugin.is_installed_plugin_up_to_date(home, target.folder):
         return [DoctorFinding(FindingLevel.OK, what, f"installed in {folder}", quiet=True)]
-    if plugin.is_installed(target.folder):
+    if plugin.is_plugin_installed(target.folder):
         return [
             DoctorFinding(
                 FindingLevel.WARN, what, f"{folder} is out of date or was edited, so prompts may not arrive", SETUP

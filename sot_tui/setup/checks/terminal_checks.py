@@ -11,7 +11,7 @@ from sot_tui.base.text import is_utf8_locale
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
 
 if TYPE_CHECKING:
-    from sot_tui.setup.checks.finding import CheckContext
+    from sot_tui.setup.checks.finding import DoctorCheckInputs
 
 _TMUX_CLIPBOARD_QUERY = ("tmux", "show-options", "-sv", "set-clipboard")
 MINIMUM_SIZE, FULL_LAYOUT_SIZE = (50, 16), (80, 24)
@@ -33,7 +33,7 @@ class TerminalCapabilities(NamedTuple):
     """The `set-clipboard` option of the enclosing tmux; empty outside tmux or if it cannot be read."""
 
 
-def check_terminal(subject: CheckContext) -> list[DoctorFinding]:
+def check_terminal(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     return list(assess_terminal(_detect_terminal_capabilities(), ascii_signs=subject.settings.get_bool("ascii")))
 
 
@@ -49,14 +49,14 @@ def assess_terminal(terminal: TerminalCapabilities, *, ascii_signs: bool) -> tup
         return (DoctorFinding(FindingLevel.FAULT, "terminal", fact, "export TERM=xterm-256color"),)
     return (
         DoctorFinding(FindingLevel.OK, "terminal", terminal.term),
-        DoctorFinding(FindingLevel.OK, "colours", _describe_colours(terminal)),
+        DoctorFinding(FindingLevel.OK, "colours", _describe_colour_support(terminal)),
         _assess_unicode_support(terminal, ascii_signs=ascii_signs),
-        *_assess_clipboard(terminal),
-        _assess_size(terminal),
+        *_assess_clipboard_support(terminal),
+        _assess_terminal_size(terminal),
     )
 
 
-def _describe_colours(terminal: TerminalCapabilities) -> str:
+def _describe_colour_support(terminal: TerminalCapabilities) -> str:
     if terminal.no_colour:
         return "none, as NO_COLOR asks: each state also has a shape and a word"
     if terminal.true_colour:
@@ -75,7 +75,7 @@ def _assess_unicode_support(terminal: TerminalCapabilities, *, ascii_signs: bool
     return DoctorFinding(FindingLevel.WARN, "signs", fact, "export LC_ALL=C.UTF-8")
 
 
-def _assess_clipboard(terminal: TerminalCapabilities) -> tuple[DoctorFinding, ...]:
+def _assess_clipboard_support(terminal: TerminalCapabilities) -> tuple[DoctorFinding, ...]:
     if terminal.clipboard in {"external", "off"}:
         fact = f"tmux has set-clipboard {terminal.clipboard}, so it drops what is copied in the dashboard"
         return (DoctorFinding(FindingLevel.WARN, "clipboard", fact, "tmux set -s set-clipboard on"),)
@@ -86,7 +86,7 @@ def _assess_clipboard(terminal: TerminalCapabilities) -> tuple[DoctorFinding, ..
     )
 
 
-def _assess_size(terminal: TerminalCapabilities) -> DoctorFinding:
+def _assess_terminal_size(terminal: TerminalCapabilities) -> DoctorFinding:
     if terminal.size is None:
         return DoctorFinding(FindingLevel.WARN, "size", "could not be read", "stty size")
     size = f"{terminal.size[0]}x{terminal.size[1]}"
@@ -116,5 +116,7 @@ def _detect_terminal_capabilities() -> TerminalCapabilities:
         no_colour=bool(os.environ.get("NO_COLOR")),
         utf8=is_utf8_locale(os.environ),
         size=size,
-        clipboard=runner.capture_output(_TMUX_CLIPBOARD_QUERY, 2.0) if tty_fds and os.environ.get("TMUX") else "",
+        clipboard=runner.run_and_capture_stdout(_TMUX_CLIPBOARD_QUERY, 2.0)
+        if tty_fds and os.environ.get("TMUX")
+        else "",
     )

@@ -50,17 +50,20 @@ def run_self_test(environ: Mapping[str, str]) -> list[DoctorFinding]:
     with ExitStack() as clean_up:
         clean_up.callback(shutil.rmtree, folder, ignore_errors=True)
         findings = SelfTest(folder, environ, clean_up).run_checks()
-    return [_describe_system(), *(item._replace(fact=_redact(item.fact, folder, environ)) for item in findings)]
+    return [
+        _describe_system(),
+        *(item._replace(fact=_redact_paths_in_error(item.fact, folder, environ)) for item in findings),
+    ]
 
 
 def _describe_system() -> DoctorFinding:
     build = " (framework build)" if getattr(sys, "_framework", "") else ""
     system = f"{sys.platform} {platform.release()} {platform.machine()}"
-    fact = f"sot-tui {about.version()}, Python {platform.python_version()}{build}, {system}"
+    fact = f"sot-tui {about.get_package_version()}, Python {platform.python_version()}{build}, {system}"
     return DoctorFinding(FindingLevel.OK, "system", fact)
 
 
-def _redact(text: str, folder: str, environ: Mapping[str, str]) -> str:
+def _redact_paths_in_error(text: str, folder: str, environ: Mapping[str, str]) -> str:
     """Shorten an error to one line that names neither the temporary folder nor the user's home folder."""
     text = text.replace(folder, "$TEST")
     home = paths.home_folder(environ).rstrip("/")
@@ -91,9 +94,9 @@ class SelfTest:
         proofs = (
             ("daemon starts", None, self._check_daemon_starts),
             ("terminal starts", "daemon starts", self._check_terminal_starts),
-            ("terminal joins", "terminal starts", self._check_terminal_joins),
+            ("terminal joins", "terminal starts", self._check_test_agent_gets_address),
             ("gets mail", "terminal joins", self._check_mail_arrives),
-            ("detached job", "terminal starts", self._check_detached_job_cannot_answer),
+            ("detached job", "terminal starts", self._check_orphan_cannot_answer_for_user),
             ("listed once", "terminal starts", self._check_agent_is_listed_once),
         )
         findings: dict[str, DoctorFinding] = {}
@@ -111,7 +114,7 @@ class SelfTest:
         return list(findings.values())
 
     def _check_daemon_starts(self) -> str:
-        command = services.find_daemon_command()
+        command = services.find_sotd_executable()
         if not command:
             raise RefusedError("there is no `sotd` beside this program or on the search path")
         log_path, null = f"{self._folder}/daemon.log", subprocess.DEVNULL
@@ -132,7 +135,7 @@ class SelfTest:
             if daemon.poll() is not None:
                 last_line = os.fsdecode(self._home.disk.read(log_path)).strip().rpartition("\n")[2]
                 raise RefusedError(f"sotd exited with {daemon.returncode}: {last_line}")
-            return bool(self._connect().endpoint)
+            return bool(self._create_engine_client().endpoint)
 
         self._poll_until(is_daemon_listening, "sotd did not open its socket")
         return "it listens on its socket"
@@ -147,20 +150,20 @@ class SelfTest:
             str(2 * TIME_LIMIT_SECS),
             program.executable_path(),
         ]
-        self._row = self._connect().run_command(
+        self._row = self._create_engine_client().run_command(
             "create_row", label="", root=self._project, agent=catalog.SHELL.key, command=command
         )["row"]
         self._clean_up.callback(self._remove_terminal)
         self._get_step_output_or_raise(stand_in_agent.STARTED, "its program did not start")
         return "its program runs on a pseudo-terminal"
 
-    def _check_terminal_joins(self) -> str:
+    def _check_test_agent_gets_address(self) -> str:
         self._get_step_output_or_raise(stand_in_agent.JOINED, "`sot-tui join` did not finish")
         failure = "the background service did not link its address to the terminal"
         return f"as @{self._poll_until(self._find_test_terminal_address, failure)}"
 
     def _check_mail_arrives(self) -> str:
-        self._connect().send_request(
+        self._create_engine_client().send_request(
             "comm.file", to=self._find_test_terminal_address(), text=_MESSAGE, **{"from": "doctor"}
         )
         self._home.disk.write_new_file(f"{self._project}/{stand_in_agent.MAIL_SENT}", b"")
@@ -169,7 +172,7 @@ class SelfTest:
             raise RefusedError(f"one message was sent, but `sot-tui poll` printed: {output}")
         return "it read the message that was sent to it"
 
-    def _check_detached_job_cannot_answer(self) -> str:
+    def _check_orphan_cannot_answer_for_user(self) -> str:
         code, output = self._wait_for_step_result(stand_in_agent.ANSWERED, "`sot-tui answer` did not finish")
         _, refusal, reason = output.partition("only a person may do this, and not this process: ")
         if not code or not refusal:
@@ -199,7 +202,7 @@ class SelfTest:
         return next((entry["handle"] for entry in self._fetch_agents_and_sessions() if entry["row"] == self._row), None)
 
     def _fetch_agents_and_sessions(self) -> list[Mapping[str, Any]]:
-        listing = self._connect().send_request("tui.fleet")
+        listing = self._create_engine_client().send_request("tui.fleet")
         return [*listing["agents"], *listing["sessions"]]
 
     def _get_step_output_or_raise(self, step: str, timeout_error: str) -> str:
@@ -222,13 +225,15 @@ class SelfTest:
             self._home.clock.sleep(stand_in_agent.POLL_SECS)
         return result
 
-    def _connect(self, timeout: float | None = None) -> LocalEngineClient:
+    def _create_engine_client(self, timeout: float | None = None) -> LocalEngineClient:
         remaining = max(0.2, self._deadline - self._home.clock.monotonic())
         return LocalEngineClient(self._home, self._environ, timeout or remaining)
 
     def _remove_terminal(self) -> None:
         with suppress(SotError):  # its program also exits when the folder is removed
-            self._connect(CLEAN_UP_SHARE * TIME_LIMIT_SECS).run_command("end_row", row=self._row, remove=True)
+            self._create_engine_client(CLEAN_UP_SHARE * TIME_LIMIT_SECS).run_command(
+                "end_row", row=self._row, remove=True
+            )
 
 
 def _stop_daemon(daemon: subprocess.Popen[bytes]) -> None:

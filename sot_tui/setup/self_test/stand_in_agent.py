@@ -27,10 +27,10 @@ def main(lifetime_secs: float, sot_tui: str) -> None:
     read the test's message.
     """
     deadline = time.monotonic() + lifetime_secs
-    _write_result(STARTED, 0 if os.isatty(0) else 1, "its input is not a terminal")
+    _write_step_result(STARTED, 0 if os.isatty(0) else 1, "its input is not a terminal")
     _write_claude_session_file()
     _run_command_and_save_result(JOINED, sot_tui, "join")
-    _answer_from_detached_job(sot_tui)
+    _run_answer_command_as_orphan(sot_tui)
     has_polled = False
     while time.monotonic() < deadline and os.path.exists(STARTED):
         if not has_polled and os.path.exists(MAIL_SENT):
@@ -48,7 +48,7 @@ def _write_claude_session_file() -> None:
     _write_json(f"{folder}/{os.getpid()}.json", {**fields, "startedAt": now_ms, "statusUpdatedAt": now_ms})
 
 
-def _answer_from_detached_job(sot_tui: str) -> None:
+def _run_answer_command_as_orphan(sot_tui: str) -> None:
     """Try to answer as the user by running `sot-tui answer`, which the self-test expects to be refused.
 
     The command runs as an orphaned process, outside the terminal and without the agent's environment variables.
@@ -73,12 +73,12 @@ def _run_command_and_save_result(result_file: str, *command: str) -> None:
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     except OSError as error:
-        _write_result(result_file, 127, f"sot-tui could not be started: {error.strerror}")
+        _write_step_result(result_file, 127, f"sot-tui could not be started: {error.strerror}")
     else:
-        _write_result(result_file, done.returncode, (done.stdout + done.stderr).decode("utf-8", "replace"))
+        _write_step_result(result_file, done.returncode, (done.stdout + done.stderr).decode("utf-8", "replace"))
 
 
-def _write_result(name: str, code: int, output: str) -> None:
+def _write_step_result(name: str, code: int, output: str) -> None:
     _write_json(name, {"code": code, "output": output})
 
 

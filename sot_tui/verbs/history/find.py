@@ -42,7 +42,10 @@ def main(argv: list[str]) -> int:
     if argv == ["--index"]:
         write_stdout(f"{index.update_index(archive):,} files are indexed in {index.index_path(os.environ)}\n")
         return ExitCode.OK
-    terms, limit = text_search.parse_query(" ".join(args.positionals)), args.values.get("--limit", "9" * 9)
+    terms, limit = (
+        text_search.parse_query(" ".join(args.positionals)),
+        args.values_by_option_name.get("--limit", "9" * 9),
+    )
     error = (
         "--index takes no other arguments"
         if args.has_option("--index")
@@ -57,7 +60,7 @@ def main(argv: list[str]) -> int:
     as_json, count, buffer = args.has_option("--json"), 0, ""
     for count, hit in enumerate(islice(search.search_conversations(archive, terms, may_index=True), int(limit)), 1):
         if as_json:
-            buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode(
+            buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode_strict_json(
                 _search_hit_as_json(hit), indent=None
             )
         else:
@@ -68,7 +71,7 @@ def main(argv: list[str]) -> int:
     write_stdout(buffer)
     if as_json:
         skipped = [{"file": path, "why": why} for path, why in archive.skipped.items()]
-        write_stdout('{"hits": [' * (not count) + f'], "skipped": {jsonline.encode(skipped).rstrip()}}}\n')
+        write_stdout('{"hits": [' * (not count) + f'], "skipped": {jsonline.encode_strict_json(skipped).rstrip()}}}\n')
     elif not count:
         print_stderr("sot-tui find: no conversation has a message with all of these words")
     if note := archive.describe_skipped_files():
@@ -78,7 +81,7 @@ def main(argv: list[str]) -> int:
 
 def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
     return {
-        **wording.location_as_json(hit),
+        **wording.serialize_search_hit_location(hit),
         "title": hit.title or None,
         "updated": format_timestamp(hit.file.modified_at),
         "role": hit.role,
@@ -90,6 +93,6 @@ def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:
 def _format_search_hit(hit: search.ConversationHit) -> str:
     head = f"{hit.file.id}  {clock.format_time(hit.file.modified_at)}  {hit.file.source.format.table.key}  {hit.folder}"
     return (
-        f"{sanitize_line(head)}\n    {wording.speaker_name(hit, hit.role)}, line {hit.line}: "
+        f"{sanitize_line(head)}\n    {wording.get_message_author_name(hit, hit.role)}, line {hit.line}: "
         f"{sanitize_line(hit.text)}\n"
     )

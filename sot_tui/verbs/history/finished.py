@@ -34,14 +34,16 @@ In the dashboard, press W.
 def main(argv: list[str]) -> int:
     """Print the finished turns. Exit codes: 0, 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"sot-tui finished: {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"sot-tui finished: {args.error_including_stray_arguments}")
     archive = TranscriptArchive(get_current_comm_home(), os.environ)
     groups = finished.list_finished_turns(archive, only_today=args.has_option("--today"))
     if args.has_option("--json"):
         print_json({"turns": [_turn_as_json(group, turn) for group in groups for turn in group.turns]})
     else:
-        blocks = ("".join(f"{sanitize_line(line)}\n" for line in _format_turn_group(group)) for group in groups)
+        blocks = (
+            "".join(f"{sanitize_line(line)}\n" for line in _format_group_of_finished_turns(group)) for group in groups
+        )
         write_stdout(
             "\n".join(blocks) or f"nothing was finished {'today' if args.has_option('--today') else 'this week'}\n"
         )
@@ -50,9 +52,9 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _turn_as_json(group: finished.TurnGroup, turn: finished.FinishedTurn) -> dict[str, object]:
+def _turn_as_json(group: finished.FinishedTurnGroup, turn: finished.FinishedTurn) -> dict[str, object]:
     return {
-        **wording.location_as_json(turn.hit),
+        **wording.serialize_search_hit_location(turn.hit),
         "project": group.project or None,
         "today": group.period == finished.TODAY,
         "asked": turn.hit.text or None,
@@ -65,7 +67,7 @@ def _turn_as_json(group: finished.TurnGroup, turn: finished.FinishedTurn) -> dic
     }
 
 
-def _format_turn_group(group: finished.TurnGroup) -> Iterator[str]:
+def _format_group_of_finished_turns(group: finished.FinishedTurnGroup) -> Iterator[str]:
     yield f"{group.period}: {group.project or 'folder not known'}"
     for turn in group.turns:
         yield f"  {clock.format_time(turn.ended, '%a %H:%M')}  {turn.summary}  {turn.branch}  {turn.hit.file.id}"

@@ -35,9 +35,9 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (an error, or another client's scripts are in the way), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"sot-tui install: {args.error_for_options_only_command}")
-    if {"--steward", "--no-steward"} <= args.values.keys():
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"sot-tui install: {args.error_including_stray_arguments}")
+    if {"--steward", "--no-steward"} <= args.values_by_option_name.keys():
         return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
     steward = args.has_option("--steward") or (False if args.has_option("--no-steward") else None)
     home = get_current_comm_home()
@@ -47,7 +47,9 @@ def main(argv: list[str]) -> int:
         )
         return ExitCode.FAILED
     try:
-        result = scripts.install(home, probes.current_release(), force=args.has_option("--force"), steward=steward)
+        result = scripts.install_scripts(
+            home, probes.get_release_version(), force=args.has_option("--force"), steward=steward
+        )
     except SotError as error:
         return report_failure(f"sot-tui install: {error.message}")
     if result.written:

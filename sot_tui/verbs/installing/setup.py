@@ -14,7 +14,7 @@ from sot_tui.setup import other_terminals
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
-    from sot_tui.setup.other_terminals import SetupPlan, SetupResult
+    from sot_tui.setup.other_terminals import AgentSetupPlan, SetupResult
 
 USAGE = """\
 Examples:
@@ -40,9 +40,9 @@ Exits with 1 if you decline, or if an agent's files could not be read or changed
 def main(argv: list[str]) -> int:
     """Preview, confirm and apply the setup. Exit with 1 if declined or anything failed, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command or (args.has_option("--yes") and args.has_option("--dry-run")):
+    if args.error_including_stray_arguments or (args.has_option("--yes") and args.has_option("--dry-run")):
         return report_usage_error(
-            USAGE, f"sot-tui setup: {args.error_for_options_only_command or 'give --yes or --dry-run, not both'}"
+            USAGE, f"sot-tui setup: {args.error_including_stray_arguments or 'give --yes or --dry-run, not both'}"
         )
     home, removes = get_current_comm_home(), args.has_option("--remove")
     if not removes:
@@ -53,7 +53,7 @@ def main(argv: list[str]) -> int:
             )
     notify = not removes and push_settings.read_push_target(home, os.environ) is not None
     plan = other_terminals.plan_setup(home, os.environ, remove=removes, notify=notify)
-    write_stdout(_format_preview(plan))
+    write_stdout(_format_setup_preview(plan))
     print_stderr(*plan.problems)
     if plan.is_empty or args.has_option("--dry-run"):
         return ExitCode.FAILED if plan.problems else ExitCode.OK
@@ -63,15 +63,15 @@ def main(argv: list[str]) -> int:
         write_stdout("Go ahead? [y/N] ")
         if not user_input.parse_bool(os.fsdecode(os.read(0, 1024))):
             return report_failure("Nothing was changed.")
-    result = other_terminals.apply_plan(home, os.environ, plan)
-    _print_result(plan, result)
+    result = other_terminals.apply_setup_plan(home, os.environ, plan)
+    _print_setup_result(plan, result)
     return ExitCode.FAILED if plan.problems or result.problems else ExitCode.OK
 
 
-def _format_preview(plan: SetupPlan) -> str:
+def _format_setup_preview(plan: AgentSetupPlan) -> str:
     lines = [] if plan.is_empty else ["This removes:" if plan.removes else "This adds or updates:"]
     for change in plan.changes:
-        lines.append(f"{change.title}, in {change.target.folder}")
+        lines.append(f"{change.account_display_name}, in {change.target.folder}")
         lines += [f"  {part.label}" if plan.removes else f"  {part.label:<15}{part.value}" for part in change.parts]
     if plan.scripts:
         lines.append(f"Shell scripts with which agents send and read messages, in {plan.scripts}")
@@ -80,14 +80,14 @@ def _format_preview(plan: SetupPlan) -> str:
     return "".join(f"{line}\n" for line in (*lines, *(f"Note: {note}" for note in plan.notes)))
 
 
-def _print_result(plan: SetupPlan, result: SetupResult) -> None:
+def _print_setup_result(plan: AgentSetupPlan, result: SetupResult) -> None:
     print_stderr(*result.problems)
     if result.done:
-        names = ", ".join(change.title for change in result.done)
+        names = ", ".join(change.account_display_name for change in result.done)
         print_result(f"Removed from {names}." if plan.removes else f"Set up {names}.")
     elif not result.problems:
         print_result("Done.")
     for line in (*(f"Backup: {path}" for path in result.backups), *result.next_steps):
         print_result(line)
     if result.done and not plan.removes:
-        print_result(f"To undo it: {program.use_full_path_if_not_on_path('sot-tui setup --remove', os.environ)}")
+        print_result(f"To undo it: {program.qualify_program_path_in_command('sot-tui setup --remove', os.environ)}")

@@ -11,7 +11,7 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
-from sot_tui.fleet.values import Fleet, LockPhase, LockState
+from sot_tui.fleet.values import Fleet, RegistryLockPhase, RegistryLockState
 from sot_tui.wire.machines import untrusted
 from sot_tui.wire.machines.status import ConnectionState, MachineNeedsUpgrade
 
@@ -53,7 +53,9 @@ def build_empty_agent_listing(home: CommHome) -> dict[str, Any]:
     from sot_tui.fleet import as_json  # noqa: PLC0415  (the text listing does not need it)
 
     fleet = Fleet(
-        home=home.path, host=names.get_configured_host_name(os.environ, home.procs), lock=LockState(LockPhase.FREE)
+        home=home.path,
+        host=names.get_configured_host_name(os.environ, home.procs),
+        lock=RegistryLockState(RegistryLockPhase.FREE),
     )
     return as_json.serialize_fleet(fleet, home.clock.now())
 

@@ -60,7 +60,9 @@ def main(argv: list[str]) -> int:
     if reason := remote_agents.explain_why_caller_is_not_user(home):
         raise RefusedError(f"only you can {action} a machine, and not this process: {reason}")
     if action == "add":
-        return _add_machine(home, operands[0], args.values.get("--name", ""), install=args.has_option("--install"))
+        return _add_machine(
+            home, operands[0], args.values_by_option_name.get("--name", ""), install=args.has_option("--install")
+        )
     removed = stored.remove_machine(home, os.environ, operands[0])
     ssh.close_shared_connection(home, os.environ, removed)
     print_result(f"Removed {removed.name}. Its agents and its background service keep running")
@@ -73,7 +75,9 @@ def _find_usage_error(action: str, operands: list[str], args: options.ParsedArgs
     count, allowed = _FORMS[action]
     if len(operands) != count:
         return f"{action} takes {'one machine' if count else 'no machine'}"
-    return next((f"{action} has no option {option}" for option in args.values if option not in allowed), None)
+    return next(
+        (f"{action} has no option {option}" for option in args.values_by_option_name if option not in allowed), None
+    )
 
 
 def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> int:
@@ -82,7 +86,7 @@ def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> in
 
     def connect_and_add_machine(*, install: bool) -> adding.AddedMachine:
         if install:
-            print_stderr(f"Installing sot-tui {about.version()} on {machine.name} ...")
+            print_stderr(f"Installing sot-tui {about.get_package_version()} on {machine.name} ...")
         return adding.add_machine(home, os.environ, machine, may_prompt=is_interactive, install=install)
 
     try:
@@ -108,7 +112,11 @@ def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> in
 
 def _confirm_install(reason: str) -> bool:
     print_stderr(f"{reason}.")
-    os.write(2, f"Install sot-tui {about.version()} there, for your account ({installing.LOCATION})? [y/N] ".encode())
+    os.write(
+        2,
+        f"Install sot-tui {about.get_package_version()} there, "
+        f"for your account ({installing.LOCATION})? [y/N] ".encode(),
+    )
     return sys.stdin.readline().strip().lower() in {"y", "yes"}
 
 

@@ -96,4 +96,4 @@ def _find_machine_of_address(home: CommHome, address: str) -> RemoteMachine | No
     known = registry.read_registry(home)
     if isinstance(known, registry.RegistryReadFailed):
         return None if os.path.lexists(home.path) else machine
-    return None if user_input.parse_handle(address, known.agents) in known.agents else machine
+    return None if user_input.parse_handle(address, known.entries_by_handle) in known.entries_by_handle else machine

@@ -52,7 +52,7 @@ class MultiMachineQuery:
         if not (on or local_only):
             try:
                 self.machines = stored.list_machines(home, os.environ)
-                self._unshown = stored.list_known_machines_not_added(home, os.environ)
+                self._unshown = stored.list_hosts_toml_machines_not_added(home, os.environ)
             except SotError as error:
                 self._notes.append(f"note: no other machine is shown: {error.message}")
         self._replies = {one: MachineReply(one, {}, error=SotError("it could not be asked")) for one in self.machines}

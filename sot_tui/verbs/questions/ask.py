@@ -47,7 +47,7 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"sot-tui ask: {error}")
     home, seconds = get_current_comm_home(), wait.parse_timeout(args)
     caller = identify_caller(home)
-    if (refusal := identity.send_refusal_reason(caller)) or isinstance(
+    if (refusal := identity.explain_why_cannot_send(caller)) or isinstance(
         caller.registry_snapshot, registry.RegistryReadFailed
     ):
         return report_failure(f"FAILED -> {target}: {refusal}")
@@ -57,7 +57,7 @@ def main(argv: list[str]) -> int:
     no_user_inbox = wait.is_operator_alias(target) and not operators.is_operator_handle(home, to)
     if no_user_inbox or (to == user and not _is_user_reachable(home, caller.registry_snapshot, user)):
         return report_failure(f"FAILED -> @{to}: {USER_UNREACHABLE}")
-    question = questions.MailQuestion(os.urandom(4).hex(), caller.name, to, text, choices)
+    question = questions.AgentToAgentQuestion(os.urandom(4).hex(), caller.name, to, text, choices)
     registry.update_last_seen(home, caller.name)  # before sending: the answer may come at once, and needs a live handle
     sent = routes.send_message(home, caller.name, caller.project.repo, to, question.body)
     print_stderr(*sent.note.splitlines())

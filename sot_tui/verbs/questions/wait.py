@@ -46,7 +46,7 @@ EXIT_CODES = {"answered": 0, "done": 0, "ended": 1, "failed": 1, "unanswered": 1
 INBOX_SECS, STATE_SECS, TOUCH_SECS = 0.1, 1.0, 60.0
 
 
-class WaitResult(NamedTuple):
+class AgentWaitResult(NamedTuple):
     outcome: str
     text: str
     choice: int | None = None
@@ -76,12 +76,16 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         return listed.wait_and_report(seconds, as_json=args.has_option("--json"))
     (handle, _), question, own_handle = resolve_recipient(home, snapshot, args.positionals[0]), None, ""
     if args.has_option("--reply"):
-        name, own_handle = args.values["--reply"].strip().lower(), identify_caller(home).name
+        name, own_handle = args.values_by_option_name["--reply"].strip().lower(), identify_caller(home).name
         question = questions.read_questions(home, handle).get(name)
-        is_remote = own_handle and handle not in snapshot.agents and os.path.lexists(paths.hosts_file_path(os.environ))
+        is_remote = (
+            own_handle
+            and handle not in snapshot.entries_by_handle
+            and os.path.lexists(paths.hosts_file_path(os.environ))
+        )
         if not question and not (is_remote and re.fullmatch(questions.ID_PATTERN, name)):
             raise RefusedError(f"@{handle} was asked no question with the id {name[:40]}")
-        question = question or questions.MailQuestion(name, own_handle, handle, "", ())
+        question = question or questions.AgentToAgentQuestion(name, own_handle, handle, "", ())
     return AgentWaiter(home, handle, question, own_handle).wait_and_report(seconds, as_json=args.has_option("--json"))
 
 
@@ -91,7 +95,7 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
     Returns None if `target` is a messaging address instead, or matches no agent.
     """
     name = handle_spelling.resolve_handle_spelling(home, snapshot, target)
-    if name in snapshot.agents or is_operator_alias(target):
+    if name in snapshot.entries_by_handle or is_operator_alias(target):
         return None
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
     if not agent_lookup.find_matching_agents(home, fleet, name):
@@ -105,7 +109,7 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
 
 def parse_timeout(args: options.ParsedArgs) -> float:
     """Return `--timeout` in seconds. Raises UsageError if it is not a number."""
-    text = args.values.get("--timeout", "600").strip()
+    text = args.values_by_option_name.get("--timeout", "600").strip()
     if not re.fullmatch(r"[0-9]{1,9}|[0-9]{0,9}\.[0-9]+", text):
         raise UsageError(f"--timeout takes a number of seconds, not '{text[:40]}'")
     return float(text)
@@ -116,7 +120,7 @@ def resolve_recipient(home: CommHome, snapshot: registry.Registry, target: str) 
 
     `@operator` is short for the user's address.
     """
-    user = from_registry.operator_handle(
+    user = from_registry.get_user_mail_address(
         names.get_configured_host_name(os.environ, home.procs), config.load_config(os.environ, home.disk)
     )
     handle = (
@@ -138,7 +142,9 @@ class AgentWaiter:
     `own_handle` is the address (handle) of the waiting session.
     """
 
-    def __init__(self, home: CommHome, handle: str, question: questions.MailQuestion | None, own_handle: str) -> None:
+    def __init__(
+        self, home: CommHome, handle: str, question: questions.AgentToAgentQuestion | None, own_handle: str
+    ) -> None:
         self._home, self._handle, self._question, self._own_handle = home, handle, question, own_handle
         self._settings = config.load_config(os.environ, home.disk)
         self._state = "not known"
@@ -159,54 +165,54 @@ class AgentWaiter:
     def _get_handle_to_report(self) -> str | None:
         return self._handle
 
-    def _poll_until_finished(self, seconds: float) -> WaitResult:
+    def _poll_until_finished(self, seconds: float) -> AgentWaitResult:
         home, question, started = self._home, self._question, self._home.clock.monotonic()
         next_check = next_touch = 0.0
         last_version = None
         while True:
             waited, result = home.clock.monotonic() - started, None
             if waited >= min(next_check, seconds):
-                result, next_check = self._check_if_wait_is_over(), waited + STATE_SECS
+                result, next_check = self._get_result_if_wait_is_over(), waited + STATE_SECS
             # Check the inbox after the state, so an agent that answers and then exits counts as answered.
             if question and (version := inbox.read_inbox_and_cursor_fingerprint(home, question.asker)) != last_version:
                 last_version, reply = version, questions.find_reply(home, question)
                 if reply:
-                    return WaitResult(
+                    return AgentWaitResult(
                         "answered" if reply.kind == questions.ANSWER else "unanswered", reply.text, reply.choice
                     )
             if result or waited >= seconds:
-                return result or WaitResult("timeout", f"waited {seconds:g} s; status: {self._state}")
+                return result or AgentWaitResult("timeout", f"waited {seconds:g} s; status: {self._state}")
             if question and question.asker == self._own_handle and waited >= next_touch:
-                next_touch = waited + min(TOUCH_SECS, registry.liveness_timeout() / 3)
+                next_touch = waited + min(TOUCH_SECS, registry.read_agent_liveness_timeout() / 3)
                 registry.update_last_seen(home, self._own_handle)
             home.clock.sleep(min(INBOX_SECS, seconds - waited))
 
-    def _check_if_wait_is_over(self) -> WaitResult | None:
+    def _get_result_if_wait_is_over(self) -> AgentWaitResult | None:
         snapshot = registry.read_registry(self._home)
         if isinstance(snapshot, registry.RegistryReadFailed):
             self._state = "not known, as the address book cannot be read"
             return None
-        return self._check_if_agent_is_done(snapshot)
+        return self._get_result_if_agent_is_done(snapshot)
 
-    def _check_if_agent_is_done(self, snapshot: registry.Registry) -> WaitResult | None:
+    def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
         home = self._home
-        if self._handle not in snapshot.agents:
+        if self._handle not in snapshot.entries_by_handle:
             is_remote = self._question and not home.disk.exists(home.inbox_path(self._handle))
-            return None if is_remote else WaitResult("ended", "it is not in the list")
+            return None if is_remote else AgentWaitResult("ended", "it is not in the list")
         unread = scan.count_unread_mail(
             home, self._handle, locked=False
         ).unread  # read first: an agent that has read its mail since is working
         fleet = scan.read_agent_states(home, os.environ, self._settings, snapshot)
         agent = fleet.agents[self._handle]
         turn_is_due = bool(unread) and turn_progress.is_woken_by_mail(fleet, agent)
-        return self._check_if_turn_is_over(fleet, agent, turn_is_due=turn_is_due)
+        return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=turn_is_due)
 
-    def _check_if_turn_is_over(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> WaitResult | None:
+    def _get_result_if_turn_is_over(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> AgentWaitResult | None:
         progress = turn_progress.get_turn_progress(
             fleet, agent, self._home.clock.now(), turn_is_due=turn_is_due, awaits_reply=bool(self._question)
         )
         self._state = progress.status
-        return WaitResult(progress.outcome, progress.text) if progress.outcome else None
+        return AgentWaitResult(progress.outcome, progress.text) if progress.outcome else None
 
 
 class RemoteAgentWaiter(AgentWaiter):
@@ -219,14 +225,14 @@ class RemoteAgentWaiter(AgentWaiter):
     def _get_handle_to_report(self) -> str | None:
         return self._agent.handle or None
 
-    def _check_if_wait_is_over(self) -> WaitResult | None:
+    def _get_result_if_wait_is_over(self) -> AgentWaitResult | None:
         try:
             reply = self._agent.session.send_request("tui.agent", key=self._agent.key)
         except MachineUnreachable as error:
             self._state = f"not known: {error.message}"
             return None
         self._state, outcome = get_str(reply, "status"), get_str(reply, "outcome")
-        return WaitResult(outcome, get_str(reply, "text")) if outcome in EXIT_CODES else None
+        return AgentWaitResult(outcome, get_str(reply, "text")) if outcome in EXIT_CODES else None
 
 
 class AddresslessAgentWaiter(AgentWaiter):
@@ -239,12 +245,12 @@ class AddresslessAgentWaiter(AgentWaiter):
     def _get_handle_to_report(self) -> str | None:
         return None
 
-    def _check_if_agent_is_done(self, snapshot: registry.Registry) -> WaitResult | None:
+    def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
         fleet = scan.read_agent_states(self._home, os.environ, self._settings, snapshot)
         keys = (self._key, *(key for key, session in fleet.sessions.items() if session.id == self._session_id))
         agent = next(filter(None, (rules.find_agent(fleet, key) for key in keys)), None)
         return (
-            self._check_if_turn_is_over(fleet, agent, turn_is_due=False)
+            self._get_result_if_turn_is_over(fleet, agent, turn_is_due=False)
             if agent
-            else WaitResult("ended", "it is not in the list")
+            else AgentWaitResult("ended", "it is not in the list")
         )

@@ -24,12 +24,12 @@ def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = Fal
 
     An ambiguous name also raises RefusedError, unless `first` is set to accept the first match.
     """
-    return agent_names.resolve_agent(fleet, fleet_snapshot.read_user_marks(home), query, first=first)
+    return agent_names.resolve_agent(fleet, fleet_snapshot.read_user_given_agent_names(home), query, first=first)
 
 
 def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[Agent]:
     """Return the agents that best match a name. Names that the user has given to agents match too."""
-    return agent_names.find_matching_agents(fleet, fleet_snapshot.read_user_marks(home), name)
+    return agent_names.find_matching_agents(fleet, fleet_snapshot.read_user_given_agent_names(home), name)
 
 
 def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[str]) -> int | None:
@@ -39,7 +39,7 @@ def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[st
     machines.
     """
     qualified = [name for name in names if "@" in name[1:]]
-    if qualified and os.path.lexists(home.registry_path) and (fleet := fleet_snapshot.read_fleet(home)):
+    if qualified and os.path.lexists(home.registry_path) and (fleet := fleet_snapshot.read_all_agent_states(home)):
         qualified = [name for name in qualified if not find_matching_agents(home, fleet, name.removeprefix("@"))]
     if not qualified:
         return None

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 def identify_caller(home: CommHome, *, rebind: bool = False) -> SessionIdentity:
     """Return the identity of the agent session that runs this command, and print any warnings to stderr."""
-    caller = identity.resolve_identity(home, os.environ, identity.working_folder(), rebind=rebind)
+    caller = identity.resolve_identity(home, os.environ, identity.get_working_folder(), rebind=rebind)
     print_stderr(*caller.notes)
-    refusal = operators.explain_operator_handle_refusal(home, caller.name, home.procs.pid())
+    refusal = operators.explain_why_user_address_is_refused(home, caller.name, home.procs.pid())
     return caller._replace(name="", refusal=refusal) if refusal else caller

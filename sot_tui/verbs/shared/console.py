@@ -26,7 +26,7 @@ def write_stdout(text: str | bytes) -> None:
     """Write text to stdout. Raises StdoutWriteError if it cannot be written in full."""
     decoded = text if isinstance(text, str) else text.decode("utf-8", "surrogateescape")
     try:
-        _write_all(OUT, sanitize_for_stdout(decoded))
+        _write_text_to_descriptor(OUT, sanitize_for_stdout(decoded))
     except OSError as error:
         pipe_closed = isinstance(error, BrokenPipeError)
         raise StdoutWriteError(f"the output could not be written: {error.strerror}", quiet=pipe_closed) from error
@@ -42,9 +42,9 @@ def print_result(line: str) -> None:
 
 def print_json(value: object) -> None:
     """Print a value as one strict JSON document. Raises StdoutWriteError if it cannot be written in full."""
-    from sot_tui.base.jsonline import encode  # noqa: PLC0415  (only needed for --json)
+    from sot_tui.base.jsonline import encode_strict_json  # noqa: PLC0415  (only needed for --json)
 
-    write_stdout(encode(value))
+    write_stdout(encode_strict_json(value))
 
 
 def print_stderr(*lines: str) -> None:
@@ -54,7 +54,7 @@ def print_stderr(*lines: str) -> None:
     """
     try:
         for line in lines:
-            _write_all(ERR, sanitize_for_stderr(line).replace("\n", _NEWLINE_SYMBOL) + "\n")
+            _write_text_to_descriptor(ERR, sanitize_for_stderr(line).replace("\n", _NEWLINE_SYMBOL) + "\n")
     except OSError:
         return
 
@@ -85,7 +85,7 @@ def report_usage_error(usage: str, message: str) -> ExitCode:
     return ExitCode.USAGE
 
 
-def _write_all(descriptor: int, text: str) -> None:
+def _write_text_to_descriptor(descriptor: int, text: str) -> None:
     remaining = memoryview(_encode_utf8(text))
     while remaining:
         remaining = remaining[os.write(descriptor, remaining) :]

@@ -9,7 +9,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import scan
 from sot_tui.fleet.state import REGISTRY_UNREADABLE
-from sot_tui.fleet.user_marks import MarksFile
+from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.verbs.shared.console import print_stderr
 
 if TYPE_CHECKING:
@@ -18,11 +18,11 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
-def read_fleet(home: CommHome) -> Fleet | None:
+def read_all_agent_states(home: CommHome) -> Fleet | None:
     """Return the state of all agents, or None if the registry is unreadable. Prints problems to stderr."""
     settings = config.load_config(os.environ, home.disk)
     print_stderr(*(f"note: {warning}" for warning in settings.warnings))
-    fleet = scan.read_fleet(home, os.environ, settings)
+    fleet = scan.read_snapshot_of_all_agents(home, os.environ, settings)
     if isinstance(fleet, RegistryReadFailed):
         print_stderr(REGISTRY_UNREADABLE)
         return None
@@ -30,6 +30,6 @@ def read_fleet(home: CommHome) -> Fleet | None:
     return fleet
 
 
-def read_user_marks(home: CommHome) -> UserMarks:
+def read_user_given_agent_names(home: CommHome) -> UserMarks:
     """Return the names, notes and flags that the user has set on agents."""
-    return MarksFile(home, os.environ).read()
+    return UserPreferencesFile(home, os.environ).read()

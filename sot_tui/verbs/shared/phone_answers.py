@@ -45,7 +45,7 @@ def main(argv: list[str]) -> int:
             home.disk.unlink(switch.get_phone_answer_settings_path(os.environ))
     if switch.read_phone_answer_settings(home, os.environ, target):
         print_result("Answers from away are on." + " A test notification was sent: tap its button." * bool(enable))
-        if reason := _diagnose_phone_connection(home, _DAEMON_SECS if enable else 0.0):
+        if reason := _wait_for_phone_and_describe_error(home, _DAEMON_SECS if enable else 0.0):
             print_stderr(f"note: nothing listens for the buttons: {reason}")
     elif home.disk.exists(switch.get_phone_answer_settings_path(os.environ)):
         print_result("Answers from away were switched on, but not for this shell's push topic.")
@@ -76,7 +76,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         share_login,
     )
     try:
-        button_target = setting.build_topic_to_embed_in_buttons(target)
+        button_target = setting.build_ntfy_topic_for_push_buttons(target)
     except ValueError:
         raise RefusedError("the push topic's address is not valid") from None
     if not (read := listener.check_topic_is_readable(setting.build_ntfy_topic_for_answers(target))).delivered:
@@ -96,7 +96,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         raise RefusedError(f"a button could not post its answer ({sent.failure_description}); {advice}")
     warning = SECURITY_WARNING.format(minutes=offers.BUTTON_TTL_SECS // 60, login=_LOGIN_WARNING * share_login)
     notice = PushNotification(f"Answers from away · {host}", warning, INFO)
-    button = envelope.PushEnvelope(notice.title, button_target).build_ntfy_actions_header([("Try it", code)])
+    button = envelope.PushTitleAndReplyTopic(notice.title, button_target).build_ntfy_actions_header([("Try it", code)])
     sent = sender.PushSender.with_shared_rate_limit(home, base, target, host).send(notice, button)
     if not sent.delivered:
         raise RefusedError(
@@ -109,7 +109,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
     print_result(warning)
 
 
-def _diagnose_phone_connection(home: CommHome, seconds: float) -> str:
+def _wait_for_phone_and_describe_error(home: CommHome, seconds: float) -> str:
     engine, deadline = LocalEngineClient(home, os.environ), home.clock.monotonic() + seconds
     try:
         while (

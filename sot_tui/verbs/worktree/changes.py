@@ -39,7 +39,7 @@ def main(argv: list[str]) -> int:
     home = get_current_comm_home()
     if (code := agent_lookup.run_on_agents_machine(home, ["changes", *argv], args.positionals)) is not None:
         return code
-    fleet = fleet_snapshot.read_fleet(home)
+    fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
         return ExitCode.FAILED
     try:
@@ -48,15 +48,15 @@ def main(argv: list[str]) -> int:
         )
     except RefusedError as refused:
         return report_failure(f"FAILED: {refused.message}")
-    facts = changes.read_changes(folder)
+    facts = changes.read_git_snapshot(folder)
     pull_request = PullRequestTracker(home).refresh_if_due(folder, facts.work_tree, _GITHUB_TIMEOUT_S)
     if args.has_option("--json"):
         print_json(summary.git_state_as_json(facts, pull_request))
     elif facts.files is not None:
         now = home.clock.now()
         lines = [
-            " · ".join(summary.build_git_summary_parts(facts.summarize(), now)),
-            status_text.describe_status(pull_request, now, detailed=True),
+            " · ".join(summary.build_git_summary_parts(facts.to_git_status_summary(), now)),
+            status_text.describe_pull_request_status(pull_request, now, detailed=True),
         ]
         for file in facts.files:
             (added, removed), about = (
@@ -68,7 +68,7 @@ def main(argv: list[str]) -> int:
     return report_failure(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else ExitCode.OK
 
 
-def add_git_status(home: CommHome, agents: list[dict[str, Any]]) -> None:
+def add_git_status_to_agents_json(home: CommHome, agents: list[dict[str, Any]]) -> None:
     """Add a `git` key to each agent's JSON object, within one overall timeout and without contacting GitHub."""
     import threading  # noqa: PLC0415  (few verbs need it)
 
@@ -77,7 +77,7 @@ def add_git_status(home: CommHome, agents: list[dict[str, Any]]) -> None:
 
     def read_git_status_of_folders() -> None:
         for folder in folders:
-            facts = changes.read_changes(folder, deadline - time.monotonic())
+            facts = changes.read_git_snapshot(folder, deadline - time.monotonic())
             by_folder[folder] = summary.git_state_as_json(facts, tracker.find_cached_pull_request(facts.work_tree))
 
     threads = [threading.Thread(target=read_git_status_of_folders, daemon=True) for _ in range(_THREADS)]

@@ -62,7 +62,7 @@ def main(argv: list[str]) -> int:
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was removed")
-    cwd = identity.working_folder()
+    cwd = identity.get_working_folder()
     try:
         repo = git.find_repository(cwd)
         unfinished = _discard_unfinished_worktrees(repo, wanted, dry=args.has_option("--dry-run"))
@@ -70,7 +70,9 @@ def main(argv: list[str]) -> int:
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
     trees = [
-        tree for tree in repo.linked if worktrees.shortname_from_path(tree.path, repo.project_path) not in unfinished
+        tree
+        for tree in repo.linked
+        if worktrees.worktree_name_from_path(tree.path, repo.project_path) not in unfinished
     ]
     server_merges.record_merged_pull_requests(home, [tree.path for tree in repo.linked])
     states = [remove_worktree.read_worktree_state_for_removal(repo, tree, snapshot, home.clock.now()) for tree in trees]
@@ -86,7 +88,7 @@ def main(argv: list[str]) -> int:
         reason = (
             reason
             or worktrees.find_reason_to_keep_base_worktree(state, remaining.values())
-            or remove_worktree.find_blocker_not_shown_by_git_status(state.tree.path)
+            or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path)
         )
         reason = reason or _remove_worktree_and_branch(repo, state, dry=args.has_option("--dry-run"))
         if reason:

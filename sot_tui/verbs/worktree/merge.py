@@ -31,7 +31,7 @@ from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
 from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStage
 
 if TYPE_CHECKING:
-    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Agent, Fleet
     from sot_tui.session.identity import SessionIdentity
@@ -94,7 +94,7 @@ def main(argv: list[str]) -> int:
 
 
 def _find_usage_error(args: options.ParsedArgs) -> str | None:
-    extra = next((name for name in args.values if name not in {"--undo", "--dry-run", "--yes"}), "")
+    extra = next((name for name in args.values_by_option_name if name not in {"--undo", "--dry-run", "--yes"}), "")
     errors = {
         "name an agent": not (args.positionals or args.has_option("--undo"))
         or not all(map(user_input.parse_handle, args.positionals)),
@@ -105,8 +105,8 @@ def _find_usage_error(args: options.ParsedArgs) -> str | None:
         "--draft and --force-with-lease are for pushing, with --pr": args.has_option("--draft", "--force-with-lease")
         and args.has_option("--merge", "--squash", "--rebase", "--on-github"),
         "choose one of --check and --no-check": args.has_option("--check") and args.has_option("--no-check"),
-        "--into needs a value": args.values.get("--into") == "",
-        "--commit-message needs a value": not args.values.get("--commit-message", "-").strip(),
+        "--into needs a value": args.values_by_option_name.get("--into") == "",
+        "--commit-message needs a value": not args.values_by_option_name.get("--commit-message", "-").strip(),
         "a rebase keeps the commits' own messages, so it takes no --message": args.has_option("--rebase")
         and args.has_option("--message"),
         "--message is for one agent": args.has_option("--message") and args.positionals[1:],
@@ -129,7 +129,7 @@ class _MergeCommand:
         self._home, self._caller, self._args = home, caller, args
         # Removed from the environment, so that the project's check and git's hooks do not inherit it.
         self._can_ask = bool(os.environ.pop(TERMINAL_VARIABLE, "")) or os.isatty(0)
-        self._fleet = _read_agents_or_raise(home)
+        self._fleet = _read_agent_states_or_raise(home)
         self._relay = CommandOutputForwarder()
         self._context = MergeContext(
             home, self._list_running_agents_and_shells, self._end_agent, self._relay.feed,
@@ -176,13 +176,13 @@ class _MergeCommand:
                 result = wording.find_merge_blocker(merge.plan, merge.options) or (
                     self._dry_run_merge(merge, rehearsed)
                     if self._args.has_option("--dry-run")
-                    else steps.execute_plan(self._context, merge.plan, merge.options)
+                    else steps.execute_merge_plan(self._context, merge.plan, merge.options)
                 )
             codes.append(self._report_result(merge, result, name_branch=len(agents) > 1))
         return max(codes)
 
     def undo_last_merge(self) -> int:
-        folder, agent_folder = identity.working_folder(), ""
+        folder, agent_folder = identity.get_working_folder(), ""
         for name in self._args.positionals:
             agent = agent_lookup.resolve_agent(self._home, self._fleet, name)
             agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(self._fleet, agent))
@@ -205,9 +205,9 @@ class _MergeCommand:
     def _plan_merge_and_print_plan(self, agent: Agent, folder: str) -> _PlannedMerge:
         args, clean = self._args, not self._args.has_option("--keep")
         present = occupants.list_agent_folders_and_activity(
-            self._fleet, self._home.clock.now(), labels.display_names(self._fleet)
+            self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
         )
-        plan = plans.plan_merge(self._home, folder, present, args.values.get("--into", ""), clean=clean)
+        plan = plans.plan_merge(self._home, folder, present, args.values_by_option_name.get("--into", ""), clean=clean)
         if any(occupant.row == self._caller.row for occupant in plan.rows):
             reason = "this command runs in its terminal"
             plan = plan._replace(keep_reason=reason, keep_reason_if_committed=reason)
@@ -216,11 +216,11 @@ class _MergeCommand:
             method=next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method),
             clean=clean,
             check=not args.has_option("--no-check"),
-            message=args.values.get("--message", "").strip(),
-            commit_message=args.values.get("--commit-message", suggested).strip(),
+            message=args.values_by_option_name.get("--message", "").strip(),
+            commit_message=args.values_by_option_name.get("--commit-message", suggested).strip(),
             hooks=not args.has_option("--no-verify"),
         )
-        _print_plan(wording.format_merge_title(plan, choices), wording.describe_plan(plan, choices))
+        _print_plan(wording.format_merge_title(plan, choices), wording.list_merge_plan_details(plan, choices))
         return _PlannedMerge(agent, plan, choices)
 
     def _replan_if_base_changed(self, merge: _PlannedMerge) -> _PlannedMerge:
@@ -248,7 +248,7 @@ class _MergeCommand:
             hooks_need_setup = bool(plan.settings.setup and plan.hooks_to_run(choices))
             untried = ["the check"] * bool(choices.check and plan.settings.check) + ["the hooks"] * hooks_need_setup
         key = plan.common, plan.target
-        result = steps.dry_run_plan(self._context, plan, choices, rehearsed.get(key, ""), run_commands=run_commands)
+        result = steps.dry_run_merge(self._context, plan, choices, rehearsed.get(key, ""), run_commands=run_commands)
         if not result.ok:
             return result
         if not wording.has_work_to_merge(plan, choices):
@@ -294,13 +294,15 @@ class _MergeCommand:
                 print_stderr(f"{subject}. Go ahead? [y/N]")
         return bool(user_input.parse_bool(os.fsdecode(os.read(0, 1024))))
 
-    def _list_running_agents_and_shells(self) -> list[FolderOccupant]:
-        fleet = _read_agents_or_raise(self._home)
-        return occupants.list_agent_folders_and_activity(fleet, self._home.clock.now(), labels.display_names(fleet))
+    def _list_running_agents_and_shells(self) -> list[AgentOrShellInFolder]:
+        fleet = _read_agent_states_or_raise(self._home)
+        return occupants.list_agent_folders_and_activity(
+            fleet, self._home.clock.now(), labels.get_display_names_by_key(fleet)
+        )
 
     def _end_agent(self, row: str) -> None:
         if isinstance(
-            ended := spawning.despawn(self._home, os.environ, self._caller, row), spawning.TerminalCommandFailure
+            ended := spawning.despawn_agent(self._home, os.environ, self._caller, row), spawning.TerminalCommandFailure
         ):
             raise RefusedError(ended.message)
 
@@ -362,7 +364,7 @@ def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, 
         raise
 
 
-def _read_agents_or_raise(home: CommHome) -> Fleet:
+def _read_agent_states_or_raise(home: CommHome) -> Fleet:
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError("The address book could not be read, so it is not known who is working")

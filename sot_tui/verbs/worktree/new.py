@@ -16,11 +16,11 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, rows, spawning
-from sot_tui.session.handle_owners import AddressOwnership
+from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.verbs.spawn import print_undelivered_task, report_outcome, split_agent_arguments
+from sot_tui.verbs.spawn import print_undelivered_task, report_spawn_outcome, split_agent_arguments
 from sot_tui.wire import endpoints
 from sot_tui.work import new_worktree, project as projects, worktrees
 
@@ -51,7 +51,7 @@ _NO_ROW = "--no-row"
 def main(argv: list[str]) -> int:
     """Create the worktree and print its path. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    values, usage_error = args.values, args.error
+    values, usage_error = args.values_by_option_name, args.error
     operands, agent_args = split_agent_arguments(argv, args)
     agent, task = values.get("--agent", catalog.DEFAULT.key), values.get("--task", "")
     if usage_error or len(operands) != 1:
@@ -70,7 +70,7 @@ def main(argv: list[str]) -> int:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
         path, base, warnings = new_worktree.create_worktree(
-            identity.working_folder(), operands[0], values.get("--base", "")
+            identity.get_working_folder(), operands[0], values.get("--base", "")
         )
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
@@ -83,11 +83,11 @@ def main(argv: list[str]) -> int:
         )
     if reason := _run_setup_command(path):
         return report_failure(f"{_PREFIX} {reason}")
-    snapshot, project = registry.read_registry(home), identity.make_project(os.path.realpath(path))
+    snapshot, project = registry.read_registry(home), identity.build_project_for_folder(os.path.realpath(path))
     free = (
         ""
         if isinstance(snapshot, registry.RegistryReadFailed)
-        else AddressOwnership(home, os.environ, project).first_free_handle(snapshot, caller.handle_host)
+        else AddressOwnerLookup(home, os.environ, project).first_free_handle(snapshot, caller.handle_host)
     )
     handle = free or names.derive_handle(project.folder, caller.handle_host, 1)
     print_result(f"  its session is @{handle}: start an agent there, and it joins by itself")
@@ -114,8 +114,8 @@ def _run_setup_command(path: str) -> str:
 
 def _spawn_agent_in_worktree(home: CommHome, caller: SessionIdentity, request: spawning.SpawnRequest) -> ExitCode:
     """Ask the daemon to start an agent in the worktree. If that fails, the worktree is kept."""
-    outcome = spawning.spawn(home, os.environ, caller, request)
-    code = report_outcome(outcome)
+    outcome = spawning.spawn_agent(home, os.environ, caller, request)
+    code = report_spawn_outcome(outcome)
     if isinstance(outcome, spawning.TerminalCommandFailure) and not outcome.started_message:
         print_stderr(f"{_PREFIX} the worktree was kept; to try again, run: sot-tui spawn {request.folder}")
     return code

@@ -49,9 +49,9 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
     method = next((name for name in _METHODS if args.has_option(f"--{name}")), "")
     if not (args.has_option(*_PULL_REQUEST_OPTIONS) or _should_use_pull_request(context, agent.folder, args, method)):
         return None
-    conversation = description.summarize_conversation(agent.session)
+    conversation = description.read_session_title_and_last_answer(agent.session)
     plan = plans.plan_pull_request(
-        context.home, agent.folder, context.list_occupants(), args.values.get("--into", ""), conversation
+        context.home, agent.folder, context.list_occupants(), args.values_by_option_name.get("--into", ""), conversation
     )
     if plan.step is PullRequestStep.CLEAN_UP and plan.blocker and method and not args.has_option("--on-github"):
         return None  # its work has been reverted, and may be merged again
@@ -71,7 +71,7 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
     asks = not (obstacle or args.has_option("--yes")) and os.isatty(0)
     if asks and not agent.confirm(wording.format_plan_title(plan)):
         raise RefusedError("Cancelled. Nothing was changed")
-    result = steps.execute_plan(
+    result = steps.execute_pull_request_plan(
         context, plan, options._replace(allow_force=options.allow_force or asks), is_fresh=not asks
     )
     if result.ok:
@@ -93,13 +93,17 @@ def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArg
     except SotError:
         return False  # the local merge explains why
     pull = PullRequestTracker(context.home).refresh_now(folder, source).pull
-    if pull and pull.state == MERGED and args.values.get("--into", pull.base) in {pull.base, source.base}:
+    if (
+        pull
+        and pull.state == MERGED
+        and args.values_by_option_name.get("--into", pull.base) in {pull.base, source.base}
+    ):
         return True
-    if method or project.read_settings(folder).method != "pr":
+    if method or project.read_project_settings(folder).method != "pr":
         return False
     if args.has_option("--commit", "--commit-message"):
         return True
-    target = args.values.get("--into") or source.base_ref
+    target = args.values_by_option_name.get("--into") or source.base_ref
     return bool(pull) or git.read_output_or_empty(folder, "rev-list", "--count", f"{target}..HEAD", "--") not in {
         "",
         "0",
@@ -108,7 +112,7 @@ def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArg
 
 def _build_pull_request_options(plan: plans.PullRequestPlan, args: ParsedArgs, method: str) -> steps.PullRequestOptions:
     title, body = plan.text
-    if message := args.values.get("--message", "").strip():
+    if message := args.values_by_option_name.get("--message", "").strip():
         title, _, body = message.partition("\n")
         body = body.strip() or plan.template
     return steps.PullRequestOptions(
@@ -119,7 +123,7 @@ def _build_pull_request_options(plan: plans.PullRequestPlan, args: ParsedArgs, m
 
 
 def _print_plan(plan: plans.PullRequestPlan, options: steps.PullRequestOptions) -> None:
-    details = wording.describe_plan(plan, check=options.check, clean=options.clean)
+    details = wording.list_pull_request_plan_details(plan, check=options.check, clean=options.clean)
     if plan.step is PullRequestStep.OPEN and not plan.blocker:
         details.append(("Draft" if options.draft else "Title", options.title))
         details += [("Body" * (index == 0), line) for index, line in enumerate(options.body.splitlines())]
@@ -130,7 +134,7 @@ def _print_plan(plan: plans.PullRequestPlan, options: steps.PullRequestOptions) 
 
 
 def _report_nothing_to_push(plan: plans.PullRequestPlan, agent: AgentBeingMerged, args: ParsedArgs) -> int:
-    for label, text in wording.describe_plan(plan._replace(removal=None)):
+    for label, text in wording.list_pull_request_plan_details(plan._replace(removal=None)):
         print_result(sanitize_line(f"  {label:<10} {text}"))
     if plan.fix_prompt and args.has_option("--ask-agent"):
         return _report_failure(plan.blocker, plan.fix_prompt, agent, args)

@@ -34,9 +34,9 @@ _PREFIX = "comm-worktree-status.sh:"
 def main(argv: list[str]) -> int:
     """Print the worktrees. Exits with 1 if there is no repository or something could not be read."""
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"{_PREFIX} {args.error_for_options_only_command}")
-    cwd = identity.working_folder()
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"{_PREFIX} {args.error_including_stray_arguments}")
+    cwd = identity.get_working_folder()
     try:
         repo = git.find_repository(cwd)
     except SotError as error:

@@ -43,8 +43,8 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (partly or wholly failed), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    if args.error_for_options_only_command:
-        return report_usage_error(USAGE, f"{_PREFIX} {args.error_for_options_only_command}")
+    if args.error_including_stray_arguments:
+        return report_usage_error(USAGE, f"{_PREFIX} {args.error_including_stray_arguments}")
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
@@ -59,10 +59,10 @@ def _remind_agents_behind_base(home: CommHome, caller: SessionIdentity) -> ExitC
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure(_REGISTRY_UNREADABLE)
-    error = identity.send_refusal_reason(caller)
+    error = identity.explain_why_cannot_send(caller)
     if error:
         return report_failure(f"FAILED: {error}; nobody was reminded")
-    repo = git.find_repository(identity.working_folder())
+    repo = git.find_repository(identity.get_working_folder())
     code, reminded = ExitCode.OK, 0
     for tree in repo.linked:
         state = worktree_state.read_worktree_state(repo, tree, snapshot, home.clock.now())
@@ -76,7 +76,9 @@ def _remind_agents_behind_base(home: CommHome, caller: SessionIdentity) -> ExitC
             if handle not in state.live:
                 print_result(f"  @{handle} is not live, and {state.behind} behind {state.base}")
                 continue
-            outcome = routes.send_message(home, caller.name, caller.project.repo, handle, _format_reminder(state))
+            outcome = routes.send_message(
+                home, caller.name, caller.project.repo, handle, _format_behind_base_reminder(state)
+            )
             if isinstance(outcome, routes.SendFailure):
                 print_stderr(outcome.message)
                 code = ExitCode.FAILED
@@ -88,7 +90,7 @@ def _remind_agents_behind_base(home: CommHome, caller: SessionIdentity) -> ExitC
     return code
 
 
-def _format_reminder(state: WorktreeState) -> str:
+def _format_behind_base_reminder(state: WorktreeState) -> str:
     return (
         f"{state.base} moved on: {state.tree.branch or state.tree.path} is {state.behind} commit(s) behind it. At a "
         "good point, and with all you have committed, run comm-worktree-sync.sh --merge there."
@@ -97,8 +99,8 @@ def _format_reminder(state: WorktreeState) -> str:
 
 def _merge_base_branch(home: CommHome) -> ExitCode:
     """Merge the base branch into the current worktree."""
-    repo = git.find_repository(identity.working_folder())
-    folder = identity.find_project(home, os.environ, identity.working_folder()).folder
+    repo = git.find_repository(identity.get_working_folder())
+    folder = identity.find_project(home, os.environ, identity.get_working_folder()).folder
     tree = next((linked for linked in repo.linked if os.path.realpath(linked.path) == folder), None)
     if tree is None:
         return report_failure(f"{_PREFIX} this is not a worktree; nothing was merged")

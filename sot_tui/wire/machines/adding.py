@@ -28,7 +28,7 @@ class AddedMachine(NamedTuple):
 
     @property
     def is_same_version(self) -> bool:
-        return self.version == about.version()
+        return self.version == about.get_package_version()
 
 
 def add_machine(

@@ -65,7 +65,7 @@ class RemoteDaemonSession:
         """
         self._home, self._environ, self._why_not_user, self._login_secs = home, environ, why_not_user, login_secs
         self.machine, self._serve_command = machine, serve_command
-        self.daemon = handshake.RemoteDaemon("", "", "")
+        self.daemon = handshake.RemoteDaemonInfo("", "", "")
         self.program = ""
         """The path of sot-tui there, as it has reported it."""
         self._process: Popen[bytes] | None = None
@@ -84,7 +84,7 @@ class RemoteDaemonSession:
             with process:
                 process.kill()
 
-    def connect(self) -> handshake.RemoteDaemon:
+    def connect(self) -> handshake.RemoteDaemonInfo:
         """Connect unless connected, and return what the daemon says about itself. Raises MachineUnreachable."""
         if self._process is None:
             command = ssh.build_remote_command(self.machine, self._serve_command)
@@ -106,10 +106,10 @@ class RemoteDaemonSession:
         """Send a request and return the response's payload."""
         self.connect()
         response = wire.DaemonResponse(self._send_and_read_response(op, payload, RESPONSE_SECS))
-        if response.error.startswith("unknown op") or response.error_code in versions.UNKNOWN_COMMAND_CODES:
+        if response.error_message.startswith("unknown op") or response.error_code in versions.UNKNOWN_COMMAND_CODES:
             raise RequestRefused(handshake.describe_missing_feature(self.machine, self.daemon))
-        if response.error:
-            raise RequestRefused(sanitize_line(response.error), response.error_code)
+        if response.error_message:
+            raise RequestRefused(sanitize_line(response.error_message), response.error_code)
         return response.payload
 
     def fetch_attention_items(self) -> dict[str, Any]:

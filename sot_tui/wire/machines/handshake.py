@@ -20,7 +20,7 @@ REMOTE_PROTOCOL = 1
 """The version of the requests for other machines. It rises only if ignoring an unknown field would not be enough."""
 
 
-class RemoteDaemon(NamedTuple):
+class RemoteDaemonInfo(NamedTuple):
     """What the daemon on another machine says about itself."""
 
     version: str
@@ -34,7 +34,7 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
     return {
         "client_id": "sot-tui",
         "protocol": wire.PROTOCOL,
-        "app_version": about.version(),
+        "app_version": about.get_package_version(),
         "lenient": True,
         "remote": True,
         "host": own_host,
@@ -44,23 +44,27 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
     }
 
 
-def parse_welcome(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemon:
+def parse_welcome(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemonInfo:
     """Parse a remote daemon's response to the hello frame. Raises MachineUnreachable if it is incompatible."""
     response, version = wire.DaemonResponse(payload), sanitize_line(jsonline.get_str(payload, "app_version"), 60)
     if response.error_code == "protocol_mismatch":
-        raise MachineNeedsUpgrade(sanitize_line(response.error, 200))
-    if response.error:
-        raise MachineUnreachable(f"its background service refused the connection: {sanitize_line(response.error, 200)}")
+        raise MachineNeedsUpgrade(sanitize_line(response.error_message, 200))
+    if response.error_message:
+        raise MachineUnreachable(
+            f"its background service refused the connection: {sanitize_line(response.error_message, 200)}"
+        )
     theirs = payload.get("remote_protocol")
     if not isinstance(theirs, int) or theirs < REMOTE_PROTOCOL:
-        raise ssh.explain_old_daemon(machine, version)
+        raise ssh.build_daemon_too_old_error(machine, version)
     if theirs > REMOTE_PROTOCOL:
-        raise MachineNeedsUpgrade(f"it runs sot-tui {version}; upgrade sot-tui on this machine ({about.version()})")
+        raise MachineNeedsUpgrade(
+            f"it runs sot-tui {version}; upgrade sot-tui on this machine ({about.get_package_version()})"
+        )
     host, session = (sanitize_line(jsonline.get_str(payload, key), 100) for key in ("host", "session_id"))
-    return RemoteDaemon(version, host, session)
+    return RemoteDaemonInfo(version, host, session)
 
 
-def describe_missing_feature(machine: RemoteMachine, daemon: RemoteDaemon) -> str:
+def describe_missing_feature(machine: RemoteMachine, daemon: RemoteDaemonInfo) -> str:
     """Return the message that tells the user to upgrade a machine whose daemon has refused a command as unknown."""
     return (
         f"{machine.name} runs sot-tui {daemon.version}, which cannot do this; "

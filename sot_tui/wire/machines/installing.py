@@ -115,8 +115,8 @@ def build_wheel() -> tuple[str, bytes]:
         installed = metadata.distribution("sot-tui")
     except metadata.PackageNotFoundError:
         raise RefusedError("this copy of sot-tui is not installed, so it cannot be installed elsewhere") from None
-    release = f"sot_tui-{about.version()}"
-    fields = ["Metadata-Version: 2.1", "Name: sot-tui", f"Version: {about.version()}"]
+    release = f"sot_tui-{about.get_package_version()}"
+    fields = ["Metadata-Version: 2.1", "Name: sot-tui", f"Version: {about.get_package_version()}"]
     for key in ("Requires-Python", "Requires-Dist", "Provides-Extra"):
         fields += [f"{key}: {value}" for value in installed.metadata.get_all(key) or ()]
     texts = {

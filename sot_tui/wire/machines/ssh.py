@@ -129,7 +129,7 @@ def close_shared_connection(home: CommHome, environ: Mapping[str, str], machine:
 
     path = _control_socket_path(home, environ, machine)
     if path and os.path.exists(path):
-        runner.capture_output(["ssh", "-S", path, "-O", "stop", "--", machine.target], 5.0, env=environ)
+        runner.run_and_capture_stdout(["ssh", "-S", path, "-O", "stop", "--", machine.target], 5.0, env=environ)
 
 
 def build_ssh_exit_error(machine: RemoteMachine, code: int | None, stderr: bytes) -> MachineUnreachable:
@@ -149,7 +149,7 @@ def build_ssh_exit_error(machine: RemoteMachine, code: int | None, stderr: bytes
     return MachineUnreachable(reason or "the connection was closed")
 
 
-def explain_old_daemon(machine: RemoteMachine, version: str) -> MachineNeedsUpgrade:
+def build_daemon_too_old_error(machine: RemoteMachine, version: str) -> MachineNeedsUpgrade:
     """Return the error for a daemon that answers, but cannot serve a dashboard on another machine."""
     return NotInstalledOnMachine(
         f"its background service ({sanitize_line(version, 60) or 'unknown version'}) "

@@ -78,23 +78,27 @@ def list_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[RemoteMac
 
     Raises UnreadableError if the stored list cannot be read.
     """
-    stored = _open_machines_file(home, environ).load(_parse_machines_file, _StoredMachines())
+    stored = _open_machines_file(home, environ).read_or_default_only_if_missing(_parse_machines_file, _StoredMachines())
     hub = _find_linked_hub(home, environ)
     if hub is None or hub.name in stored.hidden_hubs or find_machine(stored.added, hub.name):
         return stored.added
     return (*stored.added, hub)
 
 
-def list_known_machines_not_added(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
+def list_hosts_toml_machines_not_added(home: CommHome, environ: Mapping[str, str]) -> tuple[str, ...]:
     """Return the machines in `hosts.toml` whose agents are not shown, except those that the user removed.
 
     They exchange mail with this machine, but their agents appear only after `sot-tui machine add`.
     """
     hosts = topology.read_topology(environ, home.disk)
-    if not isinstance(hosts, topology.Topology):
+    if not isinstance(hosts, topology.MachineTopology):
         return ()
     own, listed = names.get_configured_host_name(environ, home.procs).lower(), list_machines(home, environ)
-    hidden = _open_machines_file(home, environ).load(_parse_machines_file, _StoredMachines()).hidden_hubs
+    hidden = (
+        _open_machines_file(home, environ)
+        .read_or_default_only_if_missing(_parse_machines_file, _StoredMachines())
+        .hidden_hubs
+    )
     is_frontend = own in hosts.machines and hosts.machines[own].frontend and own != hosts.hub
     return tuple(
         name
@@ -125,7 +129,7 @@ def save_machine(home: CommHome, environ: Mapping[str, str], machine: RemoteMach
     """Add a machine to the list, replacing any entry with the same destination. Raises SotError or OSError."""
     file = _open_machines_file(home, environ)
     with file.hold_lock():
-        stored = file.load(_parse_machines_file, _StoredMachines())
+        stored = file.read_or_default_only_if_missing(_parse_machines_file, _StoredMachines())
         raise_if_machine_cannot_be_added(stored.added, machine)
         added = [other for other in stored.added if other.target != machine.target]
         hidden = tuple(name for name in stored.hidden_hubs if name != machine.name)
@@ -139,7 +143,10 @@ def remove_machine(home: CommHome, environ: Mapping[str, str], name: str) -> Rem
         machine = find_machine(list_machines(home, environ), name)
         if machine is None:
             raise RefusedError(f"there is no machine '{sanitize_line(name, 80)}'; `sot-tui machine list` shows them")
-        stored, hub = file.load(_parse_machines_file, _StoredMachines()), _find_linked_hub(home, environ)
+        stored, hub = (
+            file.read_or_default_only_if_missing(_parse_machines_file, _StoredMachines()),
+            _find_linked_hub(home, environ),
+        )
         hidden = (hub.name,) if hub and find_machine((machine,), hub.name) else stored.hidden_hubs
         _write_machines_file(file, _StoredMachines(tuple(other for other in stored.added if other != machine), hidden))
     return machine
@@ -168,4 +175,4 @@ def _parse_machines_file(fields: dict[str, Any]) -> _StoredMachines:
 
 def _write_machines_file(file: JsonFile, stored: _StoredMachines) -> None:
     entries = [{"name": one.name, "target": one.target, "program": one.program} for one in stored.added]
-    file.save({"machines": entries, "hidden_hubs": list(stored.hidden_hubs)})
+    file.write_or_raise_user_error({"machines": entries, "hidden_hubs": list(stored.hidden_hubs)})

@@ -54,7 +54,7 @@ def write_worktree_origin(git_folder: str, origin: WorktreeOrigin) -> None:
     os.replace(f"{path}.new", path)
 
 
-class BaseFinder:
+class BaseBranchFinder:
     """Finds base branches in one repository. Its methods raise UnreadableError if git fails.
 
     It reads each branch only once, so make a new one for each search.
@@ -90,12 +90,12 @@ class BaseFinder:
             candidates = [self._find_parent_branch_in_reflog(branch)] if branch and head else []
         deleted = ""
         for name in filter(None, candidates):
-            base = self._read_renamed_branch(name)
+            base = self._read_branch_refs_following_rename(name)
             if base.name == branch and not origin:
                 break  # it was started from itself, under an earlier name
             if base.name == branch or base.name in above:
                 return BaseBranch()
-            if base.preferred_ref:
+            if base.local_or_remote_ref:
                 return self._choose_base_skipping_merged_parent(base, head, above | {branch})._replace(deleted=deleted)
             deleted = deleted or name
         name = self._find_closest_branch(branch, "" if deleted else head)
@@ -106,7 +106,7 @@ class BaseFinder:
             self._branches[name] = refs.read_branch_refs(self._reader, name)
         return self._branches[name]
 
-    def _read_renamed_branch(self, name: str) -> refs.BranchRefs:
+    def _read_branch_refs_following_rename(self, name: str) -> refs.BranchRefs:
         """Look up the branch `name`. If it no longer exists because it was renamed, look up its new name."""
         branch = self._read_branch_refs_cached(name)
         new_name = "" if branch.commit else refs.find_name_after_branch_rename(self._reader, name)
@@ -119,21 +119,27 @@ class BaseFinder:
 
         In that case, return the branch that `parent` was merged into (its own base).
         """
-        unchanged = BaseBranch(parent.name, parent.preferred_ref)
+        unchanged = BaseBranch(parent.name, parent.local_or_remote_ref)
         self.consulted_refs |= {refs.HEADS + parent.name, *parent.remotes}
         if not head or not self._is_short_lived_branch(parent):
             return unchanged
-        tip, origin = parent.commit or parent.remotes[parent.preferred_ref], self._read_branch_worktree_origin(parent)
+        tip, origin = (
+            parent.commit or parent.remotes[parent.local_or_remote_ref],
+            self._read_branch_worktree_origin(parent),
+        )
         base = self._find_base_recursively(parent.name if parent.commit else "", tip, origin, above)
         if base.name in {"", parent.name}:
             return unchanged
-        reflog = refs.read_reflog(self._reader, parent.preferred_ref) if parent.commit and not origin else []
+        reflog = refs.read_reflog(self._reader, parent.local_or_remote_ref) if parent.commit and not origin else []
         start = origin.start if origin else reflog[-1].commit if reflog else ""
         # The part that this branch is built on is enough, so that later work on the parent does not take it back.
         for commit in dict.fromkeys(filter(None, (self._reader.read_output_text("merge-base", tip, head), tip))):
             has_work = not start or not refs.is_ancestor(self._reader, commit, start)
             own_branch = parent.name if parent.commit else ""
-            if has_work and landed.compare_with_target(self._reader, base.name, commit, own_branch).is_merged:
+            if (
+                has_work
+                and landed.compare_commit_with_target_branch(self._reader, base.name, commit, own_branch).is_merged
+            ):
                 return base
         return unchanged
 
@@ -145,7 +151,7 @@ class BaseFinder:
         return branch.name.startswith(worktrees.BRANCH_PREFIX) or has_linked_worktree or is_partly_deleted
 
     def _read_branch_worktree_origin(self, branch: refs.BranchRefs) -> WorktreeOrigin | None:
-        git_folder = branch.folder and worktrees.read_git_folder_link(branch.folder)
+        git_folder = branch.folder and worktrees.read_gitdir_from_dot_git_file(branch.folder)
         return read_worktree_origin(git_folder) if git_folder else None
 
     def _find_parent_branch_in_reflog(self, branch: str) -> str:
@@ -161,7 +167,7 @@ class BaseFinder:
             for name in sorted(
                 set(candidates) - {"", branch}, key=lambda name: (name != default, candidates.index(name))
             ):
-                found = self._read_renamed_branch(name)
+                found = self._read_branch_refs_following_rename(name)
                 tips = filter(None, (found.commit, *found.remotes.values()))
                 if any(refs.is_ancestor(self._reader, reflog[-1].commit, tip) for tip in tips):
                     return name
@@ -169,7 +175,7 @@ class BaseFinder:
         ref = self._reader.read_output_text("rev-parse", "-q", "--verify", "--symbolic-full-name", source) or source
         if ref.startswith(refs.REMOTES):
             name = ref.split("/", 3)[-1]
-            return name if self._read_branch_refs_cached(name).preferred_ref else ""
+            return name if self._read_branch_refs_cached(name).local_or_remote_ref else ""
         return "" if ref.startswith("refs/tags/") else ref.removeprefix(refs.HEADS)
 
     def _list_main_checkout_branches(self, at: int) -> list[str]:
@@ -206,7 +212,7 @@ class BaseFinder:
             excluded = (other.commit, *other.remotes.values())
             return int(self._reader.read_output_text("rev-list", "--count", head, "--not", *excluded, "--"))
 
-        self.consulted_refs |= {ref for found in branches for ref in (found.preferred_ref, *found.remotes)}
+        self.consulted_refs |= {ref for found in branches for ref in (found.local_or_remote_ref, *found.remotes)}
         if head and len(branches) > 1:
             branches.sort(key=count_commits_not_on_branch)
         return branches[0].name if branches else ""

@@ -1,8 +1,8 @@
 """Decides which of a branch's commits are currently merged into its target branch (decision 0072).
 
-Merging, clean-up, the history and pull requests all use `compare_with_target`. It looks at the target's current history
-and content, never at a record that a merge once happened. So it notices a reset, a revert, and a squash or rebase made
-elsewhere. Work counts as not merged unless there is evidence that it was. Nothing is written or fetched.
+Merging, clean-up, the history and pull requests all use `compare_commit_with_target_branch`. It looks at the target's
+current history and content, never at a record that a merge once happened. So it notices a reset, a revert, and a squash
+or rebase made elsewhere. Work counts as not merged unless there is evidence that it was. Nothing is written or fetched.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _MAX_RELATED_BRANCHES = 4
 _COMMIT_ACTIONS = ("commit:", "commit (amend)", "commit (cherry-pick)", "cherry-pick", "revert", "am:")
 
 
-class TargetComparison(NamedTuple):
+class BranchComparison(NamedTuple):
     """The result of comparing a branch with the branch that it is to be merged into (its target)."""
 
     unmerged: tuple[str, ...]
@@ -61,9 +61,9 @@ class _SquashedOrRebasedTip(NamedTuple):
     """The target's commits that hold the work, with the one that completed it first."""
 
 
-def compare_with_target(
+def compare_commit_with_target_branch(
     reader: GitReader, target: str, tip: str, branch: str = "", known_squashes: Mapping[str, str] | None = None
-) -> TargetComparison:
+) -> BranchComparison:
     """Compare the commit id `tip` with the branch `target` and its remote-tracking branches.
 
     The reflog of `branch` shows which merged commits were made on it, so that reverts of them are noticed.
@@ -75,18 +75,18 @@ def compare_with_target(
     if not heads:
         raise UnreadableError(f"there is no branch {target}")
     if heads == [tip]:
-        return TargetComparison((), tip, 0)
+        return BranchComparison((), tip, 0)
     local = heads[0]
     if len(heads) > 1:
         heads = reader.read_output_text("merge-base", "--independent", *heads).split()
-    unmerged = _list_commits(reader, tip, heads)
+    unmerged = _list_commit_ids_in_range(reader, tip, heads)
     fork = reader.read_output_text("merge-base", tip, *heads)
     behind = 0 if fork == local else int(reader.read_output_text("rev-list", "--count", local, "--not", tip, "--"))
     from_remote = ""
     if remote_heads := [head for head in heads if head != local]:
         shared = reader.read_output_text("merge-base", tip, *remote_heads)
         from_remote = shared if shared and not refs.is_ancestor(reader, shared, local) else ""
-    comparison = TargetComparison(unmerged, fork, behind, from_remote=from_remote)
+    comparison = BranchComparison(unmerged, fork, behind, from_remote=from_remote)
     if not fork:
         return comparison
     squashed: list[str] = []
@@ -103,7 +103,7 @@ def compare_with_target(
         squashed = [commit for found in held for commit in found]
     if squashed:
         comparison = comparison._replace(
-            unmerged=_list_commits(reader, tip, [*heads, *squashed]),
+            unmerged=_list_commit_ids_in_range(reader, tip, [*heads, *squashed]),
             fork=reader.read_output_text("merge-base", tip, *heads, *squashed),
         )
     return comparison._replace(squashed=tuple(dict.fromkeys(squashed)), reverted=tuple(dict.fromkeys(reverted)))
@@ -120,7 +120,7 @@ def has_commit_made_on_branch(reader: GitReader, branch: str) -> bool | None:
     return False if reflog and reflog[-1].action.startswith("branch: Created") else None
 
 
-def _list_commits(reader: GitReader, tip: str, excluded: Sequence[str]) -> tuple[str, ...]:
+def _list_commit_ids_in_range(reader: GitReader, tip: str, excluded: Sequence[str]) -> tuple[str, ...]:
     return tuple(
         reader.read_output_text("rev-list", "--topo-order", "--reverse", tip, "--not", *excluded, "--").split()
     )
@@ -189,7 +189,9 @@ def _find_squashed_commits(
     commit, ours, theirs = merge.split()[:3] or ("", "", "")
     if commit not in unmerged or ours not in unmerged or theirs in unmerged:
         return []
-    found = _find_squashed_ancestors(reader, head, ours, _list_commits(reader, ours, [head]), known_squashes)
+    found = _find_squashed_ancestors(
+        reader, head, ours, _list_commit_ids_in_range(reader, ours, [head]), known_squashes
+    )
     adds_nothing = ours in found and not patches.read_changed_paths(reader, [(theirs, commit)])[0]
     return [commit] if adds_nothing else [item for item in found if item in unmerged]
 
@@ -222,7 +224,7 @@ def _find_newest_commit_copied_to_target(
 
     The work of all earlier commits must be in the target too, and must not have been reverted.
     """
-    fork, commits = reader.read_output_text("merge-base", tip, head), _list_commits(reader, tip, [head])
+    fork, commits = reader.read_output_text("merge-base", tip, head), _list_commit_ids_in_range(reader, tip, [head])
     if not fork or not commits:
         return ""
     recent = commits[-MAX_COMPARED_COMMITS:]

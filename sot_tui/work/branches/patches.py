@@ -22,7 +22,7 @@ _MAX_PATHSPECS = 1000
 _EDITED_LINES = re.compile(rb"(?m)(?:^ (.*)\n|^)((?:-.*\n(?:\\.*\n)?)*)((?:\+.*\n(?:\\.*\n)?)*)(?<=\n)(?= (.*)|)")
 
 
-class PatchEdit(NamedTuple):
+class PatchChange(NamedTuple):
     """One change in a patch: adjacent lines that were replaced, or a new file mode, name or binary content."""
 
     removed: bytes
@@ -59,7 +59,7 @@ class Patch:
             <= Counter((_sort_lines(edit.removed), _sort_lines(edit.added)) for edit in later.list_edits(names))
         ]
 
-    def list_edits(self, names: frozenset[bytes]) -> list[PatchEdit]:
+    def list_edits(self, names: frozenset[bytes]) -> list[PatchChange]:
         return [edit for section in self.files.get(names, ()) for edit in _parse_edits(section)]
 
 
@@ -84,17 +84,17 @@ def _parse_file_names(section: bytes) -> frozenset[bytes]:
     return frozenset((both_names[len(both_names) // 2 + 1 :].strip(b'"')[2:],))
 
 
-def _parse_edits(section: bytes) -> list[PatchEdit]:
+def _parse_edits(section: bytes) -> list[PatchChange]:
     header, _, hunks = section.partition(b"\n@@")
     field = partial(_find_header_field, header)
     edits = [
-        PatchEdit(field(rb"rename from (.*)"), field(rb"rename to (.*)")),
-        PatchEdit(field(rb"(?:old|deleted file) mode (.*)"), field(rb"(?:new|new file) mode (.*)")),
+        PatchChange(field(rb"rename from (.*)"), field(rb"rename to (.*)")),
+        PatchChange(field(rb"(?:old|deleted file) mode (.*)"), field(rb"(?:new|new file) mode (.*)")),
     ]
     if not hunks:
-        edits.append(PatchEdit(field(rb"index (\w+)"), field(rb"index \w+\.\.(\w+)")))
+        edits.append(PatchChange(field(rb"index (\w+)"), field(rb"index \w+\.\.(\w+)")))
     edits += [
-        PatchEdit(
+        PatchChange(
             (b"\n" + removed).replace(b"\n-", b"\n ")[1:], (b"\n" + added).replace(b"\n+", b"\n ")[1:], (above, below)
         )
         for above, removed, added, below in _EDITED_LINES.findall(hunks)

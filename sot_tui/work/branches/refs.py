@@ -29,7 +29,7 @@ class BranchRefs(NamedTuple):
     """The worktree that has the branch checked out."""
 
     @property
-    def preferred_ref(self) -> str:
+    def local_or_remote_ref(self) -> str:
         """The local ref, or a remote one if only that exists. Empty if there is neither."""
         if self.commit == self.name:
             return self.commit

@@ -19,7 +19,7 @@ _NO_PROMPTS = {
 }  # fmt: skip
 
 
-class StartPoint(NamedTuple):
+class BranchStartPoint(NamedTuple):
     """Where a new branch starts, and the local branch that it will be merged into."""
 
     commit: str
@@ -32,7 +32,7 @@ class StartPoint(NamedTuple):
     warnings: tuple[str, ...] = ()
 
 
-def choose_start_point(folder: str, requested: str) -> StartPoint:
+def choose_start_point(folder: str, requested: str) -> BranchStartPoint:
     """Return the point from which a new worktree's branch starts. Raises SotError.
 
     `requested` is a local branch, a remote one such as `origin/main`, or a full commit id. If a local branch is only
@@ -42,7 +42,7 @@ def choose_start_point(folder: str, requested: str) -> StartPoint:
     if git.to_full_ref_name(requested) == requested:
         if not git.run(folder, "rev-parse", "-q", "--verify", f"{requested}^{{commit}}").ok:
             raise not_found
-        return StartPoint(requested, requested, "")
+        return BranchStartPoint(requested, requested, "")
     if not git.run(folder, "check-ref-format", refs.HEADS + requested).ok:
         raise not_found
     branch, remotes = refs.read_branch_refs(GitReader(folder), requested), git.read_output(folder, "remote").split()
@@ -62,7 +62,7 @@ def choose_start_point(folder: str, requested: str) -> StartPoint:
         is_offline = failure and "couldn't find remote ref" not in failure
         raise RefusedError(f"{not_found.message}: {failure}") if is_offline else not_found
     warnings: tuple[str, ...] = (f"{failure}; using what was fetched before",) if failure else ()
-    from_remote = StartPoint(fetched, remote_name, branch.name, "" if branch.commit else remote_ref, warnings)
+    from_remote = BranchStartPoint(fetched, remote_name, branch.name, "" if branch.commit else remote_ref, warnings)
     if named_remote or not branch.commit:
         return from_remote
     counts = fetched and git.read_output(
@@ -75,7 +75,7 @@ def choose_start_point(folder: str, requested: str) -> StartPoint:
         warnings += (
             f"{branch.name} is {ahead} ahead of {remote_name} and {behind} behind; starting from {branch.name}",
         )
-    return StartPoint(branch.commit, branch.name, branch.name, warnings=warnings)
+    return BranchStartPoint(branch.commit, branch.name, branch.name, warnings=warnings)
 
 
 def _find_remote(remotes: list[str], ref: str) -> str:

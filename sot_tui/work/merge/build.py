@@ -7,20 +7,20 @@ from contextlib import contextmanager
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.merge import hooks, inspection, locking, messages, prompts, wording
-from sot_tui.work.merge.context import MergeFailure, MergeStage, MergeStoppedError, run_cancellable_command
+from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError, run_cancellable_command
 from sot_tui.work.merge.plan import MERGE, REBASE, SQUASH
 from sot_tui.work.merge.scratch import ScratchWorktree
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from sot_tui.work.merge.context import CommandExit, MergeContext
+    from sot_tui.work.merge.context import CommandExitAndOutput, MergeContext
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
 _COMMAND_NOT_FOUND = 127
 
 
-class BuiltCommit(NamedTuple):
+class BuiltMergeCommit(NamedTuple):
     """The commit that a merge has built and checked. The target branch can be moved to it."""
 
     commit: str
@@ -29,19 +29,21 @@ class BuiltCommit(NamedTuple):
     used_rerere: bool = False
 
 
-def build_and_check_merge_commit(context: MergeContext, plan: MergePlan, options: MergeOptions) -> BuiltCommit:
+def build_and_check_merge_commit(context: MergeContext, plan: MergePlan, options: MergeOptions) -> BuiltMergeCommit:
     """Build and check the merge commit, and copy it into the user's repository without moving any branch.
 
     Raises MergeStoppedError if the merge must not go ahead. The caller holds the repository's merge lock.
     """
     if _is_plain_fast_forward(plan, options) and not (options.check and plan.settings.check):
-        return BuiltCommit(plan.source.head, plan.changes)
+        return BuiltMergeCommit(plan.source.head, plan.changes)
     return _MergeCommitBuilder(context, plan, options).build_and_check()
 
 
 def _is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether the result is certain to be the branch's own tip, so that nothing needs to be built."""
-    has_rules = plan.merge_options or {"merge.verifysignatures", "pull.twohead"}.intersection(plan.config)
+    has_rules = plan.configured_git_merge_options or {"merge.verifysignatures", "pull.twohead"}.intersection(
+        plan.config
+    )
     return options.method == MERGE and not (plan.will_create_merge_or_squash_commit(options) or has_rules)
 
 
@@ -54,24 +56,26 @@ def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: 
                 target=plan.source.branch, commits=commits, source=plan.source._replace(head=commit)
             )
             scratch = ScratchWorktree(context, on_branch)
-            scratch.prepare()
+            scratch.check_out_target_branch()
             _run_setup_command(context, on_branch, scratch)
             _run_check_command(context, on_branch, scratch)
 
 
 def build_commit_refused_error(
-    plan: MergePlan, folder: str, outcome: CommandExit, hook: str | None
+    plan: MergePlan, folder: str, outcome: CommandExitAndOutput, hook: str | None
 ) -> MergeStoppedError:
     """Return the error for a commit that git would not make in `folder`. `hook` names the hook that refused it."""
     if hook:
         prompt = prompts.build_failed_hook_prompt(plan, hook, outcome.output)
-        return MergeStoppedError(MergeFailure.REJECTED, f"The {hook} hook refused the commit", prompt, outcome.output)
+        return MergeStoppedError(
+            MergeFailureReason.REJECTED, f"The {hook} hook refused the commit", prompt, outcome.output
+        )
     if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
         message = "Git does not know who you are. Set user.name and user.email with git config"
     else:
         errors = [line for line in outcome.output if line.startswith(("fatal:", "error:"))] or outcome.output[-1:]
         message = f"Git refused: {errors[0].split(': ', 1)[-1] if errors else f'exit {outcome.code}'}"
-    return MergeStoppedError(MergeFailure.REJECTED, message, output=outcome.output)
+    return MergeStoppedError(MergeFailureReason.REJECTED, message, output=outcome.output)
 
 
 class _MergeCommitBuilder:
@@ -82,10 +86,10 @@ class _MergeCommitBuilder:
         self._no_verify = () if options.hooks else ("--no-verify",)
         self._used_rerere = False
 
-    def build_and_check(self) -> BuiltCommit:
+    def build_and_check(self) -> BuiltMergeCommit:
         context, plan, scratch = self._context, self._plan, self._scratch
         context.begin_stage(MergeStage.BUILDING)
-        scratch.prepare()
+        scratch.check_out_target_branch()
         set_up_tree = self._run_setup_command_for_hooks() if self._runs_hooks else ""
         if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
             scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
@@ -93,17 +97,17 @@ class _MergeCommitBuilder:
         {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._create_merge_commit)()
         commit, tree = scratch.read_git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
         if commit == plan.commits.start:
-            return BuiltCommit(plan.onto, ())
+            return BuiltMergeCommit(plan.onto, ())
         if commit != plan.source.head:
             scratch.copy_objects_to_repository(commit)
-        changes = plan.changes if tree == plan.result.tree else self._validate_commit_differing_from_plan(commit)
+        changes = plan.changes if tree == plan.result.tree else self._validate_unpredicted_merge_commit(commit)
         if self._options.check and plan.settings.check:
             if self._runs_hooks:  # they may have edited files without committing them
                 scratch.restore_files(keep_untracked=set_up_tree == tree)
             if set_up_tree != tree:
                 _run_setup_command(context, plan, scratch)
             _run_check_command(context, plan, scratch)
-        return BuiltCommit(commit, changes, self._used_rerere)
+        return BuiltMergeCommit(commit, changes, self._used_rerere)
 
     def _run_setup_command_for_hooks(self) -> str:
         """Run the project's set-up command in the scratch worktree, so that git hooks find the tools they need.
@@ -128,7 +132,7 @@ class _MergeCommitBuilder:
             self._run_git_merge(*args)
             # A recorded resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
             if self._scratch.read_git_output("rev-parse", "HEAD") == self._plan.commits.start:
-                self._commit("--no-edit", *["--cleanup=strip"] * self._used_rerere)
+                self._run_git_commit("--no-edit", *["--cleanup=strip"] * self._used_rerere)
 
     def _squash(self) -> None:
         plan, scratch = self._plan, self._scratch
@@ -136,7 +140,7 @@ class _MergeCommitBuilder:
             self._run_git_merge("--squash", "--ff")  # `merge.ff` is about merge commits, yet git would refuse over it
         if scratch.read_git_output("diff-index", "--cached", "--name-only", "--ignore-submodules=none", "HEAD", "--"):
             message = messages.add_squash_trailer(plan, self._options.message or messages.default_squash_message(plan))
-            self._commit("--file", scratch.write_message_file(message))
+            self._run_git_commit("--file", scratch.write_message_file(message))
 
     def _rebase(self) -> None:
         plan = self._plan
@@ -158,11 +162,11 @@ class _MergeCommitBuilder:
         if (outcome := self._run_git("merge", *common, *args, self._plan.source.branch)).code:
             self._stage_rerere_resolutions(outcome)
 
-    def _commit(self, *args: str) -> None:
+    def _run_git_commit(self, *args: str) -> None:
         if (outcome := self._run_git("commit", "--quiet", *self._no_verify, *args)).code:
             raise self._build_commit_refused_error(outcome)
 
-    def _run_git(self, *args: str) -> CommandExit:
+    def _run_git(self, *args: str) -> CommandExitAndOutput:
         return self._scratch.run_git_with_hooks(*args, show_output=self._runs_hooks)
 
     @contextmanager
@@ -181,7 +185,7 @@ class _MergeCommitBuilder:
         if plan.commits.earlier_tips:
             scratch.read_git_output("replace", "--delete", plan.commits.start)
 
-    def _stage_rerere_resolutions(self, outcome: CommandExit) -> None:
+    def _stage_rerere_resolutions(self, outcome: CommandExitAndOutput) -> None:
         """Stage the conflicts that rerere resolved, after a git command has failed.
 
         Raises MergeStoppedError if conflicts remain, or if git failed for another reason.
@@ -189,7 +193,7 @@ class _MergeCommitBuilder:
         plan, scratch = self._plan, self._scratch
         stages = filter(None, scratch.read_git_output("ls-files", "--unmerged", "-z").split("\0"))
         unmerged = tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
-        if hooks.read_failed_hook(scratch.hooks_folder):
+        if hooks.read_failed_hook_name(scratch.hooks_folder):
             raise self._build_commit_refused_error(outcome)
         had_conflicts = unmerged or scratch.read_git_output("ls-files", "--resolve-undo")  # rerere may have staged them
         if plan.uses_rerere and had_conflicts and not scratch.read_git_output("rerere", "remaining"):
@@ -197,20 +201,20 @@ class _MergeCommitBuilder:
             self._used_rerere = True
         elif unmerged or any(line.startswith("CONFLICT") for line in outcome.output):
             raise MergeStoppedError(
-                MergeFailure.CONFLICT,
+                MergeFailureReason.CONFLICT,
                 wording.describe_conflict(plan, unmerged),
                 prompts.build_resolve_conflicts_prompt(plan, unmerged, self._options.method),
             )
         else:
             raise self._build_commit_refused_error(outcome)
 
-    def _build_commit_refused_error(self, outcome: CommandExit) -> MergeStoppedError:
+    def _build_commit_refused_error(self, outcome: CommandExitAndOutput) -> MergeStoppedError:
         scratch = self._scratch
         return build_commit_refused_error(
-            self._plan, scratch.path, outcome, hooks.read_failed_hook(scratch.hooks_folder)
+            self._plan, scratch.path, outcome, hooks.read_failed_hook_name(scratch.hooks_folder)
         )
 
-    def _validate_commit_differing_from_plan(self, commit: str) -> list[inspection.ChangedPath]:
+    def _validate_unpredicted_merge_commit(self, commit: str) -> list[inspection.ChangedPath]:
         """Check a merge commit whose files differ from what the plan predicted, and return the paths that it changes.
 
         A hook, a merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit has conflict
@@ -221,8 +225,8 @@ class _MergeCommitBuilder:
         defects = inspection.find_merge_result_defects(top, plan.checkout, plan.commits.start, commit)
         if any(defects):
             raise MergeStoppedError(
-                MergeFailure.UNFIT,
-                wording.describe_defects(plan, defects),
+                MergeFailureReason.UNFIT,
+                wording.describe_merge_result_defects(plan, defects),
                 prompts.build_fix_defects_prompt(plan, defects),
             )
         if (
@@ -231,7 +235,7 @@ class _MergeCommitBuilder:
             and git.read_output(top, "rev-list", "--merges", "-n1", f"{plan.commits.start}..{plan.source.head}", "--")
         ):
             message = f"A rebase would drop changes made in the merge commits of {plan.source.branch}. Merge or squash"
-            raise MergeStoppedError(MergeFailure.BLOCKED, message)
+            raise MergeStoppedError(MergeFailureReason.BLOCKED, message)
         return changes
 
 
@@ -248,7 +252,7 @@ def _run_setup_command(context: MergeContext, plan: MergePlan, scratch: ScratchW
         code, output = run_cancellable_command(context, argv, scratch.path, scratch.environ)
     if code:
         prompt = prompts.build_failed_command_prompt(plan, f"The set-up `{plan.settings.setup}`", output)
-        raise MergeStoppedError(MergeFailure.SETUP, f"The set-up failed (exit {code})", prompt, output)
+        raise MergeStoppedError(MergeFailureReason.SETUP, f"The set-up failed (exit {code})", prompt, output)
 
 
 def _run_check_command(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
@@ -261,4 +265,4 @@ def _run_check_command(context: MergeContext, plan: MergePlan, scratch: ScratchW
         message = f"The check failed (exit {code})"
         if code == _COMMAND_NOT_FOUND and not plan.settings.setup:
             message += ". It runs in a clean checkout, so install its tools with git config sot-tui.setup"
-        raise MergeStoppedError(MergeFailure.CHECK, message, prompt, output)
+        raise MergeStoppedError(MergeFailureReason.CHECK, message, prompt, output)

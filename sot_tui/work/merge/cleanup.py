@@ -14,7 +14,7 @@ from sot_tui.work.merge.target import list_agents_and_shells_in_checkout
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
     from sot_tui.work.git import Repository
     from sot_tui.work.merge.context import MergeContext
@@ -25,7 +25,13 @@ _EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
 
 
 def predict_reason_to_keep_worktree(
-    home: CommHome, repo: Repository, tree: Worktree, target: str, present: Sequence[FolderOccupant], *, committed: bool
+    home: CommHome,
+    repo: Repository,
+    tree: Worktree,
+    target: str,
+    present: Sequence[AgentOrShellInFolder],
+    *,
+    committed: bool,
 ) -> str:
     """Return why a worktree would be kept after its merge, or "" if it would be removed.
 
@@ -43,7 +49,7 @@ def find_reason_to_keep_worktree(
     repo: Repository,
     tree: Worktree,
     target: str,
-    ending: Sequence[FolderOccupant] | None = None,
+    ending: Sequence[AgentOrShellInFolder] | None = None,
     *,
     committed: bool = False,
 ) -> str:
@@ -68,17 +74,17 @@ def find_reason_to_keep_worktree(
     reasons = [worktrees.find_removal_blocker(state, cwd, named=True, ignored=True)]
     if state.blocking_ignored and state.origin:
         reasons.append(
-            f"it has ignored files that exist only there: {worktrees.join_truncated(state.blocking_ignored)}"
+            f"it has ignored files that exist only there: {worktrees.join_names_with_limit(state.blocking_ignored)}"
         )
     if any(reasons):
         return "; ".join(filter(None, reasons))
     return remove_worktree.find_stacked_worktree_blocker(repo, tree, target) or (
-        remove_worktree.find_blocker_not_shown_by_git_status(tree.path, [item.row for item in ending or ()])
+        remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, [item.row for item in ending or ()])
     )
 
 
 def remove_merged_worktree(
-    context: MergeContext, source: Worktree, target: str, confirmed: Sequence[FolderOccupant]
+    context: MergeContext, source: Worktree, target: str, confirmed: Sequence[AgentOrShellInFolder]
 ) -> str:
     """Remove a merged worktree and its branch, after stopping the agents and shells in it.
 

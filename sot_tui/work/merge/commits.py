@@ -35,16 +35,16 @@ def select_commits_to_merge(
     have after other planned merges.
     """
     reader = GitReader(folder)
-    comparison = landed.compare_with_target(reader, target, tip, branch)
+    comparison = landed.compare_commit_with_target_branch(reader, target, tip, branch)
     if not is_current and (not comparison.from_remote or refs.is_ancestor(reader, comparison.from_remote, onto)):
-        comparison = landed.compare_with_target(reader, onto, tip, branch)
+        comparison = landed.compare_commit_with_target_branch(reader, onto, tip, branch)
     start, needs_pull = onto, False
     if comparison.from_remote:
         needs_pull = not refs.is_ancestor(reader, onto, comparison.from_remote)
         start = onto if needs_pull else comparison.from_remote
     earlier = comparison.squashed
     if earlier and comparison.unmerged:
-        earlier = landed.compare_with_target(reader, start, tip).squashed
+        earlier = landed.compare_commit_with_target_branch(reader, start, tip).squashed
         needs_pull = needs_pull or earlier != comparison.squashed
     subjects = git.read_output(
         folder, "rev-list", "--no-walk=unsorted", "--format=>%s", "--stdin",

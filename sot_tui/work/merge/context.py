@@ -11,7 +11,7 @@ from sot_tui.work import project
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
 
 _TAIL_BYTES, _TAIL_LINES = 8000, 40
@@ -29,7 +29,7 @@ class MergeStage(Enum):
     CLEANUP = "cleaning up"
 
 
-class MergeFailure(Enum):
+class MergeFailureReason(Enum):
     """Why a merge did not happen."""
 
     CONFLICT = "conflict"
@@ -55,7 +55,7 @@ class MergeResult(NamedTuple):
     message: str
     fix_prompt: str = ""
     """A prompt that asks the agent to fix the failure. Empty if the agent cannot help."""
-    failure: MergeFailure | None = None
+    failure: MergeFailureReason | None = None
     output: tuple[str, ...] = ()
     """The last lines that the failed command or hook printed. They are untrusted."""
     commit: str = ""
@@ -66,7 +66,9 @@ class MergeResult(NamedTuple):
 class MergeStoppedError(RefusedError):
     """Raised to abort a merge before its target branch has moved."""
 
-    def __init__(self, failure: MergeFailure, message: str, fix_prompt: str = "", output: Sequence[str] = ()) -> None:
+    def __init__(
+        self, failure: MergeFailureReason, message: str, fix_prompt: str = "", output: Sequence[str] = ()
+    ) -> None:
         super().__init__(message)
         self.result = MergeResult(
             ok=False, message=message, fix_prompt=fix_prompt, failure=failure, output=tuple(output)
@@ -80,7 +82,7 @@ class MergeContext(NamedTuple):
     """
 
     home: CommHome
-    list_occupants: Callable[[], Sequence[FolderOccupant]]
+    list_occupants: Callable[[], Sequence[AgentOrShellInFolder]]
     end_row: Callable[[str], None]
     """Stops an agent's terminal and removes it, given its id."""
     on_output: Callable[[bytes], None]
@@ -95,7 +97,7 @@ class MergeContext(NamedTuple):
 
     def raise_if_cancelled(self) -> None:
         if self.is_cancelled():
-            raise MergeStoppedError(MergeFailure.CANCELLED, "Cancelled. Nothing was merged")
+            raise MergeStoppedError(MergeFailureReason.CANCELLED, "Cancelled. Nothing was merged")
 
     def begin_stage(self, stage: MergeStage) -> None:
         """Report that the merge has reached `stage`. Raises MergeStoppedError instead if it has been cancelled."""
@@ -109,15 +111,15 @@ class OutputTail:
     def __init__(self) -> None:
         self._data = b""
 
-    def add(self, data: bytes) -> None:
+    def append_output(self, data: bytes) -> None:
         self._data = (self._data + data)[-_TAIL_BYTES:]
 
-    def lines(self) -> list[str]:
+    def get_last_lines(self) -> list[str]:
         """Return the last lines of output, without colour codes. They are untrusted."""
         return project.split_output_into_lines(self._data)[-_TAIL_LINES:]
 
 
-class CommandExit(NamedTuple):
+class CommandExitAndOutput(NamedTuple):
     """A finished command's exit code and last lines of output."""
 
     code: int
@@ -126,13 +128,15 @@ class CommandExit(NamedTuple):
 
 def run_cancellable_command(
     context: MergeContext, argv: Sequence[str], folder: str, environ: dict[str, str], *, show_output: bool = True
-) -> CommandExit:
+) -> CommandExitAndOutput:
     """Run a program until it ends or the merge is cancelled. Processes that it leaves running are stopped."""
     tail = OutputTail()
 
     def on_output(data: bytes) -> None:
         context.raise_if_cancelled()
-        tail.add(data)
+        tail.append_output(data)
         context.on_output(data if show_output else b"")
 
-    return CommandExit(project.run_program(argv, folder, environ, on_output, stop_children=True), tail.lines())
+    return CommandExitAndOutput(
+        project.run_program(argv, folder, environ, on_output, stop_children=True), tail.get_last_lines()
+    )

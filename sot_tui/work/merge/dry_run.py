@@ -16,14 +16,14 @@ _PLACEHOLDER_IDENTITY = {
 }
 
 
-class TrialMerge(NamedTuple):
+class TrialMergeResult(NamedTuple):
     """The result of a trial merge: the merged tree, or an empty `tree` and the conflicting files."""
 
     tree: str
     conflicts: tuple[str, ...] = ()
 
 
-def compute_trial_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMerge:
+def compute_trial_merge(folder: str, onto: str, tip: str, earlier: list[str]) -> TrialMergeResult:
     """Compute the merge of `tip` into `onto`. Raises RefusedError if git fails.
 
     `earlier` lists former tips of the branch that were already squashed into the target. They are treated as merged, so
@@ -38,10 +38,10 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: list[str]) ->
     if not result.out:  # these options came with git 2.38
         return _merge_in_temporary_index(folder, onto, tip)
     tree, *conflicts = filter(None, os.fsdecode(result.out).split("\0"))
-    return TrialMerge(tree) if result.ok else TrialMerge("", tuple(conflicts))
+    return TrialMergeResult(tree) if result.ok else TrialMergeResult("", tuple(conflicts))
 
 
-def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> TrialMerge:
+def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> TrialMergeResult:
     """Merge with `git merge-recursive` in an empty temp folder. It follows renames and writes only merged files."""
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
@@ -52,8 +52,8 @@ def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> TrialMerge:
         git.read_output(empty, *_PLAIN_INDEX, "read-tree", onto, extra_env=env)
         result = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, extra_env=env)
         if result.ok:
-            return TrialMerge(git.read_output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env))
+            return TrialMergeResult(git.read_output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env))
         if b"CONFLICT" not in result.out:
             raise RefusedError(result.error)
         stages = git.read_nul_separated_output(empty, "ls-files", "--unmerged", "-z", extra_env=env)
-        return TrialMerge("", tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages)))
+        return TrialMergeResult("", tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages)))

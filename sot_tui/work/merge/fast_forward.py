@@ -53,7 +53,7 @@ def find_interrupted_fast_forward(top: str, git_folder: str) -> tuple[str, str] 
     return None
 
 
-def advance_branch(
+def fast_forward_checked_out_branch(
     top: str, branch: str, old: str, new: str, source: str, changes: Sequence[inspection.ChangedPath]
 ) -> None:
     """Fast-forward a checkout's branch from `old` to `new`. Raises RefusedError or OSError on failure.
@@ -98,7 +98,7 @@ def _move_branch(
         env = {"GIT_REFLOG_ACTION": action}
         # Git inherits the journal as its stdin, so the lock stays held even if we are killed.
         result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal, extra_env=env)
-        succeeded = result.ok or _has_branch_moved(top, old, new)
+        succeeded = result.ok or _has_branch_reached_new_commit(top, old, new)
         try:
             if not succeeded and git.read_output(top, "rev-parse", "HEAD") == old:
                 _revert_written_files(top, old, new)
@@ -109,7 +109,7 @@ def _move_branch(
             raise RefusedError(result.error)
 
 
-def _has_branch_moved(top: str, old: str, new: str) -> bool:
+def _has_branch_reached_new_commit(top: str, old: str, new: str) -> bool:
     """Return whether git moved the branch although it reported a failure, as it does if a hook fails afterwards."""
     head = git.read_output_or_empty(top, "rev-parse", "HEAD")
     return head != old and git.run(top, "merge-base", "--is-ancestor", new, head).ok
@@ -158,7 +158,7 @@ def _revert_written_files(top: str, old: str, new: str) -> None:
     if not git.run(top, "diff-index", "--cached", "--quiet", old, "--").ok:
         git.read_output(top, "read-tree", "-m", "-i", new, old)
     for change in _list_added_or_modified_files(changes):
-        if _was_written_by_merge(top, change.name, change.id):
+        if _has_content_written_by_merge(top, change.name, change.id):
             os.unlink(f"{top}/{change.name}")
             with suppress(OSError):
                 os.removedirs(os.path.dirname(f"{top}/{change.name}"))
@@ -167,7 +167,7 @@ def _revert_written_files(top: str, old: str, new: str) -> None:
         git.read_output(top, "checkout-index", "-z", "--stdin", stdin_data=git.join_with_nul(missing))
 
 
-def _was_written_by_merge(top: str, name: str, blob: str) -> bool:
+def _has_content_written_by_merge(top: str, name: str, blob: str) -> bool:
     """Return whether a file has the content that the merge writes, or a truncated prefix of it."""
     path = f"{os.path.realpath(top)}/{name}"
     if os.path.realpath(os.path.dirname(path)) != os.path.dirname(path):

@@ -30,7 +30,7 @@ _WRAPPER = """\
 """
 
 
-class Hook(NamedTuple):
+class GitHook(NamedTuple):
     """An executable git hook."""
 
     name: str
@@ -40,7 +40,7 @@ class Hook(NamedTuple):
 
 def find_hooks(
     checkout: str, common: str, config: Mapping[str, str], onto: str, changes: Sequence[ChangedPath]
-) -> tuple[Hook, ...]:
+) -> tuple[GitHook, ...]:
     """Return the git hooks that `checkout` would have after `changes` are applied to the commit `onto`.
 
     A merge can add hooks, because `core.hooksPath` may name a folder that git tracks.
@@ -58,13 +58,13 @@ def find_hooks(
     for name in _ALL_HOOKS:
         path = os.path.normpath(f"{folder}/{name}")
         if modes.get(path) in {"100755", "120000"}:
-            hooks.append(Hook(name, f"./{path}"))
+            hooks.append(GitHook(name, f"./{path}"))
         elif os.access(absolute := os.path.join(checkout, path), os.X_OK):  # such as husky's ignored `.husky/_`
-            hooks.append(Hook(name, absolute))
+            hooks.append(GitHook(name, absolute))
     return tuple(hooks)
 
 
-def write_hook_wrappers(folder: str, hooks: Sequence[Hook], *, announce: bool = False) -> None:
+def write_hook_wrappers(folder: str, hooks: Sequence[GitHook], *, announce: bool = False) -> None:
     """Create a folder for `core.hooksPath`, with one script per git hook that runs it and records if it fails.
 
     By default only the hooks that run before a commit are included. With `announce`, all of `hooks` are.
@@ -78,7 +78,7 @@ def write_hook_wrappers(folder: str, hooks: Sequence[Hook], *, announce: bool = 
             os.chmod(f"{folder}/{hook.name}", 0o700)
 
 
-def read_failed_hook(folder: str) -> str | None:
+def read_failed_hook_name(folder: str) -> str | None:
     """Return the name of the last git hook that failed, as recorded by the wrapper scripts in `folder`, or None."""
     try:
         with open(f"{folder}/{_FAILED_FILE}", encoding="ascii") as file:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 _POLL_SECS = 0.1
 
 
-def merge_data_folder(common: str) -> str:
+def get_merge_state_folder(common: str) -> str:
     """Return the folder in which sot-tui keeps a repository's merge lock, merge records and scratch repository.
 
     `common` is the git folder that the repository's worktrees share.
@@ -32,10 +32,10 @@ def lock_repository(context: MergeContext, common: str, target_folder: str = "")
 
     Also waits for the git process of a killed merge, which may still be updating `target_folder`.
     """
-    os.makedirs(merge_data_folder(common), exist_ok=True)
-    lock = os.open(f"{merge_data_folder(common)}/merge-lock", os.O_RDWR | os.O_CREAT, 0o666)
+    os.makedirs(get_merge_state_folder(common), exist_ok=True)
+    lock = os.open(f"{get_merge_state_folder(common)}/merge-lock", os.O_RDWR | os.O_CREAT, 0o666)
     try:
-        _wait_until(context, lambda: _try_lock(lock))
+        _wait_until_ready_or_cancelled(context, lambda: _try_lock_file(lock))
         if target_folder:
             wait_for_running_fast_forward(context, target_folder)
         yield
@@ -45,10 +45,10 @@ def lock_repository(context: MergeContext, common: str, target_folder: str = "")
 
 def wait_for_running_fast_forward(context: MergeContext, folder: str) -> None:
     """Wait until no merge is updating the branch that is checked out in `folder`."""
-    _wait_until(context, lambda: not fast_forward.is_fast_forward_in_progress(folder))
+    _wait_until_ready_or_cancelled(context, lambda: not fast_forward.is_fast_forward_in_progress(folder))
 
 
-def _try_lock(descriptor: int) -> bool:
+def _try_lock_file(descriptor: int) -> bool:
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -56,7 +56,7 @@ def _try_lock(descriptor: int) -> bool:
     return True
 
 
-def _wait_until(context: MergeContext, is_ready: Callable[[], bool]) -> None:
+def _wait_until_ready_or_cancelled(context: MergeContext, is_ready: Callable[[], bool]) -> None:
     if not is_ready():
         context.begin_stage(MergeStage.WAITING)
         while not is_ready():

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 def suggest_commit_message(plan: MergePlan) -> str:
     """Return a message for committing the files that the agent left uncommitted, such as `Update a.py, b.py`."""
     names = [sanitize_line(os.path.basename(name.rstrip("/"))) for name in plan.uncommitted_files]
-    return f"{plan.uncommitted_verb} {worktrees.join_truncated(names, 3)}"
+    return f"{plan.uncommitted_verb} {worktrees.join_names_with_limit(names, 3)}"
 
 
 def default_squash_message(plan: MergePlan) -> str:

@@ -10,7 +10,7 @@ from functools import partial
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.status_text import describe_status
+from sot_tui.github.status_text import describe_pull_request_status
 from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.work.merge.commits import CommitsToMerge, select_commits_to_merge
@@ -19,7 +19,7 @@ from sot_tui.work.pulls.tracking import PullRequestTracker
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree
@@ -60,9 +60,9 @@ class MergePlan(NamedTuple):
     """The user's checkout, whose git settings, hooks and ignored files the merge uses."""
     config: Mapping[str, str]
     settings: project.ProjectSettings
-    hooks: tuple[hooks.Hook, ...]
+    hooks: tuple[hooks.GitHook, ...]
     commits: CommitsToMerge
-    result: dry_run.TrialMerge
+    result: dry_run.TrialMergeResult
     changes: tuple[inspection.ChangedPath, ...]
     """What the merge changes in the target. Empty if it conflicts."""
     defects: inspection.MergeResultDefects
@@ -79,7 +79,7 @@ class MergePlan(NamedTuple):
     """The first word of the commit message that is suggested for `uncommitted_files`."""
     working_agent: str = ""
     """The name of an agent that is in the middle of a turn in the worktree, or ""."""
-    rows: tuple[FolderOccupant, ...] = ()
+    rows: tuple[AgentOrShellInFolder, ...] = ()
     """The agents and shells that will be ended when the worktree is removed."""
     keep_reason: str = "its removal was not planned"
     """Why the worktree would be kept after the merge, or ""."""
@@ -103,14 +103,16 @@ class MergePlan(NamedTuple):
         return (self.settings.method if self.commit_subjects or self.uncommitted_files else "") or MERGE
 
     @property
-    def merge_options(self) -> str:
+    def configured_git_merge_options(self) -> str:
         """The git setting `branch.NAME.mergeOptions` of the target branch, or "" if it is not set."""
         return self.config.get(f"branch.{self.target}.mergeoptions", "")
 
     @property
     def is_fast_forward_only(self) -> bool:
         """Whether git's settings are known to forbid a merge commit."""
-        return self.config.get("merge.ff") == "only" and "-ff" not in self.merge_options.replace("--ff-only", "")
+        return self.config.get("merge.ff") == "only" and "-ff" not in self.configured_git_merge_options.replace(
+            "--ff-only", ""
+        )
 
     @property
     def uses_rerere(self) -> bool:
@@ -131,7 +133,7 @@ class MergePlan(NamedTuple):
         if options.method != MERGE:
             return options.method == SQUASH
         never_forwards = self.config.get("merge.ff", "").lower() in _FALSE_WORDS
-        by_option = any(word in self.merge_options for word in ("--no-ff", "--squash", "ours"))
+        by_option = any(word in self.configured_git_merge_options for word in ("--no-ff", "--squash", "ours"))
         return bool(self.commits_behind_target or options.message or never_forwards or by_option)
 
     def hooks_to_run(self, options: MergeOptions) -> list[str]:
@@ -141,7 +143,7 @@ class MergePlan(NamedTuple):
             names += hooks.REBASE_HOOKS
         if options.method == MERGE and self.will_create_merge_or_squash_commit(options):
             names += hooks.MERGE_HOOKS
-        is_left_to_commit = bool(names) and (not self.result.tree or "--no-commit" in self.merge_options)
+        is_left_to_commit = bool(names) and (not self.result.tree or "--no-commit" in self.configured_git_merge_options)
         if (
             options.method == SQUASH
             or self.will_commit_uncommitted_files(options)
@@ -154,7 +156,7 @@ class MergePlan(NamedTuple):
 
 
 def plan_merge(
-    home: CommHome, folder: str, all_occupants: Sequence[FolderOccupant], into: str = "", *, clean: bool = True
+    home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellInFolder], into: str = "", *, clean: bool = True
 ) -> MergePlan:
     """Plan the merge of the branch that is checked out in `folder`. Raises SotError if there is nothing to merge.
 
@@ -164,7 +166,9 @@ def plan_merge(
         plan = plan_merge_of_committed_work(work_tree := _find_source_checkout(folder, into), all_occupants)
         status = PullRequestTracker(home).find_cached_pull_request(work_tree)
         if status.pull and status.pull.is_open:
-            plan = plan._replace(open_pull_request=describe_status(status, home.clock.now(), detailed=True))
+            plan = plan._replace(
+                open_pull_request=describe_pull_request_status(status, home.clock.now(), detailed=True)
+            )
         present = targets.list_agents_and_shells_in_checkout(plan.source.path, all_occupants)
         interrupted = worktree_state.find_interrupted_operation(plan.repo, plan.source.path)
         if interrupted == worktree_journal.CREATION:
@@ -218,7 +222,7 @@ def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
 
 
 def plan_merge_of_committed_work(
-    work_tree: checkout.Checkout, all_occupants: Sequence[FolderOccupant], onto: str = ""
+    work_tree: checkout.Checkout, all_occupants: Sequence[AgentOrShellInFolder], onto: str = ""
 ) -> MergePlan:
     """Plan the merge of a checkout's head into its base, without looking at the checkout's files.
 
@@ -241,11 +245,11 @@ def plan_merge_of_committed_work(
         if not tree.bare and os.path.isdir(tree.path)
     )
     entries = project.read_git_config(user_checkout)
-    settings = project.parse_settings(entries) if user_checkout == repo.main.path else None
-    settings = settings or project.read_settings(repo.main.path)
+    settings = project.parse_project_settings(entries) if user_checkout == repo.main.path else None
+    settings = settings or project.read_project_settings(repo.main.path)
     if settings.method not in {"", *METHODS}:
         raise RefusedError(f"The git setting sot-tui.method must be merge, squash, rebase or pr, not {settings.method}")
-    start, result, changes = commits.start, dry_run.TrialMerge(onto), []
+    start, result, changes = commits.start, dry_run.TrialMergeResult(onto), []
     if commits.subjects:
         result = dry_run.compute_trial_merge(user_checkout, start, tip, list(commits.earlier_tips))
         changes = inspection.list_changed_paths(top, onto, result.tree) if result.tree else []
@@ -255,7 +259,7 @@ def plan_merge_of_committed_work(
     if (
         (state.blocker or state.interrupted)
         and state.folder
-        and _is_target_moving_or_moved(state.folder, target, current)
+        and _has_target_branch_started_moving(state.folder, target, current)
     ):
         state = targets.TargetCheckout(state.folder)  # it is inspected again once that merge has finished
     config = dict(entries)
@@ -278,7 +282,7 @@ def read_branch_tip(folder: str, branch: str) -> str:
     return git.read_output_or_empty(folder, "show-ref", "--verify", "--hash", f"refs/heads/{branch}")
 
 
-def _is_target_moving_or_moved(folder: str, target: str, onto: str) -> bool:
+def _has_target_branch_started_moving(folder: str, target: str, onto: str) -> bool:
     return fast_forward.is_fast_forward_in_progress(folder) or read_branch_tip(folder, target) != onto
 
 

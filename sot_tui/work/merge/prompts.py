@@ -7,7 +7,7 @@ import shlex
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work.merge.plan import REBASE
-from sot_tui.work.worktrees import join_truncated
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -71,7 +71,7 @@ def build_failed_command_prompt(plan: MergePlan, command: str, output: Sequence[
             f"Do not change {target} itself."
         )
     if plan.uncommitted_files:
-        names = join_truncated([sanitize_line(name) for name in plan.uncommitted_files])
+        names = join_names_with_limit([sanitize_line(name) for name in plan.uncommitted_files])
         request += f" It ran without your uncommitted changes to {names}."
     return _append_command_output(request, output)
 
@@ -89,4 +89,4 @@ def _append_command_output(request: str, output: Sequence[str]) -> str:
 
 
 def _format_file_list(names: Sequence[str]) -> str:
-    return join_truncated([f"- {sanitize_line(name)}" for name in names], _MAX_LISTED_FILES, "\n")
+    return join_names_with_limit([f"- {sanitize_line(name)}" for name in names], _MAX_LISTED_FILES, "\n")

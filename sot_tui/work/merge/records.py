@@ -39,12 +39,12 @@ class MergeRecord(NamedTuple):
     """The refs that contained `new` before the merge, separated by spaces. Only a fast-forward has any."""
 
 
-def read_records(home: CommHome, common: str) -> list[MergeRecord]:
+def read_merge_records(home: CommHome, common: str) -> list[MergeRecord]:
     """Return the recorded merges, oldest first. Raises UnreadableError."""
-    return _open_records_file(home, common).load(_parse_records, [])
+    return _open_records_file(home, common).read_or_default_only_if_missing(_parse_records, [])
 
 
-def add_record(home: CommHome, common: str, record: MergeRecord) -> None:
+def add_merge_record(home: CommHome, common: str, record: MergeRecord) -> None:
     """Add a merge to the repository's list of recent merges. Raises UnreadableError.
 
     A damaged list is replaced, so that it cannot block all later merges.
@@ -52,7 +52,7 @@ def add_record(home: CommHome, common: str, record: MergeRecord) -> None:
     file = _open_records_file(home, common)
     earlier: list[MergeRecord] = file.read_or_default(_parse_records, [])
     merges = [*earlier, record][-MAX_RECORDS:]
-    file.save({"merges": [merge._asdict() for merge in merges]})
+    file.write_or_raise_user_error({"merges": [merge._asdict() for merge in merges]})
 
 
 def is_merge_in_target_branch(folder: str, record: MergeRecord) -> bool:
@@ -73,7 +73,7 @@ def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -
     any checkout of the repository. Raises SotError if the answer cannot be determined.
     """
     common = git.find_common_git_folder(folder)
-    attempts = [record for record in read_records(home, common) if record.id == merge_id]
+    attempts = [record for record in read_merge_records(home, common) if record.id == merge_id]
     repo = git.find_repository(folder)
     for tree in (repo.main, *repo.linked):
         if any(record.target == tree.branch for record in attempts) and not tree.bare and not tree.missing:
@@ -82,7 +82,7 @@ def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -
 
 
 def _open_records_file(home: CommHome, common: str) -> JsonFile:
-    return JsonFile(home.disk, f"{locking.merge_data_folder(common)}/merges.json")
+    return JsonFile(home.disk, f"{locking.get_merge_state_folder(common)}/merges.json")
 
 
 def _parse_records(fields: dict[str, Any]) -> list[MergeRecord]:

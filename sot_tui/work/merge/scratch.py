@@ -20,7 +20,7 @@ from sot_tui.work.merge import hooks, inspection, locking
 from sot_tui.work.merge.context import run_cancellable_command
 
 if TYPE_CHECKING:
-    from sot_tui.work.merge.context import CommandExit, MergeContext
+    from sot_tui.work.merge.context import CommandExitAndOutput, MergeContext
     from sot_tui.work.merge.plan import MergePlan
 
 _KEPT_GIT_FILES = frozenset({"index", "objects", "modules"})
@@ -60,17 +60,17 @@ class ScratchWorktree:
         import hashlib  # noqa: PLC0415  (slow to import)
 
         self._context, self._plan = context, plan
-        self._git_folder = f"{locking.merge_data_folder(plan.common)}/scratch.git"
+        self._git_folder = f"{locking.get_merge_state_folder(plan.common)}/scratch.git"
         self.hooks_folder = f"{self._git_folder}/merge-hooks"
         # Outside the project, or tools would find the main checkout's node_modules and settings in a parent folder.
         digest = hashlib.sha256(os.fsencode(plan.common)).hexdigest()[:16]
         self._parent = os.path.realpath(f"{paths.tui_state_folder(os.environ)}/scratch/{digest}")
         self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project_path) or 'project'}"
-        self.environ = _build_clean_environment(self.path, (plan.source.path, plan.checkout))
+        self.environ = _build_env_for_scratch_worktree(self.path, (plan.source.path, plan.checkout))
         self.is_new = not os.path.isdir(self.path)
         """Whether nothing is left in it from earlier merges."""
 
-    def prepare(self) -> None:
+    def check_out_target_branch(self) -> None:
         """Check out the target branch at the commit that the merge builds on.
 
         The scratch worktree is created or repaired first if needed.
@@ -125,7 +125,7 @@ class ScratchWorktree:
         if code:
             raise RefusedError(f"The scratch worktree {self.path} could not be prepared: {' '.join(output[-2:])}")
 
-    def run_git_with_hooks(self, *args: str, show_output: bool) -> CommandExit:
+    def run_git_with_hooks(self, *args: str, show_output: bool) -> CommandExitAndOutput:
         """Run git as the user would, with the hooks that can refuse a commit."""
         argv = ["git", "-c", f"core.hooksPath={self.hooks_folder}", *args]
         environ = self.environ | {"GIT_EDITOR": ":", "GIT_TERMINAL_PROMPT": "0"}
@@ -278,7 +278,7 @@ def _list_config_files(folder: str) -> list[str]:
     return [os.path.realpath(os.path.join(folder, path)) for path in files]
 
 
-def _build_clean_environment(scratch: str, checkouts: tuple[str, ...]) -> dict[str, str]:
+def _build_env_for_scratch_worktree(scratch: str, checkouts: tuple[str, ...]) -> dict[str, str]:
     """Return this process's environment without the variables that refer to an agent or to another checkout.
 
     An active virtualenv or a PYTHONPATH would otherwise make the project's check test that other checkout's code.

@@ -27,7 +27,7 @@ from sot_tui.work.merge import (
 )
 from sot_tui.work.merge.context import (
     MergeContext,
-    MergeFailure,
+    MergeFailureReason,
     MergeResult,
     MergeStage,
     MergeStoppedError,
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
 
-def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
+def execute_merge_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
     """Carry out the merge plan that the user was shown, updating it first if the target branch has moved.
 
     Failures are returned, not raised.
@@ -46,10 +46,10 @@ def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions)
     try:
         with locking.lock_repository(context, shown.common, shown.target_folder):
             plan = _replan_if_outdated(context, shown, repair=True)
-            _raise_if_blocked(plan, options)
+            _raise_if_merge_is_blocked(plan, options)
             if plan.will_commit_uncommitted_files(options):
                 plan = _commit_uncommitted_files(context, plan, options)
-                _raise_if_blocked(plan, options)
+                _raise_if_merge_is_blocked(plan, options)
             if not plan.commit_subjects:
                 result = MergeResult(ok=True, message=wording.format_merge_title(plan, options))
             else:
@@ -64,10 +64,10 @@ def execute_plan(context: MergeContext, shown: MergePlan, options: MergeOptions)
         return result
 
 
-def dry_run_plan(
+def dry_run_merge(
     context: MergeContext, shown: MergePlan, options: MergeOptions, onto: str = "", *, run_commands: bool = True
 ) -> MergeResult:
-    """Build and check a merge as `execute_plan` does, but change none of the user's branches or files.
+    """Build and check a merge as `execute_merge_plan` does, but change none of the user's branches or files.
 
     To preview several merges in a row, pass the previous dry run's commit as `onto`. If `run_commands` is false, the
     project's set-up and check commands are skipped. If the project has a set-up command, git hooks are then skipped
@@ -77,19 +77,19 @@ def dry_run_plan(
         with locking.lock_repository(context, shown.common, shown.target_folder):
             plan = _replan_if_outdated(context, shown, repair=False)
             if onto:
-                plan = _replan_for_source_tip(context, plan, plan.source.head, onto)
-            _raise_if_blocked(plan, options)
+                plan = _replan_merge_from_commit(context, plan, plan.source.head, onto)
+            _raise_if_merge_is_blocked(plan, options)
             if plan.will_commit_uncommitted_files(options):
-                tip = uncommitted.preview_commit(plan.source, options.commit_message)
+                tip = uncommitted.create_preview_commit(plan.source, options.commit_message)
                 plan = _replan_after_committing_files(context, plan, tip, onto)
-                _raise_if_blocked(plan, options)
+                _raise_if_merge_is_blocked(plan, options)
             if not run_commands:
                 options = options._replace(check=False)
                 plan = plan._replace(hooks=()) if plan.settings.setup else plan
             if not plan.commit_subjects:
                 return MergeResult(ok=True, message="", commit=plan.onto)
             built = build.build_and_check_merge_commit(context, plan, options)
-            _verify_target_checkout(context, plan, built)
+            _find_target_checkout_or_raise(context, plan, built)
     except (SotError, OSError) as error:
         return _error_to_merge_result(error)
     return MergeResult(ok=True, message="", commit=built.commit)
@@ -98,12 +98,12 @@ def dry_run_plan(
 def _error_to_merge_result(error: Exception) -> MergeResult:
     if isinstance(error, MergeStoppedError):
         return error.result
-    return MergeResult(ok=False, message=describe_error(error), failure=MergeFailure.ERROR)
+    return MergeResult(ok=False, message=describe_error(error), failure=MergeFailureReason.ERROR)
 
 
-def _raise_if_blocked(plan: MergePlan, options: MergeOptions) -> None:
+def _raise_if_merge_is_blocked(plan: MergePlan, options: MergeOptions) -> None:
     if obstacle := wording.find_merge_blocker(plan, options):
-        raise MergeStoppedError(obstacle.failure or MergeFailure.BLOCKED, obstacle.message, obstacle.fix_prompt)
+        raise MergeStoppedError(obstacle.failure or MergeFailureReason.BLOCKED, obstacle.message, obstacle.fix_prompt)
 
 
 def _replan_if_outdated(context: MergeContext, shown: MergePlan, *, repair: bool) -> MergePlan:
@@ -120,18 +120,18 @@ def _replan_if_outdated(context: MergeContext, shown: MergePlan, *, repair: bool
         or shown.interrupted
         or dict(project.read_git_config(shown.checkout)) != shown.config
     ):
-        plan = _replan_for_source_tip(context, shown, shown.source.head)
+        plan = _replan_merge_from_commit(context, shown, shown.source.head)
     if repair and plan.interrupted and not plan.target_blocker:
         fast_forward.undo_interrupted_fast_forward(plan.target_folder)
-        plan = _replan_for_source_tip(context, shown, shown.source.head)
+        plan = _replan_merge_from_commit(context, shown, shown.source.head)
     if (plan.settings.setup, plan.settings.check) != (shown.settings.setup, shown.settings.check):
-        raise MergeStoppedError(MergeFailure.BRANCH_CHANGED, "The project's commands have changed. Look again")
+        raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, "The project's commands have changed. Look again")
     if len(plan.commit_subjects) > len(shown.commit_subjects):
-        raise _build_source_changed_error(shown)
+        raise _build_branch_changed_error(shown)
     return plan
 
 
-def _replan_for_source_tip(context: MergeContext, shown: MergePlan, tip: str, onto: str = "") -> MergePlan:
+def _replan_merge_from_commit(context: MergeContext, shown: MergePlan, tip: str, onto: str = "") -> MergePlan:
     work_tree = checkout.find_checkout(shown.source.path)._replace(head=tip, base=shown.target)
     occupants = context.list_occupants()
     present = targets.list_agents_and_shells_in_checkout(shown.source.path, occupants)
@@ -147,21 +147,21 @@ def _replan_for_source_tip(context: MergeContext, shown: MergePlan, tip: str, on
 
 def _replan_after_committing_files(context: MergeContext, plan: MergePlan, tip: str, onto: str = "") -> MergePlan:
     """Plan the merge again for `tip`, the new commit that holds the agent's previously uncommitted files."""
-    new_plan = _replan_for_source_tip(context, plan, tip, onto)
+    new_plan = _replan_merge_from_commit(context, plan, tip, onto)
     if new_plan.settings != plan.settings:
-        raise MergeStoppedError(MergeFailure.BRANCH_CHANGED, "The project's commands have changed. Look again")
+        raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, "The project's commands have changed. Look again")
     return new_plan._replace(uncommitted_files=(), keep_reason=plan.keep_reason_if_committed)
 
 
-def _build_source_changed_error(plan: MergePlan) -> MergeStoppedError:
+def _build_branch_changed_error(plan: MergePlan) -> MergeStoppedError:
     message = f"{plan.source.branch} has changed since you looked. Look again"
-    return MergeStoppedError(MergeFailure.BRANCH_CHANGED, message)
+    return MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, message)
 
 
 def _raise_if_source_changed(plan: MergePlan) -> None:
     head = git.read_output_or_empty(plan.source.path, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
     if head.split() != [plan.source.head, f"refs/heads/{plan.source.branch}"]:
-        raise _build_source_changed_error(plan)
+        raise _build_branch_changed_error(plan)
 
 
 def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: MergeOptions) -> MergePlan:
@@ -175,7 +175,7 @@ def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: M
         )
         or worktrees.detect_git_operation_in_progress(os.listdir(git.find_git_folder(source.path)))
     ):
-        raise _build_source_changed_error(plan)
+        raise _build_branch_changed_error(plan)
     if failed := uncommitted.commit_all_files(
         context, source, options.commit_message, plan.hooks, verify=options.hooks
     ):
@@ -183,7 +183,7 @@ def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: M
     return _replan_after_committing_files(context, plan, git.read_output(source.path, "rev-parse", "HEAD"))
 
 
-def _verify_target_checkout(context: MergeContext, plan: MergePlan, built: build.BuiltCommit) -> str:
+def _find_target_checkout_or_raise(context: MergeContext, plan: MergePlan, built: build.BuiltMergeCommit) -> str:
     """Return the folder in which the target branch is checked out, or "" if there is none.
 
     Raises MergeStoppedError if the branch cannot be moved to the built commit now.
@@ -191,25 +191,25 @@ def _verify_target_checkout(context: MergeContext, plan: MergePlan, built: build
     repo = plans.find_repository(plan.source.path)
     state = targets.inspect_target_checkout(repo, plan.target, built.changes, context.list_occupants())
     if state.blocker:
-        raise MergeStoppedError(MergeFailure.BLOCKED, state.blocker)
+        raise MergeStoppedError(MergeFailureReason.BLOCKED, state.blocker)
     return state.folder
 
 
 def _apply_merge_to_target_branch(
-    context: MergeContext, plan: MergePlan, options: MergeOptions, built: build.BuiltCommit
+    context: MergeContext, plan: MergePlan, options: MergeOptions, built: build.BuiltMergeCommit
 ) -> MergeResult:
     source, new = plan.source, built.commit
     _raise_if_source_changed(plan)
     if plans.read_branch_tip(plan.source.path, plan.target) != plan.onto:
         message = f"{plan.target} has moved meanwhile, so the result is out of date. Merge again"
-        raise MergeStoppedError(MergeFailure.TARGET_MOVED, message)
+        raise MergeStoppedError(MergeFailureReason.TARGET_MOVED, message)
     if new == plan.onto:
         return MergeResult(ok=True, message=f"{plan.target} already has the changes of {source.branch}")
-    folder = _verify_target_checkout(context, plan, built)
+    folder = _find_target_checkout_or_raise(context, plan, built)
     context.begin_stage(MergeStage.LANDING)
-    records.add_record(context.home, plan.common, _build_merge_record(context, plan, options, new))
+    records.add_merge_record(context.home, plan.common, _build_merge_record(context, plan, options, new))
     if folder:
-        fast_forward.advance_branch(folder, plan.target, plan.onto, new, source.branch, built.changes)
+        fast_forward.fast_forward_checked_out_branch(folder, plan.target, plan.onto, new, source.branch, built.changes)
     else:
         git.read_output(
             source.path, "update-ref", "-m", f"merge {source.branch}", git.to_full_ref_name(plan.target), new, plan.onto

@@ -13,7 +13,7 @@ from sot_tui.work.merge.inspection import ABSENT_MODE, SUBMODULE_MODE
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
-    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.work.git import Repository
     from sot_tui.work.merge.inspection import ChangedPath
     from sot_tui.work.worktrees import Worktree
@@ -33,7 +33,9 @@ class TargetCheckout(NamedTuple):
     """Whether git was killed while it updated the folder, so that its files must be restored first."""
 
 
-def list_agents_and_shells_in_checkout(top: str, all_occupants: Sequence[FolderOccupant]) -> list[FolderOccupant]:
+def list_agents_and_shells_in_checkout(
+    top: str, all_occupants: Sequence[AgentOrShellInFolder]
+) -> list[AgentOrShellInFolder]:
     """Return the agents and shells that are working in a checkout, excluding those in a nested checkout."""
 
     def find_checkout_root(folder: str) -> str:
@@ -55,7 +57,7 @@ def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:
 
 
 def inspect_target_checkout(
-    repo: Repository, branch: str, changes: Sequence[ChangedPath], all_occupants: Sequence[FolderOccupant]
+    repo: Repository, branch: str, changes: Sequence[ChangedPath], all_occupants: Sequence[AgentOrShellInFolder]
 ) -> TargetCheckout:
     """Find where a merge's target `branch` is checked out, and whether anything there prevents updating it.
 
@@ -86,7 +88,9 @@ def inspect_target_checkout(
 
 def _describe_files_in_the_way(top: str, changes: Sequence[ChangedPath]) -> str:
     if edited := _list_edited_files(top, {change.name for change in changes}):
-        return f"which has uncommitted changes to {worktrees.join_truncated(edited, 3)}. Commit or stash them first"
+        return (
+            f"which has uncommitted changes to {worktrees.join_names_with_limit(edited, 3)}. Commit or stash them first"
+        )
     occupied = _list_paths_blocking_new_files(top, changes)
     for start in range(0, len(occupied), _MAX_PATHSPECS):
         paths = occupied[start : start + _MAX_PATHSPECS]

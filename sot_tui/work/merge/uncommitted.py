@@ -13,7 +13,7 @@ from sot_tui.work.merge.context import run_cancellable_command
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from sot_tui.work.merge.context import CommandExit, MergeContext
+    from sot_tui.work.merge.context import CommandExitAndOutput, MergeContext
     from sot_tui.work.worktrees import Worktree
 
 _VERB_BY_STATUS = dict.fromkeys(("??", "A ", "AM", " A"), "Add") | dict.fromkeys(("D ", " D", "MD"), "Remove")
@@ -34,7 +34,7 @@ class UncommittedFiles(NamedTuple):
 class FailedCommit(NamedTuple):
     """A failed `git commit`: its exit code and output, and the hook that refused the commit, if any."""
 
-    outcome: CommandExit
+    outcome: CommandExitAndOutput
     hook: str | None
 
 
@@ -55,7 +55,7 @@ def read_uncommitted_files(top: str) -> UncommittedFiles:
 
 
 def commit_all_files(
-    context: MergeContext, tree: Worktree, message: str, installed_hooks: Sequence[hooks.Hook], *, verify: bool
+    context: MergeContext, tree: Worktree, message: str, installed_hooks: Sequence[hooks.GitHook], *, verify: bool
 ) -> FailedCommit | None:
     """Run `git add --all` and `git commit` in a worktree. Return None on success, or the failure.
 
@@ -75,10 +75,10 @@ def commit_all_files(
         finally:
             if git.read_output(tree.path, "rev-parse", "HEAD") != tree.head:
                 git.read_output(tree.path, "reset", "--quiet")  # the real index follows the new commit
-        return FailedCommit(outcome, hooks.read_failed_hook(wrappers)) if outcome.code else None
+        return FailedCommit(outcome, hooks.read_failed_hook_name(wrappers)) if outcome.code else None
 
 
-def preview_commit(tree: Worktree, message: str) -> str:
+def create_preview_commit(tree: Worktree, message: str) -> str:
     """Create a commit of all of a worktree's files and return its id. The branch does not move, and no hook runs."""
     with _stage_all_in_temporary_index(tree.path) as index:
         files = git.read_output(tree.path, "write-tree", extra_env={"GIT_INDEX_FILE": index})

@@ -13,13 +13,13 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_hooks, worktrees
 from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans, records, target as targets
-from sot_tui.work.merge.context import MergeFailure, MergeResult
+from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.merge_log import log_merge_event
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
     from sot_tui.work.git import Repository
     from sot_tui.work.merge.context import MergeContext
@@ -43,7 +43,7 @@ class UndoPlan(NamedTuple):
     restores_worktree: bool
 
 
-def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[FolderOccupant]) -> UndoPlan:
+def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellInFolder]) -> UndoPlan:
     """Plan to undo the last merge that its target branch still contains. Raises SotError if there is none.
 
     `folder` is any checkout of the repository.
@@ -54,7 +54,7 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[FolderOccupan
         record = next(
             (
                 item
-                for item in reversed(records.read_records(home, common))
+                for item in reversed(records.read_merge_records(home, common))
                 if records.is_merge_in_target_branch(top, item)
             ),
             None,
@@ -122,11 +122,11 @@ def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
                 fast_forward.undo_interrupted_fast_forward(plan.target_folder)
                 plan = plan_undo(context.home, top, context.list_occupants())
             if blocker := "The last merge is another one now. Look again" if plan.record != record else plan.blocker:
-                result = MergeResult(ok=False, message=blocker, failure=MergeFailure.BLOCKED)
+                result = MergeResult(ok=False, message=blocker, failure=MergeFailureReason.BLOCKED)
             else:
                 result = _restore_state_before_merge(plan)
     except (SotError, OSError) as error:
-        result = MergeResult(ok=False, message=describe_error(error), failure=MergeFailure.ERROR)
+        result = MergeResult(ok=False, message=describe_error(error), failure=MergeFailureReason.ERROR)
     text = result.message if result.ok else f"the merge of {record.branch} was not undone: {result.message}"
     log_merge_event(context, shown.repo.project_path, text, good=result.ok)
     return result
@@ -166,12 +166,12 @@ def _recreate_worktree(top: str, record: records.MergeRecord) -> None:
         raise RefusedError(result.error)
     git_folder = git.read_output(record.folder, "rev-parse", "--absolute-git-dir")
     files = {worktrees.ORIGIN_FILE: record.origin}
-    if project.read_settings(top).setup:
+    if project.read_project_settings(top).setup:
         files[project.SETUP_PENDING_FILE] = ""
     for name, text in files.items():
         with open(f"{git_folder}/{name}", "wb") as file:
             file.write(os.fsencode(text))
-    if errors := ignored_files.copy_worktreeinclude_files(top, record.folder) + worktree_hooks.install_hooks(
+    if errors := ignored_files.copy_worktreeinclude_files(
         top, record.folder
-    ):
+    ) + worktree_hooks.copy_ignored_git_hooks_to_worktree(top, record.folder):
         raise RefusedError(errors[0])

@@ -6,10 +6,10 @@ import re
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work.merge import prompts
-from sot_tui.work.merge.context import MergeFailure, MergeResult
+from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH, MergeOptions
 from sot_tui.work.remove_worktree import SQUASHED_REFS
-from sot_tui.work.worktrees import join_truncated
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -37,17 +37,17 @@ def format_merge_title(plan: MergePlan, options: MergeOptions, *, done: bool = F
 def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
     """Return a failed result if the plan already shows that the merge cannot succeed, or None if it can start."""
 
-    def build_failed_merge_result(failure: MergeFailure, message: str, prompt: str = "") -> MergeResult:
+    def build_failed_merge_result(failure: MergeFailureReason, message: str, prompt: str = "") -> MergeResult:
         return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
 
     if options.method == PULL_REQUEST:
         return build_failed_merge_result(
-            MergeFailure.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr"
+            MergeFailureReason.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr"
         )
     commits_first = plan.will_commit_uncommitted_files(options)
     if commits_first and plan.working_agent:
         return build_failed_merge_result(
-            MergeFailure.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended"
+            MergeFailureReason.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended"
         )
     if plan.commits.reverted:
         message = (
@@ -55,22 +55,24 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
             f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
         )
         return build_failed_merge_result(
-            MergeFailure.CONFLICT, message, prompts.build_restore_reverted_work_prompt(plan)
+            MergeFailureReason.CONFLICT, message, prompts.build_restore_reverted_work_prompt(plan)
         )
     if not has_work_to_merge(plan, options):
         message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
         return (
-            build_failed_merge_result(MergeFailure.BLOCKED, message, prompts.build_commit_work_prompt(plan))
+            build_failed_merge_result(MergeFailureReason.BLOCKED, message, prompts.build_commit_work_prompt(plan))
             if plan.uncommitted_files
             else None
         )
     if not commits_first:  # otherwise the new commit may be the fix
         if not plan.result.tree and not _might_git_resolve_conflicts(plan, options):
             prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
-            return build_failed_merge_result(MergeFailure.CONFLICT, describe_conflict(plan, ()), prompt)
+            return build_failed_merge_result(MergeFailureReason.CONFLICT, describe_conflict(plan, ()), prompt)
         if any(plan.defects):
             prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
-            return build_failed_merge_result(MergeFailure.UNFIT, describe_defects(plan, plan.defects), prompt)
+            return build_failed_merge_result(
+                MergeFailureReason.UNFIT, describe_merge_result_defects(plan, plan.defects), prompt
+            )
     return _find_blocker_in_target_branch(plan, options)
 
 
@@ -82,12 +84,17 @@ def _find_blocker_in_target_branch(plan: MergePlan, options: MergeOptions) -> Me
         )
     if options.method == MERGE and plan.is_fast_forward_only and (plan.commits_behind_target or options.message):
         message = "The git setting merge.ff allows no merge commit. Squash or rebase"
-    return MergeResult(ok=False, message=message, failure=MergeFailure.BLOCKED) if message else None
+    return MergeResult(ok=False, message=message, failure=MergeFailureReason.BLOCKED) if message else None
 
 
 def _might_git_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether a rebase, rerere or a merge option might resolve the conflicts that the plan predicts."""
-    return options.method == REBASE or plan.uses_rerere or bool(plan.merge_options) or "pull.twohead" in plan.config
+    return (
+        options.method == REBASE
+        or plan.uses_rerere
+        or bool(plan.configured_git_merge_options)
+        or "pull.twohead" in plan.config
+    )
 
 
 def describe_merge_blocker(plan: MergePlan, options: MergeOptions) -> str:
@@ -105,14 +112,17 @@ def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
 
 
 def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
-    return f"{plan.source.branch} conflicts with {plan.target}" + (f" in {join_truncated(files, 3)}" if files else "")
+    return f"{plan.source.branch} conflicts with {plan.target}" + (
+        f" in {join_names_with_limit(files, 3)}" if files else ""
+    )
 
 
-def describe_defects(plan: MergePlan, defects: MergeResultDefects) -> str:
+def describe_merge_result_defects(plan: MergePlan, defects: MergeResultDefects) -> str:
     if defects.files_with_markers:
-        return f"{plan.source.branch} adds conflict markers to {join_truncated(defects.files_with_markers, 3)}"
+        return f"{plan.source.branch} adds conflict markers to {join_names_with_limit(defects.files_with_markers, 3)}"
     return (
-        f"{plan.source.branch} points the submodule {join_truncated(defects.unreachable_submodules, 3)} at a commit "
+        f"{plan.source.branch} points the submodule "
+        f"{join_names_with_limit(defects.unreachable_submodules, 3)} at a commit "
         f"that is neither pushed nor in {plan.checkout}. Push it, or fetch it there"
     )
 
@@ -122,12 +132,12 @@ def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
     return options.clean and not plan.get_reason_to_keep_worktree(options)
 
 
-def describe_plan(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
+def list_merge_plan_details(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
     """Return everything that the merge will do, and what it skips, as (label, text) pairs."""
     source, details = plan.source, _list_merge_summary_fields(plan, options) if has_work_to_merge(plan, options) else []
     if plan.uncommitted_files and not plan.will_commit_uncommitted_files(options):
         count = _pluralize(len(plan.uncommitted_files), "file")
-        details.append(("Left out", f"{count} not committed: {join_truncated(plan.uncommitted_files, 3)}"))
+        details.append(("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}"))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
         details += [("Ends", ", ".join(occupant.name for occupant in plan.rows)), ("Removes", branch_and_folder)]
@@ -146,19 +156,19 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[t
     counts = {word: int(count) for count, word in re.findall(r"(\d+) (file|ins|del)", plan.shortstat)}
     size = f"{_pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
     check, hooks = plan.settings.check if options.check else "", plan.hooks_to_run(options)
-    conflicts = "None" if plan.result.tree else join_truncated(plan.result.conflicts) or "In renamed folders"
+    conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts) or "In renamed folders"
     if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
         conflicts += ", unless git resolves them"
     if plan.result.tree and plan.will_commit_uncommitted_files(options):
         conflicts += ", not counting the uncommitted files"
-    files = f"{_pluralize(len(plan.uncommitted_files), 'file')} first: {join_truncated(plan.uncommitted_files)}"
+    files = f"{_pluralize(len(plan.uncommitted_files), 'file')} first: {join_names_with_limit(plan.uncommitted_files)}"
     return [
         ("Set-up", plan.settings.setup if check or hooks else ""),  # the commands come first, to be always visible
         ("Check", check),
         ("Bypasses", plan.open_pull_request),
         ("Commits", files if plan.will_commit_uncommitted_files(options) else ""),
         ("Adds", f"{_pluralize(len(plan.commit_subjects), 'commit')}, {size}" if plan.commit_subjects else ""),
-        ("", join_truncated([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; ")),
+        ("", join_names_with_limit([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; ")),
         ("Conflicts", conflicts if plan.commit_subjects else ""),
         (
             "Pulls",

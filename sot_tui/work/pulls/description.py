@@ -41,7 +41,7 @@ class PullRequestText(NamedTuple):
     body: str = ""
 
 
-def summarize_conversation(session: Session | None) -> ConversationSummary:
+def read_session_title_and_last_answer(session: Session | None) -> ConversationSummary:
     """Read a session's title and the whole of its last answer from its transcript."""
     if session is None:
         return ConversationSummary()

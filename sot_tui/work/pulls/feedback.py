@@ -56,7 +56,7 @@ def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Ch
     Items that the user has already handled are left out, unless that would leave none. Raises RefusedError if there is
     no open pull request or no feedback.
     """
-    layout = remotes.read_remote_layout(checkout.top)
+    layout = remotes.read_repository_remotes(checkout.top)
     pull, reply = tracker.fetch_pull_request(checkout, layout, with_text=True)
     tracker.link_folder_to_pull_request(folder, checkout)
     if pull is None or not pull.is_open:
@@ -91,13 +91,13 @@ def _format_feedback_item(item: FeedbackItem, log: list[str]) -> str:
         lines = [item.subject] if item.subject else []
     for author, body in item.messages:
         lines += (f"@{author}: {body}" if author else body).splitlines()
-    quoted = quote_lines(lines)
+    quoted = format_as_block_quote(lines)
     if len(quoted) > _MAX_ITEM_CHARS:
         quoted = f"{quoted[:_MAX_ITEM_CHARS].rpartition(chr(10))[0]}\n(The rest is on GitHub.)"
-    return f"{heading}\n{quoted}" + (f"\nFrom its log:\n{quote_lines(log)}" if log else "")
+    return f"{heading}\n{quoted}" + (f"\nFrom its log:\n{format_as_block_quote(log)}" if log else "")
 
 
-def quote_lines(lines: Iterable[str]) -> str:
+def format_as_block_quote(lines: Iterable[str]) -> str:
     """Prefix each line with `> `, and spell out invisible characters, which could hide instructions for an agent."""
     visible = (  # a long line is split, because the screen would show only its start
         sanitize_line(line[at : at + _MAX_LINE_CHARS])
@@ -118,9 +118,9 @@ def _replace_invisible_characters(line: str) -> str:
 
 def _download_log_excerpt(repository: GitHubRepository, job: str) -> list[str]:
     args = ("api", "--hostname", repository.host, f"repos/{repository.full_name}/actions/jobs/{job}/logs")
-    result = gh.run("/", *args)
+    result = gh.run_gh("/", *args)
     if "--allow-escape-sequences" in result.error:  # newer versions refuse a log with colours; older ones lack the flag
-        result = gh.run("/", *args, "--allow-escape-sequences")
+        result = gh.run_gh("/", *args, "--allow-escape-sequences")
     if not result.ok:
         raise RefusedError(result.error)
     return extract_log_excerpt(result.out)

@@ -27,7 +27,7 @@ def list_possible_remote_branch_names(checkout: Checkout) -> list[str]:
     return list(dict.fromkeys(filter(None, (checkout.branch, _read_upstream_name(checkout)))))
 
 
-def fingerprint_branch_pushes(checkout: Checkout) -> str:
+def fingerprint_pushed_state_of_branch(checkout: Checkout) -> str:
     """Return a string that changes whenever this clone pushes the branch, or "" if it has never pushed it."""
     if not (checkout.branch and checkout.base):
         return ""

@@ -21,7 +21,7 @@ from sot_tui.work.pulls.tracking import PullRequestTracker
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.occupant import FolderOccupant
+    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
     from sot_tui.github.values import PullRequest
     from sot_tui.work.checkout import Checkout
@@ -67,7 +67,7 @@ class PullRequestPlan(NamedTuple):
     """The ids of those that are on the local base branch, and so are not the agent's."""
     text: PullRequestText = PullRequestText()
     template: str = ""
-    uncommitted: worktrees.UncommittedCounts = worktrees.count_uncommitted_files(b"")
+    uncommitted: worktrees.UncommittedFileCounts = worktrees.count_uncommitted_files(b"")
     merge_methods: tuple[str, ...] = ()
     checking: merge_plans.MergePlan | None = None
     """The local plan whose set-up and check run before a push. None if the project has no check."""
@@ -82,7 +82,7 @@ class PullRequestPlan(NamedTuple):
 def plan_pull_request(
     home: CommHome,
     folder: str,
-    occupants: Sequence[FolderOccupant],
+    occupants: Sequence[AgentOrShellInFolder],
     into: str = "",
     conversation: ConversationSummary = ConversationSummary(),  # noqa: B008  (immutable)
 ) -> PullRequestPlan:
@@ -93,9 +93,9 @@ def plan_pull_request(
     checkout, tracker = _find_branch_checkout(folder, into), PullRequestTracker(home)
     plan = PullRequestPlan(folder, checkout, into, PullRequestStep.OPEN, None, into or checkout.base)
     try:
-        if not gh.is_installed():
+        if not gh.is_gh_installed():
             raise RefusedError("A pull request needs GitHub's gh, which is not installed")
-        layout = remotes.read_remote_layout(checkout.top)
+        layout = remotes.read_repository_remotes(checkout.top)
         pull, reply = tracker.fetch_pull_request(checkout, layout)
     except SotError:
         if (pull := tracker.find_cached_pull_request(checkout).pull) is None or pull.state != MERGED:
@@ -114,7 +114,7 @@ def plan_pull_request(
         return plan
     if plan.step is PullRequestStep.MERGE:
         return plan._replace(removal=_plan_local_merge(home, plan, occupants, clean=True))
-    if plan.step in PUSHING_STEPS and project.read_settings(checkout.top).check:
+    if plan.step in PUSHING_STEPS and project.read_project_settings(checkout.top).check:
         plan = plan._replace(checking=_plan_local_merge(home, plan, occupants, clean=False))
     if plan.step is not PullRequestStep.OPEN:
         return plan
@@ -125,7 +125,7 @@ def plan_pull_request(
 
 
 def plan_clean_up_after_merge(
-    home: CommHome, plan: PullRequestPlan, occupants: Sequence[FolderOccupant]
+    home: CommHome, plan: PullRequestPlan, occupants: Sequence[AgentOrShellInFolder]
 ) -> PullRequestPlan:
     """Plan the clean-up after the pull request `plan.pull` was merged.
 
@@ -136,7 +136,7 @@ def plan_clean_up_after_merge(
     plan = plan._replace(step=PullRequestStep.CLEAN_UP, base=pull.base or plan.base, push=None)
     if plan.project_remote:
         server_merges.fetch_base_branch(plan.checkout.top, plan.project_remote, plan.base)
-    server_merges.record_server_merge(plan.checkout, pull)
+    server_merges.record_github_merge_in_ref(plan.checkout, pull)
     removal = _plan_local_merge(home, plan, occupants, clean=True)
     if removal.commit_subjects or removal.commits.reverted:
         problem = f"{removal.target} does not hold the work of #{pull.number}"
@@ -145,7 +145,7 @@ def plan_clean_up_after_merge(
 
 
 def _plan_local_merge(
-    home: CommHome, plan: PullRequestPlan, occupants: Sequence[FolderOccupant], *, clean: bool
+    home: CommHome, plan: PullRequestPlan, occupants: Sequence[AgentOrShellInFolder], *, clean: bool
 ) -> merge_plans.MergePlan:
     target = plan.base if merge_plans.read_branch_tip(plan.checkout.top, plan.base) else ""
     return merge_plans.plan_merge(home, plan.folder, occupants, target, clean=clean)
@@ -167,13 +167,13 @@ def _find_branch_checkout(folder: str, into: str) -> Checkout:
     return checkout._replace(base=checkout.base or into)
 
 
-def _strip_remote_prefix(branch: str, layout: remotes.RemoteLayout) -> str:
+def _strip_remote_prefix(branch: str, layout: remotes.RepositoryRemotes) -> str:
     remote, _, name = branch.partition("/")
     return name if name and any(other.name == remote for other in layout.remotes) else branch
 
 
 def _complete_plan_from_github_reply(
-    plan: PullRequestPlan, layout: remotes.RemoteLayout, reply: GitHubReply
+    plan: PullRequestPlan, layout: remotes.RepositoryRemotes, reply: GitHubReply
 ) -> PullRequestPlan:
     checkout, pull, top = plan.checkout, plan.pull, plan.checkout.top
     if pull and pull.state == MERGED and matching.is_commit_in_pull_request(pull, checkout.head):
@@ -198,13 +198,15 @@ def _complete_plan_from_github_reply(
         raise RefusedError(f"{base} could not be fetched from {layout.project.full_name}. Try again")
     url = remote.push_urls[0]
     remote_refs = project_refs if url == layout.project_url else push.list_remote_refs(top, url)
-    commits = push.list_commits(top, [checkout.head], [base_tip])
+    commits = push.list_commits_in_range(top, [checkout.head], [base_tip])
     local_base = git.read_output_or_empty(
         top, "rev-parse", "-q", "--verify", f"{checkout.base_ref or checkout.base}^{{commit}}"
     )
-    own = push.list_commits(top, [checkout.head], filter(None, [base_tip, local_base]))
+    own = push.list_commits_in_range(top, [checkout.head], filter(None, [base_tip, local_base]))
     status = git.read_output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")
-    push_plan = push.plan_push(checkout, remote, branch, remote_refs, push.TargetRepositoryTips(base_tip, public_tips))
+    push_plan = push.plan_push(
+        checkout, remote, branch, remote_refs, push.TargetRepositoryBranchTips(base_tip, public_tips)
+    )
     plan = plan._replace(
         base=base,
         push=push_plan,
@@ -218,12 +220,16 @@ def _complete_plan_from_github_reply(
     fetch = f"git fetch {plan.project_remote or push.hide_credentials(layout.project_url)} {shlex.quote(base)}"
     if existing:
         return _plan_for_open_pull_request(plan, existing, push_plan, fetch, allows_auto_merge=reply.allows_auto_merge)
-    if pull and pull.state == MERGED and (follow_up := _plan_for_changes_since_merge(plan, pull, base_tip, fetch)):
+    if (
+        pull
+        and pull.state == MERGED
+        and (follow_up := _plan_for_branch_changed_after_merge(plan, pull, base_tip, fetch))
+    ):
         return follow_up
     return _block_unsafe_push(plan, push_plan) if own else _block_plan_for_empty_branch(plan)
 
 
-def _find_project_remote(layout: remotes.RemoteLayout) -> str:
+def _find_project_remote(layout: remotes.RepositoryRemotes) -> str:
     return next((remote.name for remote in layout.remotes if remote.fetch_url == layout.project_url), "")
 
 
@@ -257,7 +263,7 @@ def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullR
     )
 
 
-def _plan_for_changes_since_merge(
+def _plan_for_branch_changed_after_merge(
     plan: PullRequestPlan, merged: PullRequest, base_tip: str, fetch: str
 ) -> PullRequestPlan | None:
     """Return the next step for a branch that has changed since its pull request was merged.
@@ -266,7 +272,7 @@ def _plan_for_changes_since_merge(
     request can be opened for the branch as it is.
     """
     top, head = plan.checkout.top, plan.checkout.head
-    if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits(
+    if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits_in_range(
         top, [f"{merged.head}...{head}"], [base_tip], "--cherry-pick", "--right-only", "--no-merges"
     ):
         return plan._replace(step=PullRequestStep.CLEAN_UP)  # it was only rebased, or merged with its base
@@ -284,7 +290,7 @@ def _plan_for_changes_since_merge(
 def _plan_for_open_pull_request(
     plan: PullRequestPlan, pull: PullRequest, push_plan: push.PushPlan, fetch: str, *, allows_auto_merge: bool
 ) -> PullRequestPlan:
-    has_unpushed = not push_plan.remote_tip or push.list_commits(
+    has_unpushed = not push_plan.remote_tip or push.list_commits_in_range(
         plan.checkout.top, [push_plan.head], [push_plan.remote_tip]
     )
     if has_unpushed or push_plan.may_replace:

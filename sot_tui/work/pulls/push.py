@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
 
     from sot_tui.work.checkout import Checkout
-    from sot_tui.work.pulls.remotes import Remote
+    from sot_tui.work.pulls.remotes import GitRemote
 
 _NETWORK_TIMEOUT_S = 120
 _MAX_FETCHED_REFS, _MAX_REFUSAL_LINES, _MAX_REASON_CHARS = 500, 40, 200
@@ -37,7 +37,7 @@ class CommitSummary(NamedTuple):
     subject: str
 
 
-class TargetRepositoryTips(NamedTuple):
+class TargetRepositoryBranchTips(NamedTuple):
     """The tip commits of the repository that a pull request targets: that of its base branch, and all of them."""
 
     base_tip: str
@@ -118,7 +118,7 @@ def _filter_locally_available_commits(folder: str, ids: Iterable[str]) -> set[st
     return set(re.findall(r"(?m)^(\w+) commit$", types))
 
 
-def list_commits(
+def list_commits_in_range(
     folder: str, revisions: Iterable[str], excluded: Iterable[str], *options: str
 ) -> tuple[CommitSummary, ...]:
     """Return the commits of `revisions` that no commit in `excluded` contains, oldest first."""
@@ -129,7 +129,11 @@ def list_commits(
 
 
 def plan_push(
-    checkout: Checkout, remote: Remote, branch: str, remote_refs: dict[str, str], project_commits: TargetRepositoryTips
+    checkout: Checkout,
+    remote: GitRemote,
+    branch: str,
+    remote_refs: dict[str, str],
+    project_commits: TargetRepositoryBranchTips,
 ) -> PushPlan:
     """Plan pushing the checkout's commit to `branch`, given the refs that the remote has now."""
     url, (base_tip, public_tips) = remote.push_urls[0], project_commits
@@ -137,10 +141,10 @@ def plan_push(
     tips, remote_tip = download_missing_commits(top, url, remote_refs, [ref]), remote_refs.get(ref, "")
     if remote_tip and remote_tip not in tips:
         raise RefusedError(f"{branch} could not be fetched from {remote.name}. Try again")
-    arriving = list_commits(top, [checkout.head], tips)
-    new_commits = list_commits(top, [checkout.head], {*tips, *public_tips}) if public_tips else arriving
+    arriving = list_commits_in_range(top, [checkout.head], tips)
+    new_commits = list_commits_in_range(top, [checkout.head], {*tips, *public_tips}) if public_tips else arriving
     new_ids = {commit.id for commit in new_commits}
-    replaced = list_commits(top, [remote_tip], [checkout.head]) if remote_tip else ()
+    replaced = list_commits_in_range(top, [remote_tip], [checkout.head]) if remote_tip else ()
     return PushPlan(
         remote.name, url, branch, checkout.head, remote_tip, new_commits,
         catch_up=tuple(commit.id for commit in arriving if commit.id not in new_ids),
@@ -156,7 +160,7 @@ def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> b
     subject, which a rebase keeps. The author's name is not used, since it proves nothing.
     """
     top, reader = checkout.top, timed_process.GitReader(checkout.top)
-    if list_commits(top, [remote_tip], matching.list_former_branch_tips(checkout)):
+    if list_commits_in_range(top, [remote_tip], matching.list_former_branch_tips(checkout)):
         return False
     reflog = [*refs.read_reflog(reader, refs.HEADS + checkout.branch), *refs.read_reflog(reader, "HEAD")]
     own = {entry.identity for entry in reflog if _CREATES_COMMIT.match(entry.action)}

@@ -111,13 +111,17 @@ def fetch_pull_requests(
     only_branch = next(iter(branches)) if len(branches) == 1 else None
     by_alias = {} if only_branch else {f"branch{index}": name for index, name in enumerate(branches)}
     by_field = {"pullRequests": only_branch} if only_branch else by_alias
-    strings = {"query": build_query(by_alias, numbers), "owner": project.owner, "repo": project.name}
+    strings = {
+        "query": build_pull_requests_graphql_query(by_alias, numbers),
+        "owner": project.owner,
+        "repo": project.name,
+    }
     strings |= {"headBranch": only_branch} if only_branch else by_alias
     replies = MAX_THREAD_COMMENTS if with_text else 1
     typed = {"limit": MAX_PER_BRANCH, "items": MAX_ITEMS, "replies": replies, "text": json.dumps(with_text)}
     fields = [f"--raw-field={name}={value}" for name, value in strings.items()]
     fields += [f"--field={name}={value}" for name, value in typed.items()]
-    result = gh.run("/", "api", "graphql", "--hostname", project.host, *fields, timeout=timeout)
+    result = gh.run_gh("/", "api", "graphql", "--hostname", project.host, *fields, timeout=timeout)
     try:
         reply = json.loads(result.out)
         # A pull request that was deleted is reported as an error, beside the data of all the others.
@@ -133,7 +137,7 @@ def list_open_pull_requests(folder: str, branch: str, timeout: float) -> tuple[P
 
     They have checks but no reviews. Raises RefusedError if gh knows no repository for the folder or gives no answer.
     """
-    result = gh.run(folder, "pr", "list", f"--head={branch}", f"--json={_LIST_FIELDS}", timeout=timeout)
+    result = gh.run_gh(folder, "pr", "list", f"--head={branch}", f"--json={_LIST_FIELDS}", timeout=timeout)
     try:
         return tuple(
             _parse_pull_request(_restore_graphql_nesting_of_checks(item))[0] for item in json.loads(result.out)
@@ -148,7 +152,7 @@ def _restore_graphql_nesting_of_checks(item: Any) -> Any:
     return item | {"statusCheckRollup": {"nodes": [{"commit": commit}]}}
 
 
-def build_query(branch_variables: Collection[str], numbers: Collection[int]) -> str:
+def build_pull_requests_graphql_query(branch_variables: Collection[str], numbers: Collection[int]) -> str:
     """Return the GraphQL query, with one extra field for each branch variable and each pull request number."""
     declarations = "".join(f", ${name}: String!" for name in branch_variables)
     fields = [f"{name}: pullRequests(headRefName: ${name}, {_ORDER}) {_PAGE}" for name in branch_variables]
@@ -293,7 +297,7 @@ def _get_comment_author_and_body(comment: Any) -> tuple[str, str]:
     return _get_nested_string(comment, "author", "login") or "a deleted user", _get_nested_string(comment, "body")
 
 
-def _is_from_another_person(comment: Any, node: Any) -> bool:
+def _is_comment_by_human_reviewer(comment: Any, node: Any) -> bool:
     """Return whether a comment is neither by a bot nor by the pull request's author."""
     author = _get_nested_value(comment, "author")
     return _get_nested_string(author, "__typename") != "Bot" and _get_nested_string(
@@ -307,7 +311,7 @@ def _list_review_feedback(node: Any, verdicts: list[Any]) -> Iterator[FeedbackIt
             yield FeedbackItem(
                 f"{CHANGE_REQUEST}:{_get_nested_string(review, 'id')}", "", (_get_comment_author_and_body(review),)
             )
-        elif review.get("state") == "COMMENTED" and review.get("body") and _is_from_another_person(review, node):
+        elif review.get("state") == "COMMENTED" and review.get("body") and _is_comment_by_human_reviewer(review, node):
             yield FeedbackItem(
                 f"{COMMENT}:{_get_nested_string(review, 'id')}", "", (_get_comment_author_and_body(review),)
             )
@@ -336,7 +340,7 @@ def _list_comment_feedback(node: Any) -> Iterator[FeedbackItem]:
                 tuple(map(_get_comment_author_and_body, comments)),
             )
     for comment in _get_graphql_nodes(node, "comments"):
-        if _is_from_another_person(comment, node) and not comment.get("isMinimized"):
+        if _is_comment_by_human_reviewer(comment, node) and not comment.get("isMinimized"):
             yield FeedbackItem(
                 f"{COMMENT}:{_get_nested_string(comment, 'id')}", "", (_get_comment_author_and_body(comment),)
             )

@@ -23,7 +23,7 @@ _URL = re.compile(
 _SSH_CONFIG_TIMEOUT_S = 5
 
 
-class Remote(NamedTuple):
+class GitRemote(NamedTuple):
     """A git remote, with the GitHub repositories behind its fetch and push URLs."""
 
     name: str
@@ -33,10 +33,10 @@ class Remote(NamedTuple):
     pushes_to: GitHubRepository | None
 
 
-class RemoteLayout(NamedTuple):
+class RepositoryRemotes(NamedTuple):
     """A clone's remotes, and the repository in which its pull requests are opened."""
 
-    remotes: tuple[Remote, ...]
+    remotes: tuple[GitRemote, ...]
     project: GitHubRepository
     project_url: str
     """The URL from which git can fetch `project`."""
@@ -52,7 +52,7 @@ class RemoteLayout(NamedTuple):
         """Return the name of the remote branch that a local branch tracks, or an empty string."""
         return self.settings.get(f"branch.{branch}.merge", "").removeprefix("refs/heads/")
 
-    def choose_push_remote(self, branch: str, login: str, owner: str = "") -> Remote:
+    def choose_push_remote(self, branch: str, login: str, owner: str = "") -> GitRemote:
         """Return the remote to push a branch to. Raises RefusedError if there is none on GitHub.
 
         `login` is the user's GitHub account, whose fork is preferred. With `owner`, only that account's repositories
@@ -81,7 +81,7 @@ class RemoteLayout(NamedTuple):
         return remote
 
 
-def read_remote_layout(folder: str) -> RemoteLayout:
+def read_repository_remotes(folder: str) -> RepositoryRemotes:
     """Read a clone's remotes, without using the network. Raises RefusedError if none is on GitHub."""
     urls: dict[str, dict[str, list[str]]] = {}
     for name, url, use in re.findall(r"(?m)^(\S+)\t(.*?) \((fetch|push)\)", git.read_output(folder, "remote", "-v")):
@@ -90,7 +90,7 @@ def read_remote_layout(folder: str) -> RemoteLayout:
         url: _parse_github_url(folder, url) for url in {u for by in urls.values() for u in by["fetch"] + by["push"]}
     }
     remotes = [
-        Remote(name, by["fetch"][0], tuple(by["push"]), addresses[by["fetch"][0]], addresses[by["push"][0]])
+        GitRemote(name, by["fetch"][0], tuple(by["push"]), addresses[by["fetch"][0]], addresses[by["push"][0]])
         for name, by in urls.items()
         if by["fetch"] and by["push"]
     ]
@@ -109,7 +109,7 @@ def read_remote_layout(folder: str) -> RemoteLayout:
     if chosen := re.search(r"(\w[\w.-]*)/([\w.-]+)$", settings.get(f"remote.{remotes[0].name}.gh-resolved", "")):
         url = chosen[0].join(url.rsplit(project.full_name, 1))  # a default repository that has no remote of its own
         project = GitHubRepository(project.host, *chosen.groups())
-    return RemoteLayout(tuple(remotes), project, url, settings)
+    return RepositoryRemotes(tuple(remotes), project, url, settings)
 
 
 def has_github_remote(folder: str) -> bool:
@@ -138,11 +138,13 @@ def _normalize_github_hostname(host: str) -> str:
 def _is_github_host(folder: str, host: str) -> bool:
     if host in {"github.com", os.environ.get("GH_HOST", "").lower()}:
         return True
-    user = gh.run(folder, "config", "get", "--host", host, "user")
+    user = gh.run_gh(folder, "config", "get", "--host", host, "user")
     return user.ok and bool(user.out.strip())
 
 
 def _resolve_ssh_alias(alias: str) -> str:
     """Return the host name that the user's ssh config gives an alias. `ssh -G` makes no connection."""
-    match = re.search(r"(?m)^hostname (\S+)", runner.capture_output(["ssh", "-G", alias], _SSH_CONFIG_TIMEOUT_S))
+    match = re.search(
+        r"(?m)^hostname (\S+)", runner.run_and_capture_stdout(["ssh", "-G", alias], _SSH_CONFIG_TIMEOUT_S)
+    )
     return match[1] if match and match[1] != alias.lower() else ""

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 _FETCH_TIMEOUT_S = 120
 
 
-def record_server_merge(checkout: Checkout, pull: PullRequest) -> None:
+def record_github_merge_in_ref(checkout: Checkout, pull: PullRequest) -> None:
     """Record in a git ref that a pull request merged on GitHub contains the checkout's commits up to its head."""
     if pull.merge_commit.isalnum():
         git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
@@ -42,9 +42,9 @@ def fetch_base_branch(folder: str, remote: str, base: str) -> None:
 def record_merged_pull_requests(home: CommHome, folders: Iterable[str]) -> None:
     """Record the merged pull requests of one clone's worktrees, with at most one request to GitHub."""
     tracker, pushed = PullRequestTracker(home), []
-    for folder in folders if gh.is_installed() else ():
+    for folder in folders if gh.is_gh_installed() else ():
         with suppress(SotError):
-            if matching.fingerprint_branch_pushes(checkout := checkouts.find_checkout(folder)):
+            if matching.fingerprint_pushed_state_of_branch(checkout := checkouts.find_checkout(folder)):
                 pushed.append(checkout)
     if unknown := [
         item for item in pushed if not ((pull := tracker.find_cached_pull_request(item).pull) and pull.state == MERGED)
@@ -53,4 +53,4 @@ def record_merged_pull_requests(home: CommHome, folders: Iterable[str]) -> None:
             tracker.poll_repository(unknown[0].common, unknown)
     for checkout in pushed:
         if (pull := tracker.find_cached_pull_request(checkout).pull) and pull.state == MERGED:
-            record_server_merge(checkout, pull)
+            record_github_merge_in_ref(checkout, pull)

@@ -57,7 +57,7 @@ def fingerprint_plan(plan: PullRequestPlan) -> str:
     return hashlib.sha256(ascii(facts).encode()).hexdigest()
 
 
-def execute_plan(
+def execute_pull_request_plan(
     context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool = False
 ) -> MergeResult:
     """Carry out the pull request plan that the user was shown, if it is still accurate. Never raises.
@@ -65,7 +65,7 @@ def execute_plan(
     Pass `is_fresh` if the plan was just made. Its accuracy is then checked only after the project's check command has
     run.
     """
-    result = _validate_and_run_planned_action(context, shown, options, is_fresh=is_fresh)
+    result = _validate_and_run_pull_request_step(context, shown, options, is_fresh=is_fresh)
     if not shown.blocker:
         log_merge_event(
             context, shown.checkout.top, f"{wording.format_plan_title(shown)}: {result.message}", good=result.ok
@@ -73,11 +73,11 @@ def execute_plan(
     return result
 
 
-def _validate_and_run_planned_action(
+def _validate_and_run_pull_request_step(
     context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool
 ) -> MergeResult:
     if shown.blocker:
-        return MergeResult(ok=False, message=shown.blocker, fix_prompt=wording.build_fix_prompt(shown))
+        return MergeResult(ok=False, message=shown.blocker, fix_prompt=wording.build_unblock_pull_request_prompt(shown))
     try:
         _raise_if_options_are_invalid(shown, options)
         if checking := options.check and shown.checking:
@@ -90,12 +90,12 @@ def _validate_and_run_planned_action(
             if plan.blocker or fingerprint_plan(plan) != fingerprint_plan(shown):
                 raise RefusedError(plan.blocker or describe_outdated_plan(shown))
         context.raise_if_cancelled()
-        return MergeResult(ok=True, message=_run_planned_action(context, plan, options))
+        return MergeResult(ok=True, message=_run_pull_request_step(context, plan, options))
     except MergeStoppedError as stopped:
         return stopped.result._replace(message=stopped.message.replace("Nothing was merged", "Nothing was changed"))
     except push.PushRefusedError as refused:
         request = f"Pushing {shown.checkout.branch} was refused. Please fix the cause and commit. Do not push."
-        prompt = f"{request} Git, its hook or the server printed:\n\n{feedback.quote_lines(refused.output)}"
+        prompt = f"{request} Git, its hook or the server printed:\n\n{feedback.format_as_block_quote(refused.output)}"
         return MergeResult(ok=False, message=refused.message, fix_prompt=prompt, output=tuple(refused.output))
     except (SotError, OSError) as error:
         return MergeResult(ok=False, message=describe_error(error))
@@ -122,7 +122,7 @@ def _raise_if_options_are_invalid(plan: PullRequestPlan, options: PullRequestOpt
         raise RefusedError(f"{plan.project.full_name} allows only these methods: {', '.join(plan.merge_methods)}")
 
 
-def _run_planned_action(context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions) -> str:
+def _run_pull_request_step(context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions) -> str:
     tracker, pull, push_plan = PullRequestTracker(context.home), plan.pull, plan.push
     if push_plan and plan.step in PUSHING_STEPS:
         context.on_stage(MergeStage.LANDING)
@@ -150,7 +150,7 @@ def _open_pull_request(plan: PullRequestPlan, pushed: push.PushPlan, options: Pu
     args = ["pr", "create", f"--repo={plan.project.gh_repo_option_value}", f"--base={plan.base}", f"--head={head}"]
     args += [f"--title={options.title.strip()}", "--body-file=-", *["--draft"] * options.draft]
     body = options.body.encode(errors="replace")
-    created = gh.run(plan.checkout.top, *args, timeout=_WRITE_TIMEOUT_S, stdin_data=body)
+    created = gh.run_gh(plan.checkout.top, *args, timeout=_WRITE_TIMEOUT_S, stdin_data=body)
     link = re.search(r"https?://\S+/pull/(\d+)", created.out.decode(errors="replace"))
     if not (created.ok and link):
         reason = "gh printed no link" if created.ok else created.error
@@ -171,7 +171,7 @@ def _mark_ready_or_merge_pull_request(
         args = ["merge", f"--{options.method or plan.merge_methods[0]}", f"--match-head-commit={pull.head}"]
         args += ["--auto"] * (plan.step is PullRequestStep.AUTO_MERGE)
     context.on_stage(MergeStage.LANDING)
-    result = gh.run(
+    result = gh.run_gh(
         "/", "pr", *args, f"--repo={plan.project.gh_repo_option_value}", str(pull.number), timeout=_WRITE_TIMEOUT_S
     )
     status = PullRequestTracker(context.home).refresh_now(plan.folder, plan.checkout)

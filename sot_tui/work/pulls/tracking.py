@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.github.cache import CachedRepository, FolderPullRequestLink, PullRequestCache
+from sot_tui.github.cache import CachedRepositoryPullRequests, FolderPullRequestLink, PullRequestCache
 from sot_tui.github.values import MERGED, NO_PULL_REQUEST, NOT_ON_GITHUB, GitHubRepository, PullRequestStatus
 from sot_tui.work import gh
 from sot_tui.work.pulls import matching, query, remotes
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.github.cache import CacheContents
+    from sot_tui.github.cache import PullRequestCacheContents
     from sot_tui.github.values import PullRequest
     from sot_tui.work.checkout import Checkout
 
@@ -28,7 +28,7 @@ POLL_INTERVAL_S, RATE_LIMITED_INTERVAL_S = 60, 900
 _MAX_UNLINKED_PULLS = 100
 
 
-def seconds_until_next_poll(contents: CacheContents, address: GitHubRepository, now: float) -> float:
+def seconds_until_next_poll(contents: PullRequestCacheContents, address: GitHubRepository, now: float) -> float:
     """Return the seconds until GitHub may next be polled for a repository. All its clones share one rate limit."""
     waits = (
         (RATE_LIMITED_INTERVAL_S if cached.error == gh.RATE_LIMITED else POLL_INTERVAL_S) - abs(now - cached.polled_at)
@@ -55,31 +55,31 @@ class PullRequestTracker:
 
     def link_folder_to_pull_request(self, folder: str, checkout: Checkout) -> PullRequestStatus:
         """Record which cached pull request belongs to an agent's folder, and return it."""
-        status, link = self._find_status_and_folder_link(checkout)
+        status, link = self._find_cached_status_and_build_link(checkout)
         if self.cache.read().links.get(folder) != link:
             with suppress(OSError), self.cache.edit_under_lock() as contents:
-                status, link = self._find_status_and_folder_link(
+                status, link = self._find_cached_status_and_build_link(
                     checkout
                 )  # another process may have opened one meanwhile
                 contents.links.pop(folder, None)
                 contents.links.update({folder: link} if link else {})
         return status
 
-    def _find_status_and_folder_link(
+    def _find_cached_status_and_build_link(
         self, checkout: Checkout
     ) -> tuple[PullRequestStatus, FolderPullRequestLink | None]:
         status = self.find_cached_pull_request(checkout)
-        if status.pull or (status.error and matching.fingerprint_branch_pushes(checkout)):
+        if status.pull or (status.error and matching.fingerprint_pushed_state_of_branch(checkout)):
             return status, FolderPullRequestLink(
                 checkout.common, status.pull.number if status.pull else 0, checkout.head
             )
         return status, None
 
     def fetch_pull_request(
-        self, checkout: Checkout, layout: remotes.RemoteLayout, *, with_text: bool = False
+        self, checkout: Checkout, layout: remotes.RepositoryRemotes, *, with_text: bool = False
     ) -> tuple[PullRequest | None, query.GitHubReply]:
         """Ask GitHub for a checkout's pull request now. Raises RefusedError if there is no answer."""
-        known = self.cache.read().repositories.get(checkout.common, CachedRepository(layout.project))
+        known = self.cache.read().repositories.get(checkout.common, CachedRepositoryPullRequests(layout.project))
         pull = matching.find_pull_request(checkout, known.pulls) if known.address == layout.project else None
         reply = query.fetch_pull_requests(
             layout.project,
@@ -100,7 +100,7 @@ class PullRequestTracker:
         if not _may_have_open_pull_request(status := self.find_cached_pull_request(checkout), checkout):
             return status
         try:
-            self.fetch_pull_request(checkout, remotes.read_remote_layout(checkout.top))
+            self.fetch_pull_request(checkout, remotes.read_repository_remotes(checkout.top))
         except SotError as error:
             return status if error.message == NOT_ON_GITHUB else status._replace(error=error.message)
         return self.link_folder_to_pull_request(folder, checkout)
@@ -108,31 +108,33 @@ class PullRequestTracker:
     def refresh_if_due(self, folder: str, checkout: Checkout, timeout: float = gh.TIMEOUT_S) -> PullRequestStatus:
         """Like `refresh_now`, but rate-limited: return the cached pull request if GitHub was asked too recently."""
         status = self.find_cached_pull_request(checkout)
-        if not (gh.is_installed() and checkout.branch and checkout.base):
+        if not (gh.is_gh_installed() and checkout.branch and checkout.base):
             return status
         with suppress(SotError, OSError):  # gh knows no repository either, or the cache cannot be written
             if not remotes.has_github_remote(checkout.top):
-                self._poll_clone_without_github_remote(checkout, timeout)
+                self._poll_pull_requests_via_gh_fallback(checkout, timeout)
             elif _may_have_open_pull_request(status, checkout):
                 self.poll_repository(checkout.common, [checkout], timeout)
         return self.link_folder_to_pull_request(folder, checkout)
 
-    def _poll_clone_without_github_remote(self, checkout: Checkout, timeout: float) -> None:
+    def _poll_pull_requests_via_gh_fallback(self, checkout: Checkout, timeout: float) -> None:
         """Cache a branch's open pull requests for a clone that has no remote on a known GitHub host.
 
         gh may still find the repository, for example through a wrapper script.
         """
-        if self._reserve_next_github_request(checkout.common, GitHubRepository()) is None:
+        if self._record_github_request_if_due(checkout.common, GitHubRepository()) is None:
             return
         pulls = query.list_open_pull_requests(checkout.top, checkout.branch, timeout)
         with self.cache.edit_under_lock() as contents:
-            cached = contents.repositories.get(checkout.common, CachedRepository())
+            cached = contents.repositories.get(checkout.common, CachedRepositoryPullRequests())
             others = (pull for pull in cached.pulls if pull.branch != checkout.branch)
             contents.repositories[checkout.common] = cached._replace(
                 pulls=(*pulls, *others), fetched_at=self._clock.now(), error=""
             )
 
-    def _reserve_next_github_request(self, git_dir: str, address: GitHubRepository | None) -> CacheContents | None:
+    def _record_github_request_if_due(
+        self, git_dir: str, address: GitHubRepository | None
+    ) -> PullRequestCacheContents | None:
         """Record that a GitHub request for a clone is about to be made, and return the cache's contents.
 
         Returns None, and records no request, if the last one was too recent. `address` is the clone's GitHub
@@ -140,8 +142,8 @@ class PullRequestTracker:
         """
         now = self._clock.now()
         with self.cache.edit_under_lock() as contents:
-            cached = contents.repositories.get(git_dir, CachedRepository())
-            cached = contents.repositories[git_dir] = _set_cached_repository_address(cached, address or cached.address)
+            cached = contents.repositories.get(git_dir, CachedRepositoryPullRequests())
+            cached = contents.repositories[git_dir] = _get_cache_entry_for_repository(cached, address or cached.address)
             if seconds_until_next_poll(contents, cached.address, now):
                 return None
             contents.repositories[git_dir] = cached._replace(polled_at=now)
@@ -155,8 +157,8 @@ class PullRequestTracker:
 
         Raises RefusedError if the clone is not on GitHub, and OSError if the cache cannot be written.
         """
-        layout = remotes.read_remote_layout(next(iter(unlinked)).top) if unlinked else None
-        if (contents := self._reserve_next_github_request(git_dir, layout.project if layout else None)) is None:
+        layout = remotes.read_repository_remotes(next(iter(unlinked)).top) if unlinked else None
+        if (contents := self._record_github_request_if_due(git_dir, layout.project if layout else None)) is None:
             return False
         cached = contents.repositories[git_dir]
         linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
@@ -185,8 +187,8 @@ class PullRequestTracker:
     ) -> None:
         """Cache a pull request that was just opened or pushed to, and record that it belongs to the agent's folder."""
         with suppress(OSError), self.cache.edit_under_lock() as contents:
-            cached = _set_cached_repository_address(
-                contents.repositories.get(checkout.common, CachedRepository()), project
+            cached = _get_cache_entry_for_repository(
+                contents.repositories.get(checkout.common, CachedRepositoryPullRequests()), project
             )
             others = (other for other in cached.pulls if other.number != pull.number)
             contents.repositories[checkout.common] = cached._replace(
@@ -208,9 +210,11 @@ class PullRequestTracker:
             [pull for pull in reply.pulls if pull.head_owner.lower() in {"", "?", *owners}],
         )
         with suppress(OSError), self.cache.edit_under_lock() as contents:
-            cached = _set_cached_repository_address(contents.repositories.get(git_dir, CachedRepository()), address)
+            cached = _get_cache_entry_for_repository(
+                contents.repositories.get(git_dir, CachedRepositoryPullRequests()), address
+            )
             known = {pull.number: pull for pull in cached.pulls}
-            fetched = [_preserve_feedback_handled_state(pull, known.get(pull.number), now) for pull in fetched]
+            fetched = [_carry_over_handled_feedback(pull, known.get(pull.number), now) for pull in fetched]
             kept = {number: pull for number, pull in known.items() if number not in asked}
             pulls = sorted((kept | {pull.number: pull for pull in fetched}).values(), reverse=True)
             linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
@@ -222,18 +226,20 @@ class PullRequestTracker:
 
 
 def _may_have_open_pull_request(status: PullRequestStatus, checkout: Checkout) -> bool:
-    return gh.is_installed() and bool(
-        status.pull.state != MERGED if status.pull else matching.fingerprint_branch_pushes(checkout)
+    return gh.is_gh_installed() and bool(
+        status.pull.state != MERGED if status.pull else matching.fingerprint_pushed_state_of_branch(checkout)
     )
 
 
-def _set_cached_repository_address(cached: CachedRepository, address: GitHubRepository) -> CachedRepository:
+def _get_cache_entry_for_repository(
+    cached: CachedRepositoryPullRequests, address: GitHubRepository
+) -> CachedRepositoryPullRequests:
     """Return `cached` with its GitHub repository set to `address`, or a new entry if it was for another one."""
     is_same = not cached.address.host or cached.address.is_same_as(address)
-    return cached._replace(address=address) if is_same else CachedRepository(address)
+    return cached._replace(address=address) if is_same else CachedRepositoryPullRequests(address)
 
 
-def _preserve_feedback_handled_state(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
+def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
     """Copy the record of which feedback the user has handled from the cached pull request to a freshly fetched one.
 
     Returns the fresh pull request, with `feedback_at` set to `now` if it has new feedback.

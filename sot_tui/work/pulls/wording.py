@@ -39,7 +39,7 @@ def format_plan_title(plan: PullRequestPlan) -> str:
     return _TITLES[plan.step].format(branch=plan.checkout.branch, base=plan.base, number=plan.pull and plan.pull.number)
 
 
-def format_button_label(plan: PullRequestPlan) -> str:
+def format_pull_request_button_label(plan: PullRequestPlan) -> str:
     """Return the label of the button that carries out a pull request plan."""
     return (
         "Force push and open" if plan.step is PullRequestStep.OPEN and needs_force_push(plan) else _BUTTONS[plan.step]
@@ -51,7 +51,7 @@ def needs_force_push(plan: PullRequestPlan) -> bool:
     return plan.step in PUSHING_STEPS and plan.push is not None and bool(plan.push.replaced)
 
 
-def build_fix_prompt(plan: PullRequestPlan) -> str:
+def build_unblock_pull_request_prompt(plan: PullRequestPlan) -> str:
     """Return a prompt that asks the agent to fix what blocks its pull request, or to commit its work.
 
     Returns "" if there is nothing to ask for.
@@ -61,7 +61,9 @@ def build_fix_prompt(plan: PullRequestPlan) -> str:
     return plan.fix_prompt or (request if has_leftovers else "")
 
 
-def describe_plan(plan: PullRequestPlan, *, check: bool = True, clean: bool = True) -> list[tuple[str, str]]:
+def list_pull_request_plan_details(
+    plan: PullRequestPlan, *, check: bool = True, clean: bool = True
+) -> list[tuple[str, str]]:
     """Describe a pull request plan for the user, as (label, text) pairs. Every commit to be pushed is listed."""
     pull = plan.pull
     details: list[tuple[str, str]] = []
@@ -76,7 +78,7 @@ def describe_plan(plan: PullRequestPlan, *, check: bool = True, clean: bool = Tr
         details += _format_commit_list("Also has", f"{{}} that {plan.checkout.branch} lacks", plan.push.replaced)
     if count := plan.uncommitted.changed + plan.uncommitted.untracked:
         details.append(("Left out", f"{_pluralize(count, 'file')} not committed"))
-    return [(label, text) for label, text in (*details, *_describe_clean_up(plan, clean=clean)) if text]
+    return [(label, text) for label, text in (*details, *_list_cleanup_summary_fields(plan, clean=clean)) if text]
 
 
 def _describe_push(plan: PullRequestPlan, push: PushPlan) -> list[tuple[str, str]]:
@@ -102,7 +104,7 @@ def _format_commit_list(
     return [(label, summary), *(("", f"{commit.id[:10]} {commit.subject}") for commit in commits)]
 
 
-def _describe_clean_up(plan: PullRequestPlan, *, clean: bool) -> list[tuple[str, str]]:
+def _list_cleanup_summary_fields(plan: PullRequestPlan, *, clean: bool) -> list[tuple[str, str]]:
     if (removal := plan.removal) is None:
         return []
     branch_and_folder = f"Branch {removal.source.branch} and {removal.source.path}"

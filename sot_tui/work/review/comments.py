@@ -15,14 +15,14 @@ if TYPE_CHECKING:
 _MAX_QUOTED_LINES, _MAX_QUOTED_CHARS = 40, 500
 
 
-def _quote_line(row: diff.DiffLine) -> str:
+def _truncate_and_escape_diff_line(row: diff.DiffLine) -> str:
     return diff.reveal_hidden_characters(row.text[:_MAX_QUOTED_CHARS])
 
 
 def create_empty_comment(path: str, rows: Sequence[diff.DiffLine]) -> ReviewComment:
     """Return an empty comment on the given diff lines."""
     new = [row.new for row in rows if row.new]
-    numbers, quoted = new or [row.old for row in rows], [row.sign + _quote_line(row) for row in rows]
+    numbers, quoted = new or [row.old for row in rows], [row.sign + _truncate_and_escape_diff_line(row) for row in rows]
     if len(quoted) > _MAX_QUOTED_LINES:
         quoted[_MAX_QUOTED_LINES - 2 : -1] = [f" ({len(quoted) - _MAX_QUOTED_LINES + 1} more lines)"]
     return ReviewComment(str(time.time_ns()), path, numbers[0], numbers[-1], not new, "\n".join(quoted))
@@ -32,7 +32,9 @@ def find_comment_anchor(comment: ReviewComment, rows: Sequence[diff.DiffLine]) -
     """Return the index of the diff line under which to show a comment: the nearest match for its last quoted line."""
     last = comment.quote.rpartition("\n")[2]
     signs = (diff.REMOVED,) if last.startswith(diff.REMOVED) else (diff.ADDED, diff.SAME)
-    matches = [index for index, row in enumerate(rows) if _quote_line(row) == last[1:] and row.sign in signs]
+    matches = [
+        index for index, row in enumerate(rows) if _truncate_and_escape_diff_line(row) == last[1:] and row.sign in signs
+    ]
     return min(matches, key=lambda index: abs((rows[index].new or rows[index].old) - comment.last), default=None)
 
 

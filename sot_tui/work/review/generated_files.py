@@ -43,13 +43,13 @@ def classify_generated_files(reader: GitReader, paths: Sequence[str]) -> dict[st
     kinds = {}
     for path in paths:
         name = os.path.basename(path)
-        kind = _classify_by_name(name)
+        kind = _classify_generated_file_by_name(name)
         if declared.get(path, bool(kind)) and name != ".gitattributes":  # it must not be able to hide its own change
             kinds[path] = kind or GENERATED
     return kinds
 
 
-def _classify_by_name(name: str) -> str:
+def _classify_generated_file_by_name(name: str) -> str:
     if name in _LOCK_NAMES or name.endswith(_LOCK_SUFFIXES):
         return LOCK_FILE
     return GENERATED if name.endswith(_GENERATED_SUFFIXES) else ""

@@ -46,14 +46,14 @@ class ReviewDiffReader:
         `last` is the previous snapshot. If `.git` has not changed since then, only the files that `last` lists as
         changed are read again.
         """
-        snapshot = changes.read_changes(folder, store=self._choose_object_folder(), last=last)
+        snapshot = changes.read_git_snapshot(folder, store=self._choose_object_folder(), last=last)
         if self._scratch and self._is_closed:  # close() does not wait for git, which may have written since
             self._scratch.cleanup()
         return snapshot
 
     def build_diff(self, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
         """Compare a snapshot from `take_snapshot` with an earlier version. Raises UnreadableError if git fails."""
-        return views.build_diff(self._create_git_reader(snapshot.work_tree), snapshot, diff_range, seen)
+        return views.build_review_diff(self._create_git_reader(snapshot.work_tree), snapshot, diff_range, seen)
 
     def read_blob_lines(self, work_tree: Checkout, blob: str) -> list[str]:
         """Return the lines of a git blob. Raises UnreadableError if git fails, and RefusedError for a bad id."""

@@ -127,7 +127,7 @@ class ReviewStore:
         marks = [mark for mark in self.load_viewed_marks() if mark != fingerprint] + [fingerprint] * viewed
         self._write_review_file(_VIEWED, {"fingerprints": marks[-MAX_VIEWED_MARKS:]})
 
-    def delete(self) -> None:
+    def delete_review(self) -> None:
         """Delete the review. Unreadable comment files are left alone."""
         for comment in self.load_comments().comments:
             self._remove_review_file(f"{comment.id}.json")

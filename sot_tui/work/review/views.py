@@ -25,7 +25,9 @@ if TYPE_CHECKING:
 CONFLICT_NOTE = "had a conflict"
 
 
-def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
+def build_review_diff(
+    reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion
+) -> ReviewDiff:
     """Build the diff for a code review: the files in `snapshot` against the version that `diff_range` selects.
 
     Raises UnreadableError if git fails.
@@ -37,7 +39,7 @@ def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, 
     since_base = {file.path: file for file in snapshot.files}
     files = (
         entry._replace(
-            fingerprint=_fingerprint_change(since_base.get(entry.file.path, entry.file)),
+            fingerprint=_fingerprint_file_change(since_base.get(entry.file.path, entry.file)),
             generated="" if CONFLICT_NOTE in entry.file.note else generated.get(entry.file.path, ""),
         )
         for entry in result.files
@@ -45,7 +47,7 @@ def build_diff(reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, 
     return result._replace(files=tuple(files))
 
 
-def _fingerprint_change(file: ChangedFile) -> str:
+def _fingerprint_file_change(file: ChangedFile) -> str:
     """Return a hash of a file's old and new versions, or "" if its contents were not read.
 
     The old version is included because the diff can change while the agent's file does not, for example when the base
@@ -65,7 +67,7 @@ def _build_diff_for_range(
     if diff_range is DiffRange.SINCE_SEEN and was_seen:
         try:
             if seen.fork != snapshot.fork and snapshot.work_tree.base:
-                return _build_diff_across_base_change(reader, snapshot, seen)
+                return _build_diff_excluding_base_changes(reader, snapshot, seen)
             return ReviewDiff(_diff_snapshot_against_tree(reader, seen.tree, snapshot), is_since_seen=True)
         except UnreadableError as error:
             note = "What you saw last is no longer stored, so this is everything"
@@ -74,7 +76,7 @@ def _build_diff_for_range(
     return ReviewDiff(_attach_patches_to_files(reader, snapshot.fork, snapshot.tree, snapshot.files or ()), note)
 
 
-def _build_diff_across_base_change(reader: GitReader, snapshot: GitSnapshot, seen: ReviewedVersion) -> ReviewDiff:
+def _build_diff_excluding_base_changes(reader: GitReader, snapshot: GitSnapshot, seen: ReviewedVersion) -> ReviewDiff:
     expected = tree_merge.merge_trees(reader, seen.fork, snapshot.fork, seen.tree)
     by_path = {entry.file.path: entry for entry in _diff_snapshot_against_tree(reader, expected.tree, snapshot)}
     # Some conflicts leave one side's file as it is, such as a binary or a deleted one. If the agent kept that side,

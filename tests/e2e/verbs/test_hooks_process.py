@@ -252,9 +252,9 @@ def test_hooks_when_the_registry_is_locked_then_the_turn_goes_on_and_mail_still_
     hooked: Box, dead: bool
 ) -> None:
     hooked.env["SOT_LOCK_WAIT_SECS"] = "0"
-    record = process_proof.current_process_record(process_proof.SystemProcessInfo(), fresh_reads=True)
+    record = process_proof.build_record_for_this_process(process_proof.SystemProcessInfo(), fresh_reads=True)
     record = record._replace(pid="4194304") if dead else record
-    hooked.comm.joinpath(".registry.lock").write_text(record.lock_file_line)
+    hooked.comm.joinpath(".registry.lock").write_text(record.serialized_lock_file_line)
     for event in ("prompt", "blocked", "heartbeat", "permission"):
         code, out, _ = run(hooked, event)
         assert (code, out) == (0, b""), event

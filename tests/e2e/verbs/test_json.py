@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.jsonline import decode
+from sot_tui.base.jsonline import decode_strict_json
 from sot_tui.comm.home import CommHome
 from tests.e2e.box import COMMAND
 from tests.screens.real import hold_lock, kill
@@ -40,7 +40,7 @@ def asked(box: Box, *words: str, code: int = 0) -> dict[str, Any]:
     """Return what a command answers as JSON: strict, and alone on stdout."""
     got, out, err = box.run(*words, "--json")
     assert (got, err) == (code, b""), (got, err)
-    found = decode(out, unique_keys=True)
+    found = decode_strict_json(out, unique_keys=True)
     assert isinstance(found, dict)
     assert keys_of(found) <= documented(), keys_of(found) - documented()
     return found
@@ -184,7 +184,7 @@ def test_list_when_the_settings_are_wrong_then_a_note_on_stderr_and_strict_json_
     folder.joinpath("tui.toml").write_text("x\x1b = 1")
     code, out, err = joined.run("list", "--json")
     assert code == 0
-    assert decode(out)["host"] == "box"
+    assert decode_strict_json(out)["host"] == "box"
     assert err.startswith(b"note: ")
     assert err.count(b"\n") == 1
 
@@ -565,7 +565,7 @@ def test_look_when_paths_and_variables_are_hostile_then_each_is_one_visible_line
     for words in ([verb], [verb, "--json"]):
         _, out, err = box.run(*words)
         assert not [sign for sign in (out + err).decode() if sign != "\n" and not sign.isprintable()]
-    found = decode(box.run(verb, "--json")[1])
+    found = decode_strict_json(box.run(verb, "--json")[1])
     assert odd in (found["paths"][0]["path"] if verb == "info" else found["findings"][0]["fact"])
 
 

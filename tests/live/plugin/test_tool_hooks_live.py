@@ -39,7 +39,11 @@ class LoggedSession:
         return self.log.read_text().count(f"{command}] finished")
 
     def find_servers(self):
-        return [pid for pid in self.machine.pids() if processes.read_cmdline(pid)[-2:] == ["hook", "serve"]]
+        return [
+            pid
+            for pid in self.machine.pids()
+            if processes.read_arguments_or_process_name(pid)[-2:] == ["hook", "serve"]
+        ]
 
     def wait_for_result(self, words):
         until(lambda: any(words in json.dumps(body.get("messages")) for body in self.api.asked), self.terminal.text)

@@ -134,7 +134,7 @@ def test_requests_and_replies_when_checked_against_the_published_schema_then_the
     repository = GitHubRepository(HOST, PROJECT, NAME)
 
     def run_gh(*args):
-        result = gh.run(str(shop), "pr", *args, f"--repo={repository.gh_repo_option_value}")
+        result = gh.run_gh(str(shop), "pr", *args, f"--repo={repository.gh_repo_option_value}")
         assert result.ok, result.error
 
     run_gh("create", "--base=main", f"--head={USER}:work", "--title=Work", "--body=", "--draft")

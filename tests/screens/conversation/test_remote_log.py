@@ -37,7 +37,7 @@ class Link:
 
     async def run_command(self, command):
         self.requests.append(command)
-        page = self.reply or log_pages.read_page(replace(command, path=str(self.path)))
+        page = self.reply or log_pages.read_conversation_page(replace(command, path=str(self.path)))
         return json_values.decode_value(ConversationPage, json.loads(json.dumps(json_values.encode_value(page))))
 
     async def do(self, action=lambda _: None):

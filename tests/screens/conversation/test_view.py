@@ -40,11 +40,11 @@ def session(log, state="idle", name="s", **more):
 
 
 def outside(*sessions, **more):
-    return fleet(agents={}, mail={}, sessions={rules.session_key(one): one for one in sessions}, **more)
+    return fleet(agents={}, mail={}, sessions={rules.make_agent_key_for_session(one): one for one in sessions}, **more)
 
 
 def ours(log, state="idle"):
-    sessions = {rules.terminal_list_key(ROW.id): session(log, state, row=ROW.id)}
+    sessions = {rules.make_agent_key_for_terminal(ROW.id): session(log, state, row=ROW.id)}
     return fleet(agents={}, mail={}, rows={ROW.id: ROW}, sessions=sessions)
 
 
@@ -57,7 +57,7 @@ class Dashboard(Opened):
 
     async def wheel(self, event, times=1):
         for _ in range(times):
-            self.nav.pane.visible_view.post_message(event(None, 1, 1, 0, 0, 0, False, False, False))
+            self.nav.pane.visible_terminal_or_conversation.post_message(event(None, 1, 1, 0, 0, 0, False, False, False))
             await self.pilot.pause()
 
 
@@ -118,7 +118,7 @@ async def test_mouse_when_it_clicks_and_drags_then_calls_unfold_and_text_is_copi
     async with dashboard(outside(session(log))) as screen:
         await screen.sees("▸ Ran pytest")
         view = screen.nav.pane.conversation
-        y = view.text.split("\n").index("  ▸ Ran pytest")
+        y = view.visible_text.split("\n").index("  ▸ Ran pytest")
         await screen.pilot.click(view, offset=(4, y))
         await screen.sees("4 passed")
         await screen.pilot.mouse_down(view, offset=(6, y + 2))

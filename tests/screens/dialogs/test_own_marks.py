@@ -9,7 +9,7 @@ from textual.color import Color
 from textual.theme import BUILTIN_THEMES
 
 from sot_tui.comm.home import CommHome
-from sot_tui.fleet.user_marks import AgentMarks, MarksFile
+from sot_tui.fleet.user_marks import AgentAnnotations, UserPreferencesFile
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import themes
 from sot_tui.screens.terminal.colours import contrast_ratio
@@ -20,7 +20,7 @@ COLOURED = [theme for theme in (*themes.CUSTOM_THEMES, *BUILTIN_THEMES.values())
 
 @pytest.fixture
 def file(comm_home):
-    return MarksFile(CommHome(str(comm_home)), os.environ)
+    return UserPreferencesFile(CommHome(str(comm_home)), os.environ)
 
 
 def test_contrast_when_the_colours_are_known_then_it_is_wcags():
@@ -32,7 +32,7 @@ def test_contrast_when_the_colours_are_known_then_it_is_wcags():
 
 @pytest.mark.parametrize("theme", COLOURED, ids=lambda theme: theme.name)
 def test_terminal_when_any_of_the_sixteen_stands_on_any_other_then_it_can_be_read(theme):
-    palette = themes.terminal_palette(theme)
+    palette = themes.get_terminal_palette_for_theme(theme)
     assert (
         min(contrast_ratio(*palette.resolve_cell_colours(*pair)) for pair in product([None, *range(16)], repeat=2))
         >= 4.5
@@ -66,20 +66,20 @@ async def test_themes_when_one_moves_through_all_then_each_is_shown_readable_and
 async def test_name_note_and_pin_when_given_then_they_are_shown_found_and_kept_beside_another_windows(file):
     async with cockpit({"a": "o", "b": "o"}) as one:
         one.app.window_state.marks_file = file
-        assert not file.update("row:a", {"note": "from there", "colour": "of a later version"})
+        assert not file.update_preferences("row:a", {"note": "from there", "colour": "of a later version"})
         await press(one, "j", "N", *"[b]x", "tab", *"#ux", "enter", "p")
-        assert one.lines.keys[0] == "b-box"
+        assert one.lines.line_keys[0] == "b-box"
         assert "[b]x *" in one.line_of("b-box")
         assert "[b]x  #ux" in one.says("#card")
         await press(one, "slash", *"#ux")
-        assert list(one.lines.keys) == ["b-box"]
-        await one.until(lambda: one.app.window_state.marks.for_agent("row:a").note)
-    assert file.read().for_agent("row:b") == AgentMarks("[b]x", "#ux", pinned=True)
+        assert list(one.lines.line_keys) == ["b-box"]
+        await one.until(lambda: one.app.window_state.marks.get_agent_annotations("row:a").note)
+    assert file.read().get_agent_annotations("row:b") == AgentAnnotations("[b]x", "#ux", pinned=True)
     assert file.read().get_saved_preference("colour", "row:a") == "of a later version"
 
 
 async def test_marks_when_their_file_is_damaged_then_it_stays_and_that_is_said(file):
-    file.update("row:a", {"note": "mine"})
+    file.update_preferences("row:a", {"note": "mine"})
     cut = Path(file.path).read_bytes()[:-3]
     Path(file.path).write_bytes(cut)
     async with cockpit({"a": "o"}) as one:

@@ -23,13 +23,13 @@ from sot_tui.screens.dialogs.own_words import TextAnswerDialog
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.dialogs.theme import ThemePicker
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.list.nav import NavScreen
+from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.prompts.agent_picker import AgentPicker
-from sot_tui.screens.prompts.queue_dialog import QueueDialog
+from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 from sot_tui.screens.terminal.wall import TerminalGridScreen
 from tests.screens.list.scenes import CROWD, cockpit
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
-    KeyContext.AGENTS: NavScreen,
+    KeyContext.AGENTS: AgentListScreen,
     KeyContext.CHANGES: ChangesScreen,
     KeyContext.MESSAGES: InboxScreen,
     KeyContext.COMPOSE: ComposeScreen,
@@ -58,7 +58,7 @@ SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
     KeyContext.DETAILS: AgentDetailsDialog,
     KeyContext.RENAME: NameAndNoteDialog,
     KeyContext.ACCOUNT: AccountPicker,
-    KeyContext.QUEUE: QueueDialog,
+    KeyContext.QUEUE: PromptQueueDialog,
     KeyContext.PICK_AGENT: AgentPicker,
     KeyContext.THEME: ThemePicker,
 }
@@ -110,12 +110,12 @@ async def test_palette_when_a_handle_is_chosen_then_goes_there_whatever_the_filt
     put(comm_home, anna=WORKING, bob=WORKING)
     async with joined(comm_home) as opened:
         await opened.pilot.press("slash", *"anna", "enter")
-        await opened.until(lambda: list(opened.lines.keys) == ["anna"])
+        await opened.until(lambda: list(opened.lines.line_keys) == ["anna"])
         await opened.pilot.press("l")
         await open_palette(opened, "@bob")
         await choose(opened)
         await opened.until(lambda: opened.app.screen is opened.nav, "back in the nav")
-        await opened.until(lambda: opened.lines.selected == "bob")
+        await opened.until(lambda: opened.lines.selected_key == "bob")
 
 
 async def test_palette_when_an_action_is_chosen_then_it_is_done(comm_home: Path) -> None:
@@ -142,12 +142,12 @@ async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: 
     home = put(comm_home, anna={"state": "waiting", "waiting": "x", "summary": hostile})
 
     def change(book: registry.Registry) -> bool:
-        book.agents["bob" + hostile] = dict(book.entry("anna") or {})
+        book.entries_by_handle["bob" + hostile] = dict(book.entry("anna") or {})
         return True
 
     registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: len(opened.lines.keys) == 3, "the join")
+        await opened.until(lambda: len(opened.lines.line_keys) == 3, "the join")
         for query in ("@anna", "@bob", "app.quit", ""):
             names = "\n".join(await open_palette(opened, query))
             assert "[/]␛]2;x␇[@click=app.quit]" in names, query
@@ -161,7 +161,7 @@ async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_let
             opened.app.post_message(Key(key, key if len(key) == 1 else None))
         await opened.until(lambda: opened.app.screen.query_one("#filter").text == "mail")
         assert isinstance(opened.app.screen, EventsScreen)
-        assert opened.lines.selected == "idle07-box"
+        assert opened.lines.selected_key == "idle07-box"
 
 
 # -- the one table ----------------------------------------------------------------------------------------------------

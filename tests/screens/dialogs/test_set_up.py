@@ -103,7 +103,7 @@ async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_ever
 
 @pytest.mark.usefixtures("claude")
 async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_the_topic(comm_home, topic):
-    kept = Path(paths.ntfy_url_file(os.environ))
+    kept = Path(paths.ntfy_url_file_path(os.environ))
     async with joined(comm_home, (50, 20)) as opened:
         await opened.until(opened.engine.decisions.is_set)
         await answer(opened, "P", "shift+tab", "x", "enter", "enter", "escape")

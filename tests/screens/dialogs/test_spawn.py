@@ -20,8 +20,8 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.dialogs.spawn_form import StartAgentForm
-from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.show import SafeText
+from sot_tui.screens.list.nav import AgentListScreen
+from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup
 from tests.rows.supervised import capsules_below
@@ -77,7 +77,7 @@ async def until_started(opened: Opened, label: str = "Api") -> str:
 
 
 def selected_row(opened: Opened) -> str:
-    one = rules.find_agent(opened.fleet, opened.lines.selected or "")
+    one = rules.find_agent(opened.fleet, opened.lines.selected_key or "")
     row = rules.find_terminal(opened.fleet, one) if one else None
     return row.id if row else ""
 
@@ -93,7 +93,9 @@ async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_ho
         await until_open(opened)
         await opened.pilot.press("shift+tab", *f"{folder.parent}/")
         known = form(opened).query_one("#spawn-known", LineList)
-        await opened.until(lambda: list(known.keys) == [str(folder), f"{folder.parent}/Web"], "the folders there are")
+        await opened.until(
+            lambda: list(known.line_keys) == [str(folder), f"{folder.parent}/Web"], "the folders there are"
+        )
         await opened.pilot.press("down", "up", "tab")
         assert form(opened).query_one("#spawn-folder", Input).value == f"{folder}/"
         await opened.pilot.press("enter", "tab", "left", "enter")
@@ -114,7 +116,7 @@ async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monk
         await opened.pilot.click("#spawn-folder")
         form(opened).query_one("#spawn-folder", Input).value = f"{folder.parent}/A"
         known = form(opened).query_one("#spawn-known", LineList)
-        await opened.until(lambda: list(known.keys) == [str(folder)] and known.region.height, "the folder")
+        await opened.until(lambda: list(known.line_keys) == [str(folder)] and known.region.height, "the folder")
         await opened.pilot.click(known, offset=(4, 0))
         assert form(opened).query_one("#spawn-folder", Input).value == f"{folder}/"
         pick = form(opened).query_one(RadioGroup)
@@ -375,7 +377,7 @@ async def test_new_when_refused_then_the_field_that_the_refusal_is_about_has_the
         app.screen.query_one("#spawn-task").focus()
         await pilot.press("ctrl+s")
         assert app.focused is app.screen.query_one(f"#spawn-{field}")
-        assert "no" in str(app.screen.query_one("#spawn-result", SafeText).content)
+        assert "no" in str(app.screen.query_one("#spawn-result", SanitizedTextWidget).content)
 
 
 async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_says_so() -> None:
@@ -385,7 +387,7 @@ async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_
         await pilot.press("n", "question_mark")
         assert isinstance(app.screen, StartAgentDialog)
         assert app.screen.query_one("#spawn-task", TextArea).text == "?"
-        assert "F1 help" in str(app.screen.query_one("#keys", SafeText).content)
+        assert "F1 help" in str(app.screen.query_one("#keys", SanitizedTextWidget).content)
         await pilot.press("f1")
         await pilot.pause()
         assert isinstance(app.screen, HelpScreen)
@@ -447,9 +449,9 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
         await opened.until(lambda: form(opened).query_one("#spawn-account-line").display, "the accounts are known")
         await opened.pilot.press("shift+tab", *f"{folder}", "enter", "tab", "enter")
         await opened.until(lambda: form(opened).focused is account, "the account")
-        await opened.until(lambda: list(known.keys) == ["default", "wife", "work"], "all of them")
+        await opened.until(lambda: list(known.line_keys) == ["default", "wife", "work"], "all of them")
         await opened.pilot.press("w")
-        await opened.until(lambda: list(known.keys) == ["wife", "work"], "those that begin so")
+        await opened.until(lambda: list(known.line_keys) == ["wife", "work"], "those that begin so")
         await opened.pilot.press("down", "tab")
         assert account.value == "work"
         form_left = left(opened)
@@ -495,7 +497,7 @@ async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_sta
         assert str(app.screen.query_one("#spawn-result").content) == "/x: Permission denied"  # type: ignore[attr-defined]
         await pilot.press("ctrl+s")
         assert client.asked_for(CreateRow) == [CreateRow("", "/x", "claude", size=app.nav.terminal_size())]
-        assert isinstance(app.screen, NavScreen)
+        assert isinstance(app.screen, AgentListScreen)
 
 
 async def test_task_when_the_form_opens_then_has_focus_and_is_kept() -> None:

@@ -3,7 +3,7 @@
 import pytest
 from textual.events import Key
 
-from sot_tui.engine.client import EndRow, MergeUndoPreview, PlanMergeUndo, RecoverLock
+from sot_tui.engine.client import ClearStaleRegistryLock, MergeUndoPreview, PlanMergeUndo, StopAgentTerminal
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import Keymap
 from sot_tui.keys.table import TABLE, find_action
@@ -25,7 +25,7 @@ def _every_key_follows_at_once(monkeypatch):
 
 
 def ended(one):
-    return [command.row for command in one.engine.asked_for(EndRow)]
+    return [command.row for command in one.engine.asked_for(StopAgentTerminal)]
 
 
 def test_every_confirmation_has_y_n_and_the_arrows():
@@ -65,7 +65,7 @@ async def test_lock_when_confirmed_in_any_way_then_it_is_cleared(keys):
         await press(one, "ctrl+r")
         await one.until(lambda: "Cancel (n) Clear lock (y)" in " ".join(one.screen_text().split()))
         await press(one, *keys)
-        await one.until(lambda: scene.asked_for(RecoverLock))
+        await one.until(lambda: scene.asked_for(ClearStaleRegistryLock))
 
 
 async def test_buttons_when_the_keys_are_rebound_then_they_name_the_new_ones():

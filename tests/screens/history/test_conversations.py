@@ -14,7 +14,7 @@ from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.client import CreateRow, EndRow, GetResumeCommand
+from sot_tui.engine.client import CreateRow, GetResumeCommand, StopAgentTerminal
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
@@ -73,7 +73,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
             assert not (
                 await opened.engine.run_command(CreateRow("", str(machine.project), past=past, instead_of=row))
             ).good
-            assert not opened.engine.rows.find(row).ended
+            assert not opened.engine.rows.find_terminal(row).ended
 
         await look_for(opened, "yak")
         await opened.click_key("resume")
@@ -98,7 +98,7 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
         conversations.store_reported_conversation_id(
             get_current_comm_home(), paths.row_folder(os.environ, first), "claude", "one"
         )
-        await opened.engine.run_command(EndRow(first, remove=False))
+        await opened.engine.run_command(StopAgentTerminal(first, remove=False))
         second = (await opened.engine.run_command(CreateRow("", str(machine.project), "none", command=("true",)))).row
         await opened.until(lambda: rules.describe_how_program_ended(opened.fleet.rows.get(second)))
         await look_for(opened, "ox")

@@ -7,12 +7,12 @@ from sot_tui.engine.client import (
     AnswerDialog,
     CommandOutcome,
     MarkTurnSeen,
-    PromptOutcome,
     SendPrompt,
+    SendPromptResult,
     SnoozeWaitingAgent,
     TerminalUnavailable,
 )
-from sot_tui.fleet.status.attention import make_snooze
+from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.screens.app import SotApp
 from tests.screens.fleets import NOW, FakeClient, agents, counted, entry, fleet
@@ -69,7 +69,7 @@ class Scene(FakeClient):
     def __init__(self, who):
         super().__init__(fleet(agents=agents({"operator-box": entry(at=None)}), mail={"operator-box": counted(0)}))
         self.opened = []
-        self.answers[SendPrompt] = PromptOutcome(good=True, delivered=True)
+        self.answers[SendPrompt] = SendPromptResult(good=True, delivered=True)
         for number, (name, does) in enumerate(who.items()):
             self.put(name, does, age=3000 // (number + 1))
 
@@ -125,7 +125,9 @@ class Scene(FakeClient):
             case MarkTurnSeen(handle):
                 self.put(handle.removesuffix("-box"), "o")
             case SnoozeWaitingAgent(handle):
-                self.show(self.fleet._replace(aside={handle: make_snooze(self.fleet, self.fleet.agents[handle])}))
+                self.show(
+                    self.fleet._replace(aside={handle: capture_state_for_snooze(self.fleet, self.fleet.agents[handle])})
+                )
         return answer
 
 

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.engine.client import AnswerDialog, CommandOutcome, KeyPress, MarkTurnSeen, SendMessage, TerminalUnavailable
-from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.screens.list import agent_list, layout
-from sot_tui.screens.list.layout import ListRow, ListRowKind
+from sot_tui.screens.list.layout import AgentListRow, ListRowKind
 from sot_tui.screens.terminal import live, question
 from tests.screens.list.scenes import CROWD, DAY, Scene, click_words, cockpit, press, terminal
 from tests.screens.pictures import check
@@ -48,11 +48,11 @@ async def test_forty_agents_when_eleven_need_me_then_each_takes_two_keys_at_most
     async with cockpit(CROWD, size) as one:
         desk, counts = one.app.window_state, []
         for left in range(11, 0, -1):
-            assert desk.overview.needs == left
+            assert desk.agents_on_this_machine.needs == left
             keys = [] if one.nav.selected_entry.why else ["space"]
             await press(one, *keys)
-            assert f" {one.nav.selected_entry.name} " in one.line_of(one.lines.selected)
-            while desk.overview.needs == left and len(keys) < 3:
+            assert f" {one.nav.selected_entry.name} " in one.line_of(one.lines.selected_key)
+            while desk.agents_on_this_machine.needs == left and len(keys) < 3:
                 keys.append({"BLOCKED": "1", "CRASHED": "z", "DONE": "d"}[one.nav.selected_entry.why.name])
                 await press(one, keys[-1])
             counts.append(len(keys))
@@ -72,10 +72,10 @@ async def test_mouse_when_it_is_all_there_is_then_it_answers_clears_undoes_types
         assert "Nobody needs you" in one.says("#top")
         await click_words(one, "backspace")
         await click_words(one, "1 needs you")
-        assert list(one.lines.keys) == ["docs-box"]
+        assert list(one.lines.line_keys) == ["docs-box"]
         await click_words(one, "1 needs you")
         await click_words(one, "2 working")
-        assert list(one.lines.keys) == ["api-box", "shop-box"]
+        assert list(one.lines.line_keys) == ["api-box", "shop-box"]
         await click_words(one, "● shop", times=2)
         await press(one, "q")
         await click_words(one, "back to the list")
@@ -90,22 +90,24 @@ async def test_needs_when_the_cursor_is_at_the_end_then_they_are_still_in_sight(
         assert [name for name in list(CROWD)[:11] if name not in one.screen_text()] == []
 
 
-@given(st.lists(st.sampled_from(ListSection), min_size=1, max_size=60), st.integers(1, 50), st.booleans(), st.data())
+@given(
+    st.lists(st.sampled_from(AgentListSection), min_size=1, max_size=60), st.integers(1, 50), st.booleans(), st.data()
+)
 def test_rows_when_any_line_is_selected_then_it_is_in_sight_and_folds_count_all_others(sections, height, narrow, data):
     lines, rows = (
-        [ListRow(ListRowKind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))],
-        layout.RowArranger(),
+        [AgentListRow(ListRowKind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))],
+        layout.AgentListRowArranger(),
     )
     for chosen in data.draw(st.lists(st.sampled_from(lines), max_size=4)):
-        slots = rows.arrange(lines, height, chosen.key, narrow=narrow)
+        slots = rows.arrange_rows(lines, height, chosen.key_with_machine_prefix, narrow=narrow)
         seen = [slot.key for slot in slots if slot.kind in {ListRowKind.LINE, ListRowKind.FIRST}]
         folded = [
             int(word) for slot in slots if slot.kind is ListRowKind.FOLD for word in slot.text.split() if word.isdigit()
         ]
-        assert chosen.key in seen
+        assert chosen.key_with_machine_prefix in seen
         assert len(slots) <= height
         assert height < 4 or len(seen) + sum(folded) == len(lines)
-        needs = [line.key for line in lines if line.section is ListSection.NEEDS]
+        needs = [line.key for line in lines if line.section is AgentListSection.NEEDS]
         assert len(needs) > height - 3 or seen[: len(needs)] == needs
 
 
@@ -164,11 +166,11 @@ async def test_number_when_it_is_pressed_twice_then_the_next_agents_question_is_
 async def test_finished_work_when_it_is_cleared_then_it_stays_until_the_cursor_leaves_and_backspace_brings_it_back():
     async with cockpit({"z": "+ Done", "a": "* Busy"}) as one:
         await press(one, "d")
-        assert one.lines.keys[0] == "z-box"
+        assert one.lines.line_keys[0] == "z-box"
         await press(one, "j")
-        assert one.lines.keys[0] == one.lines.selected == "a-box"
+        assert one.lines.line_keys[0] == one.lines.selected_key == "a-box"
         await press(one, "backspace")
-        assert one.lines.keys[0] == one.lines.selected == "z-box"
+        assert one.lines.line_keys[0] == one.lines.selected_key == "z-box"
         assert "1 needs you" in one.says("#top")
         assert not one.fleet.agents["z-box"].done
         await press(one, "d")
@@ -187,13 +189,13 @@ async def test_turn_when_it_ends_then_it_is_seen_only_in_a_terminal_that_was_ent
 
 async def test_lines_when_the_pointer_is_over_them_then_none_moves_until_it_has_left():
     async with cockpit({"a": "* Busy", "b": "* Busy", "c": "o"}) as one:
-        await one.pilot.hover(one.lines, (5, one.lines.visible_row_for_key("b-box")))
+        await one.pilot.hover(one.lines, (5, one.lines.get_visible_row_of_line_key("b-box")))
         one.engine.put("c", "? make")
         await press(one)
-        assert list(one.lines.keys[:3]) == ["a-box", "b-box", "c-box"]
+        assert list(one.lines.line_keys[:3]) == ["a-box", "b-box", "c-box"]
         assert "1 needs you" in one.says("#top")
         await one.pilot.hover("#card")
-        await one.until(lambda: one.lines.keys[0] == "c-box")
+        await one.until(lambda: one.lines.line_keys[0] == "c-box")
 
 
 async def test_top_bar_when_any_screen_is_open_then_it_counts_and_f9_goes_to_the_need():
@@ -202,7 +204,7 @@ async def test_top_bar_when_any_screen_is_open_then_it_counts_and_f9_goes_to_the
             await press(one, "j", *keys.split())
             assert "1 needs you" in one.screen_text().split("\n")[0], keys
             await press(one, "f9")
-            assert (one.app.screen, one.app.focused, one.lines.selected) == (one.nav, one.lines, "a-box"), keys
+            assert (one.app.screen, one.app.focused, one.lines.selected_key) == (one.nav, one.lines, "a-box"), keys
         assert [draft.text for draft in one.engine.kept.values()] == ["hi"]
         assert one.engine.viewers["b"].typed == []
 
@@ -270,8 +272,8 @@ async def test_projects_when_they_have_one_name_then_the_list_tells_them_apart_a
     scene.show(was._replace(rows=rows, agents=agents))
     async with cockpit(scene) as one:
         for key, name in zip(rows, ("client-a/web", "client-b/web", "src/web~3333", "src/web~4444"), strict=True):
-            assert f" {name} " in one.line_of(one.lines.selected)
-            assert f"{key} says" in one.nav.pane.view.text
+            assert f" {name} " in one.line_of(one.lines.selected_key)
+            assert f"{key} says" in one.nav.pane.view.visible_text
             await press(one, "j")
 
 
@@ -298,15 +300,17 @@ async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
 @given(st.integers(0, 4), st.integers(0, 6), st.integers(1, 6), st.integers(3, 14))
 def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working, quiet, height):
     lines = [
-        ListRow(ListRowKind.LINE, part, f"{part}{at}")
-        for part, count in zip(ListSection, (needs, working, quiet), strict=True)
+        AgentListRow(ListRowKind.LINE, part, f"{part}{at}")
+        for part, count in zip(AgentListSection, (needs, working, quiet), strict=True)
         for at in range(count)
     ]
-    kinds = [slot.kind for slot in layout.RowArranger().arrange(lines, height, lines[0].key, narrow=False)]
+    kinds = [
+        slot.kind for slot in layout.AgentListRowArranger().arrange_rows(lines, height, lines[0].key, narrow=False)
+    ]
     assert (ListRowKind.HEADING, ListRowKind.FOLD) not in pairwise(kinds)
 
 
 async def test_filter_when_a_whole_name_is_typed_then_that_line_is_selected():
     async with cockpit({"docs": "o", "docs2": "* Links"}) as one:
         await press(one, "slash", *"docs", "enter")
-        assert one.lines.selected == "docs-box"
+        assert one.lines.selected_key == "docs-box"

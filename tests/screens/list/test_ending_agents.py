@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.base.git.status import GitStatus
-from sot_tui.engine.client import CommandOutcome, EndRow
+from sot_tui.engine.client import CommandOutcome, StopAgentTerminal
 from tests.screens.fleets import agents, entry
 from tests.screens.list.scenes import Scene, cockpit, press
 
@@ -56,8 +56,8 @@ async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
 @pytest.mark.parametrize(
     ("keys", "commands"),
     [
-        (["y"], {EndRow("api", remove=False), EndRow("shop", remove=False)}),
-        (["left", "enter"], {EndRow(row, remove=True) for row in ("api", "shop", "over")}),
+        (["y"], {StopAgentTerminal("api", remove=False), StopAgentTerminal("shop", remove=False)}),
+        (["left", "enter"], {StopAgentTerminal(row, remove=True) for row in ("api", "shop", "over")}),
     ],
     ids=["end", "end and remove"],
 )
@@ -72,7 +72,7 @@ async def test_marked_agents_are_ended_after_one_confirmation_that_lists_them(ke
         assert "docs" not in words(one)
         await press(one, *keys)
         await one.until(lambda: f"{len(commands)} agents" in one.says("#message"))
-        assert set(scene.asked_for(EndRow)) == commands
+        assert set(scene.asked_for(StopAgentTerminal)) == commands
 
 
 async def test_agent_that_cannot_be_ended_is_named_and_stays_marked():
@@ -80,7 +80,7 @@ async def test_agent_that_cannot_be_ended_is_named_and_stays_marked():
         return CommandOutcome(command.row == "shop", "it does not stop")
 
     scene = Scene({"api": "o", "shop": "o"})
-    scene.answers[EndRow] = end
+    scene.answers[StopAgentTerminal] = end
     async with cockpit(scene) as one:
         await mark_and_press_x(one, "api", "shop")
         await press(one, "y")
@@ -96,4 +96,4 @@ async def test_ended_agent_that_runs_again_meanwhile_is_not_removed():
         scene.put("api", "* Testing")
         await press(one, "y")
         await one.until(lambda: "running again" in one.says("#message"))
-        assert not scene.asked_for(EndRow)
+        assert not scene.asked_for(StopAgentTerminal)

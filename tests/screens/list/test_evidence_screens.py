@@ -7,7 +7,7 @@ from textual.theme import BUILTIN_THEMES
 
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
-from sot_tui.engine.client import AnswerDialog, ReadWholeDialog, TerminalDialogContent
+from sot_tui.engine.client import AnswerDialog, ReadDialogInEnlargedTerminal, TerminalDialogContent
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, fleet, with_rows
@@ -33,7 +33,7 @@ def text(pilot):
 
 
 def asking(dialog):
-    return lambda client: client.answers.update({ReadWholeDialog: dialog})
+    return lambda client: client.answers.update({ReadDialogInEnlargedTerminal: dialog})
 
 
 @SIZES

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.client import BroadcastResult, CommandOutcome, SendBroadcast, SendMessage
-from sot_tui.fleet.status.attention import make_snooze
+from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import ServiceFailure
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.show import SafeText
+from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import ENTRIES, NOW, FakeClient, agents, counted, entry, fleet
 from tests.screens.mailing import IDLE, body, index, listed, mail_to
@@ -28,11 +28,11 @@ SIZE = (200, 40)
 
 def line_of(pilot: Pilot[None], handle: str) -> str:
     lines = pilot.app.screen.query_one("#fleet", LineList)
-    return lines.render_line(lines.visible_row_for_key(handle)).text
+    return lines.render_line(lines.get_visible_row_of_line_key(handle)).text
 
 
 def says(pilot: Pilot[None], selector: str) -> str:
-    return str(pilot.app.screen.query_one(selector, SafeText).content)
+    return str(pilot.app.screen.query_one(selector, SanitizedTextWidget).content)
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(
     async with joined(comm_home, (120, 40)) as opened:
         await opened.pilot.press("m", "slash", *"numbers")
         await opened.until(lambda: "2 found" in opened.says("#mail-title"))
-        assert len(index(opened).keys) == 2
+        assert len(index(opened).line_keys) == 2
         assert sum("all (9 inboxes)" in line for line in listed(opened)) == 1
         await opened.pilot.press("enter", "g", "j")
         await opened.until(lambda: "numbers please" in body(opened))
@@ -80,7 +80,7 @@ async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(
 async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> None:
     shown = fleet()
     one = shown.agents["MyRepo-box"]
-    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": make_snooze(shown, one)}))
+    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": capture_state_for_snooze(shown, one)}))
     app = SotApp(FakeClient(aside))
     async with app.run_test(size=(width, 40)) as pilot:
         await pilot.pause()
@@ -114,7 +114,7 @@ async def test_selection_when_the_first_sessions_come_after_the_person_then_the_
         client.show(fleet())
         await pilot.pause()
         lines = app.screen.query_one("#fleet", LineList)
-        assert lines.selected == lines.keys[0] == "MyRepo-box"
+        assert lines.selected_key == lines.line_keys[0] == "MyRepo-box"
 
 
 async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_the_way_to_the_others() -> None:

@@ -10,7 +10,7 @@ from textual.widgets import Input
 
 from sot_tui.comm import registry
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import Mail, MailCountStatus
+from sot_tui.fleet.values import InboxSummary, MailCountStatus
 from tests.screens.list.scenes import CROWD, Scene, cockpit, press
 from tests.screens.real import dashboard, joined, put
 
@@ -25,7 +25,7 @@ BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summ
 
 
 def handles(opened: Opened) -> list[str]:
-    return list(opened.lines.keys)
+    return list(opened.lines.line_keys)
 
 
 # -- the line ---------------------------------------------------------------------------------------------------------
@@ -34,7 +34,7 @@ def handles(opened: Opened) -> list[str]:
 async def test_line_when_there_is_much_unread_mail_then_its_count_is_whole():
     """Ten thousand were shown as `100…`."""
     scene = Scene({"a": "* " + "long " * 30, "b": "o"})
-    mail = {"a-box": Mail(MailCountStatus.COUNTED, 10_000), "b-box": Mail(MailCountStatus.BUSY, 1999)}
+    mail = {"a-box": InboxSummary(MailCountStatus.COUNTED, 10_000), "b-box": InboxSummary(MailCountStatus.BUSY, 1999)}
     scene.show(scene.fleet._replace(mail=mail))
     async with cockpit(scene, (80, 24)) as one:
         assert " 10,000 unread" in one.line_of("a-box")
@@ -87,7 +87,7 @@ async def test_filter_when_it_hides_all_who_need_a_person_then_space_says_so(com
     async with joined(comm_home) as opened:
         await opened.pilot.press("slash", *"busy", "enter", "space")
         await opened.until(lambda: opened.says("#message") == "The filter hides those who need you; esc shows all")
-        assert opened.lines.selected == "busy"
+        assert opened.lines.selected_key == "busy"
 
 
 async def test_space_when_a_filter_hides_some_who_need_a_person_then_goes_round_the_others(comm_home: Path) -> None:
@@ -97,7 +97,7 @@ async def test_space_when_a_filter_hides_some_who_need_a_person_then_goes_round_
         for start in ("busy", "bb"):
             opened.nav.select(start)
             await opened.pilot.press("space")
-            assert opened.lines.selected == "bb"
+            assert opened.lines.selected_key == "bb"
 
 
 async def test_filter_when_empty_words_are_entered_then_there_is_none(comm_home: Path) -> None:
@@ -149,7 +149,7 @@ async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) ->
     home = put(comm_home)
 
     def change(book: registry.Registry) -> bool:
-        book.agents["x; rm -rf ~"] = {"host": "box", "last_seen": "2030-01-01T00:00:00Z", "state": "idle"}
+        book.entries_by_handle["x; rm -rf ~"] = {"host": "box", "last_seen": "2030-01-01T00:00:00Z", "state": "idle"}
         return True
 
     registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
@@ -169,5 +169,5 @@ async def test_wheel_when_turned_then_moves_the_list_only_over_the_list():
         for over in ("#fleet", "#terminal"):
             await one.pilot._post_mouse_events([MouseScrollDown], over, offset=(5, 3))
             await press(one)
-            assert one.lines.selected == "ask1-box"
+            assert one.lines.selected_key == "ask1-box"
         assert one.nav.scroll_offset.y == 0

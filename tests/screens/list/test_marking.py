@@ -9,7 +9,7 @@ AGENTS = {"api": "* Working", "blog": "* Working", "docs": "o", "shop": "o"}
 
 
 def order(opened):
-    return " ".join(key.removesuffix("-box") for key in opened.nav.selection.lines.keys[:4])
+    return " ".join(key.removesuffix("-box") for key in opened.nav.selection.lines.line_keys[:4])
 
 
 async def mark_one_while_others_change(opened):
@@ -46,5 +46,5 @@ async def test_worktree_when_it_is_marked_then_it_has_its_full_name():
 async def test_worktree_when_the_agent_above_is_on_another_machine_then_it_is_not_drawn_as_its_child():
     async with cockpit({"shop": "o", "shop-wt-cart": "o"}) as opened:
         repository, worktree, *_ = opened.app.window_state.all_agents.entries.values()
-        assert worktree.is_listed_under(repository)
-        assert not worktree._replace(machine="atlas").is_listed_under(repository)
+        assert worktree.is_worktree_or_shell_of(repository)
+        assert not worktree._replace(machine="atlas").is_worktree_or_shell_of(repository)

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.client import MarkTurnSeen
-from sot_tui.fleet.values import LockState
+from sot_tui.fleet.values import RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
 from sot_tui.screens.messages.unsent import DraftsScreen
-from sot_tui.screens.show import SafeText
+from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import DEAD, ENTRIES, FREE, FakeClient, agents, entry, fleet
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 DONE = {
     name: entry(at=100 + at, state="done", done=True, summary="ready") for at, name in enumerate(("B-box", "A-box"))
 }
-WEDGED = LockState(*DEAD)
+WEDGED = RegistryLockState(*DEAD)
 
 
 async def lay_out(pilot: Pilot[None], client: FakeClient, **changes: object) -> None:
@@ -44,21 +44,21 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
         await pilot.pause()
         lines = app.screen.query_one("#fleet", LineList)
         monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 3600.0)  # however slow this machine is
-        aimed = lines.region.y + lines.visible_row_for_key("A-box" if how == "the order" else "B-box")
+        aimed = lines.region.y + lines.get_visible_row_of_line_key("A-box" if how == "the order" else "B-box")
         if how == "a banner":
             await lay_out(pilot, client, lock=WEDGED)
         else:
             older = {"C-box": entry(at=9000, state="blocked", summary="?", dialog="?")}
             await lay_out(pilot, client, agents=agents(ENTRIES | DONE | older))
-        before = lines.selected
+        before = lines.selected_key
         await pilot.click(offset=(10, aimed))
         assert client.asked_for(MarkTurnSeen) == []
-        assert lines.selected == before
-        assert "click again" in str(app.screen.query_one("#message", SafeText).content)
+        assert lines.selected_key == before
+        assert "click again" in str(app.screen.query_one("#message", SanitizedTextWidget).content)
         monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 0.0)
         key = lines._line_key_at_row(aimed - lines.region.y)
         await pilot.click(offset=(10, aimed))
-        assert lines.selected == key, "once the lines have stood for a moment, a click is a click"
+        assert lines.selected_key == key, "once the lines have stood for a moment, a click is a click"
 
 
 async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
@@ -69,7 +69,7 @@ async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
         lines = app.screen.query_one("#fleet", LineList)
         young = {"Z-box": entry(at=5, state="idle")}
         await lay_out(pilot, client, agents=agents(ENTRIES | DONE | young))
-        await pilot.click(offset=(10, lines.region.y + lines.visible_row_for_key("B-box")))
+        await pilot.click(offset=(10, lines.region.y + lines.get_visible_row_of_line_key("B-box")))
         assert client.asked_for(MarkTurnSeen) == [MarkTurnSeen("B-box")]
 
 
@@ -95,10 +95,10 @@ async def test_lock_when_it_is_wedged_then_every_screen_says_so_and_leads_to_rec
         await pilot.press(*keys)
         await pilot.pause()
         assert isinstance(app.screen, kind)
-        banner = app.screen.query_one("#lock-banner", SafeText)
+        banner = app.screen.query_one("#lock-banner", SanitizedTextWidget)
         assert banner.styles.display == "none"
         await pilot.press("ctrl+r")
-        assert "is not locked" in str(app.screen.query_one("#message", SafeText).content)
+        assert "is not locked" in str(app.screen.query_one("#message", SanitizedTextWidget).content)
         await lay_out(pilot, client, lock=WEDGED)
         assert banner.display
         assert "clears it" in str(banner.content)

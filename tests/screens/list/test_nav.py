@@ -47,7 +47,7 @@ async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_m
         assert "Offline" in lines["gone"]
         assert "2 need you" in opened.says("#top")
         assert not opened.says("#lock-banner")
-        assert set(opened.lines.keys[:2]) == {"asks", "ready"}
+        assert set(opened.lines.line_keys[:2]) == {"asks", "ready"}
 
 
 async def test_click_when_it_is_the_first_or_the_second_then_clears_done_and_nothing_else(comm_home: Path) -> None:
@@ -61,7 +61,7 @@ async def test_click_when_it_is_the_first_or_the_second_then_clears_done_and_not
         await opened.until(lambda: opened.fleet.agents["aa"].state is State.IDLE, "the click cleared done")
         wanted = {key: value for key, value in before.items() if key != "done"} | {"state": "idle"}
         assert entry(home, "aa") == wanted
-        assert opened.lines.selected == "aa"
+        assert opened.lines.selected_key == "aa"
         await opened.until(lambda: opened.says("#message") == "Marked aa as seen")
         # The second one is on a line that is selected already, where a list of Textual's sends another message.
         opened.nav.select("bb")
@@ -96,7 +96,7 @@ async def test_home_when_it_cannot_be_made_whole_then_is_shown_all_the_same(comm
     (comm_home / "self").rmdir()
     (comm_home / "self").write_text("in the way")
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: "aa" in opened.lines.keys)
+        await opened.until(lambda: "aa" in opened.lines.line_keys)
         await opened.until(lambda: opened.says("#message"))
 
 
@@ -105,11 +105,11 @@ async def test_selection_when_the_order_changes_then_follows_the_handle(comm_hom
     async with joined(comm_home) as opened:
         opened.nav.select("zz")
         put(comm_home, zz={"state": "blocked", "question": "which?", "summary": "which?"})
-        await opened.until(lambda: opened.lines.keys[0] == "zz", "zz went to the top")
-        assert opened.lines.selected == "zz"
+        await opened.until(lambda: opened.lines.line_keys[0] == "zz", "zz went to the top")
+        assert opened.lines.selected_key == "zz"
         put(comm_home, zz=None)
-        await opened.until(lambda: "zz" not in opened.lines.keys, "zz left")
-        assert opened.lines.selected in opened.lines.keys
+        await opened.until(lambda: "zz" not in opened.lines.line_keys, "zz left")
+        assert opened.lines.selected_key in opened.lines.line_keys
 
 
 async def test_double_click_when_the_first_clears_done_then_the_second_opens_the_same_line(comm_home: Path) -> None:
@@ -130,7 +130,7 @@ async def test_change_on_disk_when_it_comes_then_is_shown_by_the_watch_alone(com
     home = put(comm_home, aa=WORKING)
     async with joined(comm_home, tick_s=NO_TICK_SECS) as opened:
         put(comm_home, aa={"state": "waiting", "waiting": "for CI", "summary": "for CI"}, new=DONE)
-        await opened.until(lambda: "for CI" in opened.screen_text() and "new" in opened.lines.keys)
+        await opened.until(lambda: "for CI" in opened.screen_text() and "new" in opened.lines.line_keys)
         mail_to(home, "aa", "hello")
         await opened.until(lambda: opened.fleet.get_mail("aa").unread == 1)
 
@@ -141,7 +141,7 @@ async def test_change_on_disk_when_the_watch_is_broken_then_is_shown_by_the_tick
         (comm_home / "read").rmdir()
         await opened.until(lambda: [fault for fault in opened.fleet.faults if fault.duty == "watch"])
         put(comm_home, new=DONE)
-        await opened.until(lambda: "new" in opened.lines.keys)
+        await opened.until(lambda: "new" in opened.lines.line_keys)
 
 
 async def test_folder_when_it_was_made_again_then_is_watched_again(comm_home: Path) -> None:
@@ -250,7 +250,7 @@ async def test_registry_when_it_cannot_be_read_then_says_so_and_keeps_the_last_g
         help_is = f"move {path} aside" if damage is not None else "the next join makes it anew"
         assert help_is in banner.replace("\n", " ")
         assert "The list below is" in banner
-        assert "aa" in opened.lines.keys
+        assert "aa" in opened.lines.line_keys
         assert "No agents yet" not in opened.screen_text()
         await opened.pilot.press("d", "space")
         assert path.exists() is (damage is not None)

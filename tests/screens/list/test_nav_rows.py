@@ -12,19 +12,19 @@ import pytest
 from sot_tui.engine.client import (
     AnswerDialog,
     CreateRow,
-    EndRow,
     GetResumeCommand,
-    ReadWholeDialog,
+    ReadDialogInEnlargedTerminal,
     ResumeCommandLine,
     ResumeRow,
+    StopAgentTerminal,
     TerminalDialogContent,
 )
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.list.nav import NavScreen
-from sot_tui.screens.show import SafeText
+from sot_tui.screens.list.nav import AgentListScreen
+from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.terminal import live, question
 from tests.rows.supervised import capsules_below
 from tests.screens.fleets import FakeClient, with_rows
@@ -80,14 +80,14 @@ async def ask(opened: Opened, way: str, key: str, label: str) -> None:
 
 
 def asked(app: SotApp) -> str:
-    return " ".join(str(words.content) for words in app.screen.query(SafeText))
+    return " ".join(str(words.content) for words in app.screen.query(SanitizedTextWidget))
 
 
 @WAYS
 async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(comm_home: Path, way: str) -> None:
     async with joined(comm_home, (200, 40)) as opened:
         row = await started(opened, comm_home)
-        key = rules.terminal_list_key(row)
+        key = rules.make_agent_key_for_terminal(row)
         opened.nav.select(key)
         await opened.pilot.pause()
         await ask(opened, way, "x", "end")
@@ -112,7 +112,7 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
         await opened.until(lambda: opened.fleet.rows[row].phase == "ready", "it runs again")
         await ask(opened, way, "x", "end")
         await (opened.pilot.press("left", "enter") if way == "keys" else opened.pilot.click("#confirm-other"))
-        await opened.until(lambda: not opened.fleet.rows and key not in opened.lines.keys, "it is removed")
+        await opened.until(lambda: not opened.fleet.rows and key not in opened.lines.line_keys, "it is removed")
         await opened.until(lambda: opened.says("#message") == "Removed Api")
 
 
@@ -121,7 +121,7 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home,
     monkeypatch.setattr(question, "READ_SECS", 0)
     async with joined(comm_home, ROOMY) as opened:
         row = await started(opened, comm_home, ("/bin/sh", "-c", ASKING))
-        await opened.until(lambda: "Api-box" in opened.lines.keys, "the join")
+        await opened.until(lambda: "Api-box" in opened.lines.line_keys, "the join")
         opened.nav.select("Api-box")
         await opened.until(lambda: "1 2 answer" in opened.says("#keys"), "the dialog")
         assert "rm -r build" in opened.screen_text()
@@ -129,7 +129,7 @@ async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home,
         said = "Answered “No” in Api: Allow Bash?"
         await opened.until(lambda: opened.says("#message") == said, "the answer")
         await opened.until(lambda: opened.fleet.agents["Api-box"].state is not State.BLOCKED, "it goes on")
-        await opened.until(lambda: "rm -r build" not in opened.nav.pane.view.text)
+        await opened.until(lambda: "rm -r build" not in opened.nav.pane.view.visible_text)
         assert opened.engine.rows is not None
         shown = await opened.engine.rows.read_screen(row)
         assert "chosen 2" in "".join(cell.data for cell in shown.screen.rows[0])  # type: ignore[union-attr]
@@ -170,7 +170,7 @@ async def test_action_when_a_line_has_not_what_it_needs_then_says_why():
 async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_typed(monkeypatch):
     monkeypatch.setattr(live, "RETRY_COUNT", 0)
     client = FakeClient(with_rows())
-    client.answers[ReadWholeDialog] = TerminalDialogContent(fault="its screen shows no dialog")
+    client.answers[ReadDialogInEnlargedTerminal] = TerminalDialogContent(fault="its screen shows no dialog")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
@@ -186,7 +186,7 @@ async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_
     async with cockpit({"a": "? make", "b": "? make"}) as one:
         await press(one, "j")
         one.engine.put("b", "? git push")
-        await one.until(lambda: "git push" in one.nav.pane.view.text)
+        await one.until(lambda: "git push" in one.nav.pane.view.visible_text)
         await press(one, "1")
         assert "only just appeared" in one.says("#message")
         monkeypatch.setattr(question, "READ_SECS", 0)
@@ -204,7 +204,7 @@ async def test_end_when_the_run_is_over_then_only_removes() -> None:
         await pilot.press("x")
         assert not app.screen.query("#confirm-other")
         await pilot.press("right", "enter")
-        assert client.asked_for(EndRow) == [EndRow("ws-paper-52", remove=True)]
+        assert client.asked_for(StopAgentTerminal) == [StopAgentTerminal("ws-paper-52", remove=True)]
 
 
 async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_nothing() -> None:
@@ -217,5 +217,5 @@ async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_not
         await pilot.press("a")
         assert app.window_state.last_outcome is not None
         assert app.window_state.last_outcome.sentence == "Paper: codex not found (searched: /bin)"
-        assert isinstance(app.screen, NavScreen)
+        assert isinstance(app.screen, AgentListScreen)
         assert not client.asked_for(ResumeRow)

@@ -5,7 +5,7 @@ from itertools import product
 import pytest
 
 from sot_tui.engine.client import AnswerDialog
-from sot_tui.screens.list.next_agent import ListedAgent, NextAgentChoice, choose_next_agent
+from sot_tui.screens.list.next_agent import NextAgentCandidate, NextAgentChoice, choose_next_agent
 from tests.screens.list.scenes import Scene, cockpit, press
 
 NEEDS = {"ask1": "? make", "ask2": "? make", "done1": "+ ok", "done2": "+ ok", "quiet": "o"}
@@ -56,7 +56,9 @@ async def test_next_when_an_agent_asks_during_the_round_then_it_comes_before_fin
 
 def test_next_when_the_list_is_in_any_order_then_every_agent_that_needs_the_user_is_reached():
     for kinds, start in product(product("?+o", repeat=5), "01234"):
-        agents = [ListedAgent(str(key), kind != "o", 1.0 if kind == "?" else None) for key, kind in enumerate(kinds)]
+        agents = [
+            NextAgentCandidate(str(key), kind != "o", 1.0 if kind == "?" else None) for key, kind in enumerate(kinds)
+        ]
         step, reached = NextAgentChoice(start), set()
         for _ in range(2 * len(agents)):
             step = choose_next_agent(agents, *step)
@@ -128,7 +130,7 @@ async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_nei
         fleet = opened.engine.fleet
         agents = {handle: agent for handle, agent in fleet.agents.items() if handle != "ask2-box"}
         opened.engine.show(fleet._replace(agents=agents, rows={key: fleet.rows[key] for key in ("ask1", "ask3")}))
-        await opened.until(lambda: opened.nav.selection.entry_key == "ask3-box")
+        await opened.until(lambda: opened.nav.selection.selected_entry_key == "ask3-box")
         await press(opened)
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
         await press(opened, "1")

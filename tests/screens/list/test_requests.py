@@ -8,8 +8,8 @@ from sot_tui.agents.doors.request_form import NO, STOP, WHY_NOT, YES
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.answers.requests import TOO_LATE
-from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, KeyPress, SetAway
-from sot_tui.fleet.values import Request
+from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, KeyPress, SetAwayMode
+from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, FakeClient, fleet
 from tests.screens.list.scenes import Scene, cockpit, press, terminal
@@ -18,7 +18,7 @@ from tests.screens.pictures import check, opened
 
 SIZES = pytest.mark.parametrize("size", [(80, 24), (50, 20)], ids=["80x24", "50x20"])
 LINES = ("Allow Bash?", "command: make clean")
-ASKED = Request(
+ASKED = PendingAgentRequest(
     "3fa9c210", "s", "hook", NOW - 9, "permission", "approve Bash: make clean", LINES, (YES, NO, STOP), WHY_NOT
 )
 
@@ -104,7 +104,7 @@ async def test_away_when_its_key_is_pressed_then_the_opposite_is_said(away):
     async with opened((80, 24), asking()._replace(away=away), "A") as pilot:
         await pilot.pause()
         assert ("Press A when you are back" in text(pilot)) is away
-        assert pilot.app.window_state.client.asked_for(SetAway) == [SetAway(not away)]
+        assert pilot.app.window_state.client.asked_for(SetAwayMode) == [SetAwayMode(not away)]
 
 
 # -- in a row, whose own dialog has "Yes, and don't ask again" where the request has "No" -----------------------------

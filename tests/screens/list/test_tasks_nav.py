@@ -66,7 +66,7 @@ async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(co
     """Every row offers `why`, with the same answer as `sot-tui explain @handle`."""
     put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, gone=STALE, plain={})
     async with joined(comm_home, ROOMY) as opened:
-        for handle in opened.lines.keys:
+        for handle in opened.lines.line_keys:
             await choose(opened, handle)
             await opened.pilot.press("I")
             why = dict(explanation.explain_agent_state(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))[
@@ -95,9 +95,9 @@ async def test_selection_when_moved_by_keys_then_is_in_sight_and_nothing_is_view
         lines = opened.lines
         for key, wanted in moves:
             await opened.pilot.press(key)
-            at = range(len(lines.keys))[wanted if isinstance(wanted, int) else lines.size.height - 1]
-            assert lines.selected == lines.keys[at], key
-            assert 0 <= lines.visible_row_for_key(lines.selected) < lines.size.height
+            at = range(len(lines.line_keys))[wanted if isinstance(wanted, int) else lines.size.height - 1]
+            assert lines.selected_key == lines.line_keys[at], key
+            assert 0 <= lines.get_visible_row_of_line_key(lines.selected_key) < lines.size.height
         assert all(entry(home, f"h{number:02}").get("done") for number in range(40))
 
 
@@ -160,12 +160,12 @@ async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobo
     home = put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
     async with joined(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
-        needed = list(opened.lines.keys[:2])
+        needed = list(opened.lines.line_keys[:2])
         seen = []
         for _ in range(3):
             await opened.act(way, "space", "who needs you")
             await opened.pilot.pause()
-            seen.append(opened.lines.selected)
+            seen.append(opened.lines.selected_key)
         assert set(needed) == {"asks", "ready"}
         assert seen == [*needed, needed[0]]
         assert entry(home, "ready")["done"] is True
@@ -201,16 +201,16 @@ async def test_filter_when_opened_and_ended_by_the_mouse_then_as_by_keys(comm_ho
     """Only the words are typed; a click on a line leaves the filter standing, one on its count shows all again."""
     put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
     async with joined(comm_home, ROOMY) as opened:
-        everyone = list(opened.lines.keys)
+        everyone = list(opened.lines.line_keys)
         await opened.click_key("filter")
         assert isinstance(opened.app.focused, Input)
         await opened.pilot.press(*"state:working")
-        await opened.until(lambda: list(opened.lines.keys) == ["busy"])
+        await opened.until(lambda: list(opened.lines.line_keys) == ["busy"])
         await opened.click_line("busy")
         await opened.until(lambda: opened.app.focused is opened.lines, "the list has the keys")
-        assert list(opened.lines.keys) == ["busy"], "the filter stays"
+        assert list(opened.lines.line_keys) == ["busy"], "the filter stays"
         await opened.pilot.click("#filter-count")
-        await opened.until(lambda: list(opened.lines.keys) == everyone, "everyone again")
+        await opened.until(lambda: list(opened.lines.line_keys) == everyone, "everyone again")
         assert not opened.app.screen.query_one("#filter").display
 
 
@@ -237,7 +237,7 @@ async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_a
         await until_on(opened, ConfirmDialog)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not is_listed(home, "gone"))
-        await opened.until(lambda: "gone" not in opened.lines.keys)
+        await opened.until(lambda: "gone" not in opened.lines.line_keys)
         await opened.until(lambda: opened.says("#message") == "Removed gone")
         assert is_listed(home, "busy")
         assert inbox.read_text() == "x\n"
@@ -287,7 +287,7 @@ async def test_screen_when_it_is_opened_then_shows_what_it_is_for_and_leads_back
         else:
             await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert opened.lines.selected == "busy"
+        assert opened.lines.selected_key == "busy"
         assert opened.app.window_state.drafts.list_unsent() == [], "nothing was written, so nothing is kept"
 
 

@@ -6,7 +6,7 @@ from hypothesis import given, strategies as st
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.overview import ListSection
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.screens import show
 from sot_tui.screens.list import columns, layout
 from tests.screens.fleets import NOW
@@ -29,7 +29,7 @@ DAY = (
 
 
 def show_sessions(scene, *sessions):
-    scene.show(scene.fleet._replace(sessions={rules.session_key(one): one for one in sessions}))
+    scene.show(scene.fleet._replace(sessions={rules.make_agent_key_for_session(one): one for one in sessions}))
     return scene
 
 
@@ -63,23 +63,25 @@ async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
 @pytest.mark.parametrize(("name", "row"), [("Sale", "docs · Sale"), ("The big spring sale of 2027", "The big spring")])
 async def test_own_name_when_it_does_not_fit_beside_the_project_then_it_has_its_own_row(name, row):
     async with cockpit(show_sessions(Scene({}), DAY[3]), (150, 40)) as opened:
-        opened.app.window_state.update_agent_marks(rules.session_key(DAY[3]), name=name)
+        opened.app.window_state.update_agent_marks(rules.make_agent_key_for_session(DAY[3]), name=name)
         await opened.until(lambda: name in text_of(opened))
         assert any(text[3:].startswith(row) and name in text for text in rows_of(opened))
 
 
 async def test_lines_when_an_activity_grows_then_no_line_moves():
     async with cockpit(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
-        before = [opened.lines.visible_row_for_key(key) for key in opened.lines.keys]
+        before = [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys]
         show_sessions(opened.engine, DAY[0], DAY[1]._replace(activity="Running " + "long " * 50), *DAY[2:])
         await opened.until(lambda: "Running long" in text_of(opened))
-        assert [opened.lines.visible_row_for_key(key) for key in opened.lines.keys] == before
+        assert [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys] == before
 
 
 def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
-    sections = [ListSection.NEEDS] * 7 + [ListSection.WORKING] * 5 + [ListSection.QUIET] * 2
-    lines = [layout.ListRow(layout.ListRowKind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)]
-    slots = layout.RowArranger().arrange(lines, 36, "k0", narrow=True)
+    sections = [AgentListSection.NEEDS] * 7 + [AgentListSection.WORKING] * 5 + [AgentListSection.QUIET] * 2
+    lines = [
+        layout.AgentListRow(layout.ListRowKind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)
+    ]
+    slots = layout.AgentListRowArranger().arrange_rows(lines, 36, "k0", narrow=True)
     assert sum(slot.kind is layout.ListRowKind.SECOND for slot in slots) == 12
     assert len(slots) <= 36
 
@@ -100,7 +102,7 @@ async def test_palette_when_a_title_is_typed_then_it_finds_that_agent():
 
 @given(st.text("a世", min_size=1, max_size=30), st.text("a 世", max_size=60), st.integers(0, 90), st.integers(20, 120))
 def test_row_when_heading_and_words_fit_together_then_neither_is_cut(name, title, length, room):
-    heading, words = columns.ListEntryHeading(name, title), "w" * length
+    heading, words = columns.AgentNameAndTitle(name, title), "w" * length
     cells = min(room, columns.choose_heading_width(heading, words, room * 2 // 5, room, narrow=False))
     assert show.cell_width("".join(heading.fit_to_width(cells))) == cells
     if heading.width + 1 + 2 + length <= room:
@@ -115,7 +117,7 @@ async def test_cursor_when_its_first_move_is_reported_late_then_it_still_goes_to
         selection.handle_list_cursor_move()
         show_sessions(scene, *DAY)
         await opened.until(lambda: "Rate limiter" in text_of(opened), "the agents")
-        assert selection.entry_key == selection.lines.keys[0] != scene.fleet.operator
+        assert selection.selected_entry_key == selection.lines.line_keys[0] != scene.fleet.operator
 
 
 async def test_cursor_when_the_user_joins_late_then_it_still_goes_to_the_first_agent(monkeypatch):
@@ -127,4 +129,4 @@ async def test_cursor_when_the_user_joins_late_then_it_still_goes_to_the_first_a
         scene.show(joined)
         show_sessions(scene, *DAY)
         await opened.until(lambda: "Rate limiter" in text_of(opened), "the agents")
-        assert opened.lines.selected == opened.lines.keys[0] != joined.operator
+        assert opened.lines.selected_key == opened.lines.line_keys[0] != joined.operator

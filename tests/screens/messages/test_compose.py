@@ -57,7 +57,7 @@ async def test_reply_when_sent_then_files_a_line_as_the_operator_and_says_so(com
     async with joined(comm_home) as opened:
         mail_to(opened.home, ME, "which branch?\n\nmain or wt\x1b?")
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         assert "In reply to: which branch?" in opened.screen_text()
@@ -82,7 +82,7 @@ async def test_reply_when_nothing_was_written_then_leaves_no_draft(comm_home: Pa
     async with joined(comm_home) as opened:
         mail_to(opened.home, ME, "one", "two")
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press("escape")
@@ -107,7 +107,7 @@ async def test_reply_when_it_can_go_to_nobody_then_says_why(comm_home: Path, sen
     async with joined(comm_home) as opened:
         mail_to(opened.home, ME, "hello", sender=sender)
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.pilot.press("r")
         await opened.until(lambda: opened.says("#message") == reason)
         assert isinstance(opened.app.screen, InboxScreen)
@@ -193,9 +193,9 @@ async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home
     async with joined(comm_home) as opened:
         await opened.pilot.press("c")
         await until_on(opened, ComposeScreen)
-        await opened.until(lambda: list(known(opened).keys) == ["ann", "anna", "bob"])
+        await opened.until(lambda: list(known(opened).line_keys) == ["ann", "anna", "bob"])
         await opened.pilot.press("a", "n")
-        await opened.until(lambda: list(known(opened).keys) == ["ann", "anna"])
+        await opened.until(lambda: list(known(opened).line_keys) == ["ann", "anna"])
         assert "Press tab to accept the selected address" in opened.screen_text()
         await opened.pilot.press("down", "tab")
         assert receiver(opened).value == "anna"
@@ -207,7 +207,7 @@ async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home
         assert opened.app.screen.focused is not None
         receiver(opened).focus()
         receiver(opened).value = "bo"
-        await opened.until(lambda: list(known(opened).keys) == ["bob"])
+        await opened.until(lambda: list(known(opened).line_keys) == ["bob"])
         await opened.pilot.press("enter")
         assert receiver(opened).value == "bob"
         assert writing(opened).has_focus
@@ -452,10 +452,10 @@ async def test_drafts_when_the_dashboard_ends_then_each_that_is_not_kept_yet_is(
     )
     await box.save_all()
     await box.save_all()
-    assert client.asked == [SaveDraft(written.to_record())]
+    assert client.asked == [SaveDraft(written.to_saved_draft())]
     written.text = "more"
     await box.save_all()
-    assert client.asked[1:] == [SaveDraft(written.to_record())]
+    assert client.asked[1:] == [SaveDraft(written.to_saved_draft())]
     assert begun.is_empty
 
 
@@ -465,11 +465,11 @@ async def test_drafts_when_two_windows_write_to_one_handle_then_what_one_sends_i
     await one.save(one.get_or_add_draft(Draft("to:a", "a", "a long text")))
     short = two.get_or_add_draft(Draft("to:a", "a", "short"))
     await two.save(short)
-    await one.load(reload=True)
+    await one.load_stored_drafts(reload=True)
     assert {draft.text for draft in one.list_unsent()} == {"short", "a long text"}
-    assert await two.send(short)
+    assert await two.send_draft(short)
     assert [kept.text for kept in client.kept.values()] == ["a long text"]
-    await one.load(reload=True)
+    await one.load_stored_drafts(reload=True)
     assert [draft.text for draft in one.list_unsent()] == ["a long text"]
 
 
@@ -478,7 +478,7 @@ async def test_drafts_when_an_older_version_kept_one_then_it_stands_beside_what_
     client.answers[LoadDrafts] = SavedDraftList((SavedDraft("to:a", "a", "kept long ago"),))
     box = DraftStore(client, lambda _: None)
     new = box.get_or_add_draft(Draft("to:a", "a", "new"))
-    await box.load()
+    await box.load_stored_drafts()
     assert box.get("to:a") is new
     assert {draft.text for draft in box.list_unsent()} == {"new", "kept long ago"}
 
@@ -488,15 +488,15 @@ async def test_draft_when_two_windows_write_on_then_both_texts_are_kept_and_one_
     one, two = (DraftStore(client, lambda _: None) for _ in range(2))
     draft = one.get_or_add_draft(Draft("to:a", "a", "one"))
     await one.save(draft)
-    await two.load()
+    await two.load_stored_drafts()
     (taken,) = two.list_unsent()
     taken.text = "one, edited by two"
     await two.save(taken)
     assert [kept.text for kept in client.kept.values()] == ["one, edited by two"]
     draft.text = "one, and more"
     await one.save(draft)
-    assert await one.send(draft)
-    await two.load(reload=True)
+    assert await one.send_draft(draft)
+    await two.load_stored_drafts(reload=True)
     assert [draft.text for draft in two.list_unsent()] == ["one, edited by two"]
 
 
@@ -506,13 +506,13 @@ async def test_draft_when_another_window_has_sent_it_then_is_not_sent_twice_unle
     one, two = (DraftStore(client, said.append) for _ in range(2))
     draft = one.get_or_add_draft(Draft("to:a", "a", "text"))
     await one.save(draft)
-    await two.load()
+    await two.load_stored_drafts()
     (same,) = two.list_unsent()
-    assert await one.send(draft)
-    assert not await two.send(same)
+    assert await one.send_draft(draft)
+    assert not await two.send_draft(same)
     assert "another window has already sent or deleted it" in said[-1].sentence
     assert client.asked_for(SendMessage) == [SendMessage("a", "text")]
-    assert await two.send(same)
+    assert await two.send_draft(same)
     assert client.asked_for(SendMessage) == [SendMessage("a", "text")] * 2
 
 
@@ -553,13 +553,13 @@ async def test_not_sent_when_a_message_was_refused_then_it_is_listed_and_sent_ag
         text = opened.screen_text()
         assert "1 failed · 1 unfinished" in text
         assert "FAILED -> @anna: no live session holds @anna" in text
-        assert index(opened).keys == ("sto:anna", "sto:bob")
+        assert index(opened).line_keys == ("sto:anna", "sto:bob")
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: opened.says("#message") == "FAILED -> @anna: no live session holds @anna")
         put(comm_home, anna=IDLE)
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: opened.says("#message") == "Delivered to @anna")
-        await opened.until(lambda: index(opened).keys == ("sto:bob",))
+        await opened.until(lambda: index(opened).line_keys == ("sto:bob",))
         await opened.pilot.press("enter")
         await until_on(opened, ComposeScreen)
         assert writing(opened).text == "begun"
@@ -624,9 +624,11 @@ async def test_keys_when_they_come_fast_after_a_slash_then_they_are_searched_for
     mail_to(home, "anna", "first hit", "second hit", sender="bob")
     async with joined(comm_home) as opened:
         await open_mail(opened, "anna")
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         for key in ("slash", "h", "i", "t", "enter", "j"):
             opened.app.post_message(Key(key, key if len(key) == 1 else "/" if key == "slash" else None))
-        await opened.until(lambda: len(index(opened).keys) == 2 and isinstance(opened.app.screen, MailSearchScreen))
+        await opened.until(
+            lambda: len(index(opened).line_keys) == 2 and isinstance(opened.app.screen, MailSearchScreen)
+        )
         await opened.until(lambda: index(opened).has_focus)
         assert opened.app.screen.query_one("#search-words", Input).value == "hit"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from sot_tui.screens.show import extract_preview_line
+from sot_tui.screens.show import extract_first_unquoted_line
 
 
 @pytest.mark.parametrize(
@@ -23,4 +23,4 @@ from sot_tui.screens.show import extract_preview_line
     ],
 )
 def test_first_line_when_a_message_quotes_then_what_is_said(text: str, shown: str) -> None:
-    assert extract_preview_line(text) == shown
+    assert extract_first_unquoted_line(text) == shown

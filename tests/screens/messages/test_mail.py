@@ -37,7 +37,7 @@ async def test_mail_of_another_handle_when_opened_then_no_cursor_moves(comm_home
     mail_to(home, "bob", "first", "second\n\nwith more")
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         text = opened.screen_text()
         assert "they stay unread" in text
         assert "first" in text
@@ -61,7 +61,7 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_curso
         assert "30 messages" in opened.says("#top")
         await opened.click_top("message")
         await opened.until(lambda: isinstance(opened.app.screen, InboxScreen))
-        await opened.until(lambda: len(index(opened).keys) == 31)
+        await opened.until(lambda: len(index(opened).line_keys) == 31)
         cursor = comm_home / "read" / f"{ME}.cursor"
         await opened.until(cursor.exists)
         batch = inbox.read_unread_batch(opened.home, ME)
@@ -71,9 +71,9 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_curso
         await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))
         # What comes while it is open is listed too, a broadcast as well, which nobody counts.
         mail_to(opened.home, ME, "one more")
-        await opened.until(lambda: len(index(opened).keys) == 32)
+        await opened.until(lambda: len(index(opened).line_keys) == 32)
         mail_to(opened.home, ME, "to all again", to="")
-        await opened.until(lambda: len(index(opened).keys) == 33)
+        await opened.until(lambda: len(index(opened).line_keys) == 33)
         await opened.until(lambda: cursor.read_text().startswith("33 "))
 
 
@@ -99,11 +99,11 @@ async def test_own_mail_when_a_writer_holds_the_inbox_then_nothing_is_skipped(
         try:
             await open_mail(opened, ME)
             await opened.until(lambda: "is being written" in opened.says("#message"))
-            assert index(opened).keys == ()
+            assert index(opened).line_keys == ()
             assert not (comm_home / "read" / f"{ME}.cursor").exists()
         finally:
             os.close(descriptor)
-        await opened.until(lambda: len(index(opened).keys) == 1, "read again")
+        await opened.until(lambda: len(index(opened).line_keys) == 1, "read again")
         await opened.until((comm_home / "read" / f"{ME}.cursor").exists)
 
 
@@ -119,7 +119,7 @@ async def test_mark_when_a_message_was_looked_at_then_it_is_opened_and_stays_so_
     monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 4)
+        await opened.until(lambda: len(index(opened).line_keys) == 4)
         assert [line[2] for line in listed(opened)] == ["●"] * 4
         await opened.pilot.press("j", "j", "enter")
         await opened.until(lambda: "●" not in listed(opened)[2])
@@ -134,7 +134,7 @@ async def test_mark_when_a_message_was_looked_at_then_it_is_opened_and_stays_so_
     monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 4)
+        await opened.until(lambda: len(index(opened).line_keys) == 4)
         assert [line[2] for line in listed(opened)] == [" ", "●", " ", " "]
         assert "second" in body(opened), "the first new message is the one that is shown"
     # It is the person's own: no session sees it, and only the person can read it.
@@ -151,7 +151,7 @@ async def test_mark_when_the_inbox_was_cut_back_or_is_a_new_one_then_no_stranger
     mail_to(home, ME, "first", "second")
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.pilot.press("G", "enter")
         await opened.until(lambda: "●" not in listed(opened)[1])
         await opened.pilot.press("escape")  # what is open when it changes is read, and marked for that
@@ -179,12 +179,12 @@ async def test_inbox_when_it_is_big_then_opens_at_its_tail_and_older_lines_come_
         screen = await open_mail(opened, "bob")
         await opened.until(lambda: f"number {count}." in "".join(listed(opened)))
         assert "3,000 messages" in opened.says("#mail-title")
-        assert len(index(opened).keys) == count, "every line has its place from the start"
+        assert len(index(opened).line_keys) == count, "every line has its place from the start"
         assert len(screen._messages) == PAGE_SIZE
         await opened.pilot.press("g")
         await opened.until(lambda: "number 1." in "".join(listed(opened)))
         assert body(opened) == "number 1."
-        index(opened).select("1500")
+        index(opened).select_key("1500")
         await opened.until(lambda: "number 1500." in "".join(listed(opened)))
         assert len(screen._messages) <= 3 * PAGE_SIZE
         for _ in range(20):
@@ -203,7 +203,7 @@ async def test_own_inbox_when_a_big_batch_is_new_then_opens_at_its_tail_and_the_
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
         await opened.until(lambda: "number 2000." in "".join(listed(opened)))
-        assert len(index(opened).keys) == 2000
+        assert len(index(opened).line_keys) == 2000
         cursor = comm_home / "read" / f"{ME}.cursor"
         await opened.until(cursor.exists)
         assert cursor.read_text().startswith("2000 ")
@@ -218,7 +218,7 @@ async def test_inbox_when_it_is_replaced_or_shrinks_then_its_new_lines_are_shown
         await opened.pilot.press("g")
         await opened.until(lambda: body(opened) == "number 1.")
         (comm_home / "inbox" / "bob.jsonl").write_bytes(frames.encode_frame("anna", "bob", "r", "all that is left", TS))
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.until(lambda: body(opened) == "all that is left")
         assert set(screen._messages) == {1}
 
@@ -234,7 +234,7 @@ async def test_inbox_when_more_is_looked_at_than_is_held_then_the_rest_is_read_a
         screen = await open_mail(opened, "bob")
         await opened.until(lambda: "number 3000." in "".join(listed(opened)))
         for line in (2500, 2000, 1500, 1000, 500, 1, 3000):
-            index(opened).select(f"{line}")
+            index(opened).select_key(f"{line}")
             await opened.until(lambda line=line: body(opened) == f"number {line}.")  # type: ignore[misc]
             assert len(screen._messages) <= 600
 
@@ -247,7 +247,7 @@ async def test_inbox_when_it_cannot_be_read_any_more_then_what_was_listed_stays_
     mail_to(home, "bob", "first", "second")
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         path = comm_home / "inbox" / "bob.jsonl"
         path.rename(path.with_name("elsewhere"))
         path.mkdir()
@@ -255,7 +255,7 @@ async def test_inbox_when_it_cannot_be_read_any_more_then_what_was_listed_stays_
         await opened.until(
             lambda: opened.says("#message") == "the inbox of @bob could not be read: Is a directory", "the reason"
         )
-        assert len(index(opened).keys) == 2
+        assert len(index(opened).line_keys) == 2
         assert "first" in opened.screen_text()
 
 
@@ -306,7 +306,7 @@ async def test_wheel_when_it_turns_over_a_panel_then_that_panel_alone_scrolls(co
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
         reader = opened.app.screen.query_one("#letter-text", TextViewer)
-        await opened.until(lambda: len(index(opened).keys) == 101)
+        await opened.until(lambda: len(index(opened).line_keys) == 101)
         await opened.pilot.press("G")
         await opened.until(lambda: "line 99" in body(opened))
         top = index(opened).scroll_offset.y
@@ -320,7 +320,7 @@ async def test_double_click_when_on_a_message_then_the_message_gets_the_keys(com
     mail_to(home, "bob", "first", "\n".join(f"line {at}" for at in range(100)))
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.pilot.click(index(opened), offset=(8, 1), times=2)
         reader = opened.app.screen.query_one("#letter-text", TextViewer)
         await opened.until(lambda: reader.has_focus)
@@ -339,7 +339,7 @@ async def test_message_when_opened_on_a_narrow_screen_then_takes_all_of_it(comm_
     mail_to(home, "bob", "first", "second")
     async with joined(comm_home, size=(50, 20)) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.pilot.press("enter")
         await opened.until(lambda: not index(opened).display)
         assert "first" in opened.screen_text()

@@ -67,7 +67,7 @@ async def search(opened: Opened, words: str) -> MailSearchScreen:
     field = screen.query_one("#search-words", Input)
     assert field.has_focus
     field.value = words
-    await opened.until(lambda: index(opened).keys or "Nothing found" in opened.screen_text())
+    await opened.until(lambda: index(opened).line_keys or "Nothing found" in opened.screen_text())
     return screen
 
 
@@ -76,7 +76,7 @@ async def test_search_when_words_are_typed_then_hits_of_every_inbox_the_newest_f
     talk(comm_home)
     async with joined(comm_home, size=(140, 30)) as opened:
         await search(opened, "schema")
-        await opened.until(lambda: len(index(opened).keys) == 5)
+        await opened.until(lambda: len(index(opened).line_keys) == 5)
         assert [line[4:].split("  ")[0] for line in listed(opened)] == [
             "carl → ghost", "you → bob", "anna → you", "you → anna", "anna → you"
         ]  # fmt: skip
@@ -95,15 +95,15 @@ async def test_search_when_a_hit_is_opened_then_in_the_inbox_where_it_lies(comm_
     mail_to(home, "anna", *(f"later {at}" for at in range(300)), sender="bob")
     async with joined(comm_home) as opened:
         found = await search(opened, "which from:operator to:anna")
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.pilot.press("enter", "enter")
         await until_on(opened, InboxScreen)
         await opened.until(lambda: body(opened) == "which schema?")
         assert "Messages to anna" in opened.says("#mail-title")
-        assert index(opened).selected == "1"
+        assert index(opened).selected_key == "1"
         await opened.pilot.press("escape")
         assert opened.app.screen is found
-        assert index(opened).keys
+        assert index(opened).line_keys
         await opened.pilot.press("slash")
         assert found.query_one("#search-words", Input).has_focus
         await opened.pilot.press("escape")
@@ -120,7 +120,7 @@ async def test_search_when_the_words_change_then_the_old_search_ends(comm_home: 
         field.value = ""
         await opened.until(lambda: "Type words to find" in opened.screen_text())
         field.value = "course"
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
 
 
 async def test_search_when_the_words_change_while_it_goes_on_then_only_the_new_hits_are_shown() -> None:
@@ -140,14 +140,14 @@ async def test_search_when_the_words_change_while_it_goes_on_then_only_the_new_h
     async with app.run_test(size=(120, 30)) as pilot:
         await pilot.press("m", "slash", *"old")
         lines = app.screen.query_one("#index", LineList)
-        while len(lines.keys) < 2:
+        while len(lines.line_keys) < 2:
             await pilot.pause(0.01)
         app.screen.query_one("#search-words", Input).value = "new"
-        while list(lines.keys) != ["Notes-box/1/1-3"]:
+        while list(lines.line_keys) != ["Notes-box/1/1-3"]:
             await pilot.pause(0.01)
         asked = len(client.asked)
         await pilot.pause(0.1)
-        assert list(lines.keys) == ["Notes-box/1/1-3"]
+        assert list(lines.line_keys) == ["Notes-box/1/1-3"]
         assert len(client.asked) == asked
 
 
@@ -170,10 +170,10 @@ async def test_search_when_it_goes_on_in_parts_then_hits_come_in_and_leaving_end
             await pilot.pause(0.02)
             if isinstance(app.screen, MailSearchScreen):
                 lines = app.screen.query_one("#index", LineList)
-                if len(lines.keys) > 3:
+                if len(lines.line_keys) > 3:
                     break
         assert lines is not None
-        assert len(lines.keys) > 3
+        assert len(lines.line_keys) > 3
         assert "inboxes …" in str(app.screen.query_one("#mail-title").render())
         first, second = client.asked_for(SearchMail)[:2]
         assert first == SearchMail(("x",))
@@ -215,10 +215,10 @@ async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_
     home = talk(comm_home)
     async with joined(comm_home, size=(140, 30)) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.pilot.press("s")
         await until_on(opened, SentMessagesScreen)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.until(
             lambda: [line[2:].split("  ")[0] for line in listed(opened)] == ["○ → bob (all)", "○ → anna"]
         )
@@ -228,7 +228,7 @@ async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_
         read_by(home, "anna")
         await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))
         await opened.until(lambda: listed(opened)[1][2] == "✓", "the tick")
-        assert index(opened).selected == index(opened).keys[1], "the selection stays with its message"
+        assert index(opened).selected_key == index(opened).line_keys[1], "the selection stays with its message"
         await opened.pilot.press("s")
         await until_on(opened, InboxScreen)
 
@@ -264,21 +264,21 @@ async def test_threads_when_opened_then_peers_and_a_thread_has_both_ways(
     talk(comm_home)
     async with joined(comm_home) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.pilot.press("t")
         await until_on(opened, ThreadListScreen)
-        await opened.until(lambda: list(index(opened).keys) == ["bob", "anna"])
+        await opened.until(lambda: list(index(opened).line_keys) == ["bob", "anna"])
         assert "2 threads" in opened.says("#mail-title")
         await opened.until(lambda: listed(opened)[1].split()[:3] == ["●", "anna", "3"])
         await opened.pilot.press("j", "enter")
         await until_on(opened, ThreadScreen)
-        await opened.until(lambda: len(index(opened).keys) == 3)
+        await opened.until(lambda: len(index(opened).line_keys) == 3)
         await opened.until(
             lambda: [line[2:].split("  ")[0].strip() for line in listed(opened)] == ["● anna", "○ → anna", "● anna"]
         )
         assert body(opened) == "schema v3\n\nof course", "it begins at the newest"
         mail_to(opened.home, ME, "one more")
-        await opened.until(lambda: len(index(opened).keys) == 4)
+        await opened.until(lambda: len(index(opened).line_keys) == 4)
         await opened.pilot.press("k", "r")
         await opened.until(lambda: opened.says("#message") == "This is your own message")
         await opened.pilot.press("G", "r")
@@ -296,7 +296,7 @@ async def test_threads_when_of_somebody_elses_inbox_then_its_own_and_nothing_is_
         await open_mail(opened, "anna")
         await opened.pilot.press("t")
         await until_on(opened, ThreadListScreen)
-        await opened.until(lambda: set(index(opened).keys) == {"bob", ME})
+        await opened.until(lambda: set(index(opened).line_keys) == {"bob", ME})
         assert "Threads with anna" in opened.says("#mail-title")
         assert not list((comm_home / "read").iterdir())
 
@@ -309,7 +309,7 @@ async def test_copy_when_a_message_is_copied_then_whole_and_inert(comm_home: Pat
     mail_to(home, "bob", "one\x1b[2J\ntwo\ttabs")
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.pilot.press("y")
         await opened.until(lambda: opened.app.clipboard == "one␛[2J\ntwo    tabs")
         assert opened.says("#message") == "Copied 19 characters (if your terminal allows it)"
@@ -320,7 +320,7 @@ async def test_copy_when_the_message_is_long_then_a_bounded_part_and_says_so(com
     mail_to(home, "bob", "é" * 90_000)
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.pilot.press("y")
         await opened.until(lambda: opened.app.clipboard == "é" * (MAX_COPY_BYTES // 2))
         assert len(base64.b64encode(opened.app.clipboard.encode())) < 100_000
@@ -342,18 +342,18 @@ async def test_reader_when_a_text_is_long_then_is_wrapped_between_two_turns_of_t
         reader = app.screen.query_one("#letter-text", TextViewer)
         for _ in range(100):
             await pilot.pause(0.01)
-            if len(reader.wrapped_text.split()) == 20_000:
+            if len(reader.text_wrapped_so_far.split()) == 20_000:
                 break
-        assert len(reader.wrapped_text.split()) == 20_000
-        assert max(map(len, reader.wrapped_text.split("\n"))) <= reader.line_width
+        assert len(reader.text_wrapped_so_far.split()) == 20_000
+        assert max(map(len, reader.text_wrapped_so_far.split("\n"))) <= reader.line_width_in_cells
         # Another width wraps it anew, and what was begun for the old one is dropped.
-        before = reader.line_width
+        before = reader.line_width_in_cells
         await pilot.resize_terminal(50, 20)
         for _ in range(100):
             await pilot.pause(0.01)
-            if reader.line_width < before and len(reader.wrapped_text.split()) == 20_000:
+            if reader.line_width_in_cells < before and len(reader.text_wrapped_so_far.split()) == 20_000:
                 break
-        assert max(map(len, reader.wrapped_text.split("\n"))) <= reader.line_width
+        assert max(map(len, reader.text_wrapped_so_far.split("\n"))) <= reader.line_width_in_cells
 
 
 # -- by the mouse alone
@@ -365,11 +365,11 @@ async def test_mouse_when_nothing_else_is_used_then_a_message_is_found_answered_
     async with joined(comm_home, size=(120, 30)) as opened:
         await opened.click_top("message")
         await until_on(opened, InboxScreen)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.click_key("search")
         await until_on(opened, MailSearchScreen)
         await opened.pilot.press(*"course")
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.pilot.click(index(opened), offset=(8, 0), times=2)
         await until_on(opened, InboxScreen)
         await opened.until(lambda: "of course" in body(opened))

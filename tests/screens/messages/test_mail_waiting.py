@@ -36,7 +36,7 @@ async def test_own_mail_when_a_direct_message_lies_below_broadcasts_then_it_is_s
     async with joined(comm_home, SMALL) as opened:
         await open_mail(opened, ME)
         await opened.until(lambda: body(opened) == "for you alone")
-        assert index(opened).selected == "21"
+        assert index(opened).selected_key == "21"
 
 
 async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_stays_a_need(
@@ -58,10 +58,10 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
         assert "2 messages for you" in opened.line_of(ME)
         assert "2 messages" in opened.app.title
         await opened.pilot.press("g", "j", "space")
-        assert opened.lines.selected == ME
+        assert opened.lines.selected_key == ME
         # What `sot-tui list --json` prints is made of this look.
         environ = {**os.environ, "SOT_SELF_HOST": HOST}
-        seen = scan.read_fleet(home, environ, config.load_config(environ))
+        seen = scan.read_snapshot_of_all_agents(home, environ, config.load_config(environ))
         assert isinstance(seen, Fleet)
         said = as_json.serialize_fleet(seen, home.clock.now())
         assert said["counts"]["mail"] == 2
@@ -90,7 +90,7 @@ async def test_own_mail_when_a_direct_message_comes_out_of_sight_then_it_is_told
     broadcasts(home, 40)
     async with joined(comm_home, SMALL) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 40)
+        await opened.until(lambda: len(index(opened).line_keys) == 40)
         await opened.pilot.press("g")
         for key, text in (("space", "one"), ("", "two")):
             mail_to(home, ME, text)
@@ -121,7 +121,7 @@ async def test_own_mail_when_an_older_direct_message_is_out_of_what_is_read_at_o
         broadcasts(home, 400)
         await opened.until(lambda: opened.fleet.get_mail(ME).total == 401)
         screen = await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 401)
+        await opened.until(lambda: len(index(opened).line_keys) == 401)
         assert len(screen._messages) < 401
     async with joined(comm_home, SMALL) as opened:
         await open_mail(opened, ME)

@@ -73,7 +73,7 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_before_the_cu
         else:
             await opened.click_top("message")
         await until_on(opened, InboxScreen)
-        await opened.until(lambda: len(index(opened).keys) == 3)
+        await opened.until(lambda: len(index(opened).line_keys) == 3)
         await opened.until(lambda: cursor_of(home, ME) == 3)
         assert "your inbox" in opened.says("#mail-title")
         await opened.until(lambda: opened.fleet.get_mail(ME).unread == 0)
@@ -92,7 +92,7 @@ async def test_other_mail_when_looked_at_then_each_message_is_shown_and_no_curso
         else:
             await opened.click_line("bob", times=2)
         await until_on(opened, InboxScreen)
-        await opened.until(lambda: len(index(opened).keys) == 3)
+        await opened.until(lambda: len(index(opened).line_keys) == 3)
         assert "they stay unread" in opened.says("#mail-title")
         for row, key, text in ((2, "G", "three"), (1, "k", "two\n\nwith more"), (0, "g", "one")):
             await (opened.pilot.press(key) if way == "keys" else click_row(opened, row))
@@ -109,7 +109,7 @@ async def test_message_when_gone_into_then_scrolls_and_one_step_back_is_the_inde
     mail_to(home, "bob", "\n".join(f"line {at}" for at in range(200)))
     async with joined(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         reader = opened.app.screen.query_one("#letter-text", TextViewer)
         await (opened.pilot.press("enter") if way == "keys" else click_row(opened, 0, times=2))
         await opened.until(lambda: reader.has_focus)
@@ -133,13 +133,13 @@ async def test_wheel_when_turned_over_the_index_then_the_index_alone_scrolls_and
     read_by(home, "bob")
     async with joined(comm_home) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 60)
+        await opened.until(lambda: len(index(opened).line_keys) == 60)
         await opened.pilot.press("g")
         await opened.until(lambda: body(opened) == "number 0")
         nav_at = opened.lines.scroll_offset.y
         await opened.pilot._post_mouse_events([MouseScrollDown], "#index", offset=(5, 3))
         await opened.until(lambda: index(opened).scroll_offset.y > 0)
-        assert (index(opened).selected, body(opened)) == ("1", "number 0")
+        assert (index(opened).selected_key, body(opened)) == ("1", "number 0")
         assert opened.app.screen.query_one("#letter-text", TextViewer).scroll_offset.y == 0
         assert opened.lines.scroll_offset.y == nav_at
 
@@ -153,7 +153,7 @@ async def test_reply_when_sent_then_quotes_what_is_answered_and_is_filed(comm_ho
     async with joined(comm_home, ROOMY) as opened:
         mail_to(opened.home, ME, "which branch?")
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.act(way, "r", "reply")
         await until_on(opened, ComposeScreen)
         await opened.pilot.press(*"main")
@@ -174,7 +174,7 @@ async def test_search_when_a_hit_is_opened_then_in_its_inbox_and_nothing_is_move
         await opened.act(way, "slash", "search")
         await until_on(opened, MailSearchScreen)
         await opened.pilot.press(*"schema from:bob")
-        await opened.until(lambda: len(index(opened).keys) == 1 and "1 found" in opened.says("#mail-title"))
+        await opened.until(lambda: len(index(opened).line_keys) == 1 and "1 found" in opened.says("#mail-title"))
         if way == "keys":
             await opened.pilot.press("enter", "enter")
         else:
@@ -201,13 +201,13 @@ async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_
     mail_to(home, ME, "from bob", sender="bob", age=10)
     async with joined(comm_home, ROOMY) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.act(way, "t", "threads")
         await until_on(opened, ThreadListScreen)
-        await opened.until(lambda: list(index(opened).keys) == ["bob", "anna"])
+        await opened.until(lambda: list(index(opened).line_keys) == ["bob", "anna"])
         await (opened.pilot.press("G", "enter") if way == "keys" else click_row(opened, 1, times=2))
         await until_on(opened, ThreadScreen)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
 
         def heads() -> list[str]:
             return [line[2:].split("  ")[0].strip() for line in listed(opened)]
@@ -231,7 +231,7 @@ async def test_sent_when_opened_then_each_message_says_whether_its_reader_has_re
         await open_mail(opened, ME)
         await opened.act(way, "s", "sent")
         await until_on(opened, SentMessagesScreen)
-        await opened.until(lambda: len(index(opened).keys) == 2)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         assert [line[2] for line in listed(opened)] == ["○", "✓"]
         await (opened.pilot.press("G") if way == "keys" else click_row(opened, 1))
         await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))
@@ -284,7 +284,7 @@ async def test_copy_when_asked_then_the_message_goes_to_the_clipboard_inert(comm
     mail_to(home, "bob", "one\x1b[2J\ntwo")
     async with joined(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.act(way, "y", "copy")
         await opened.until(lambda: opened.app.clipboard == "one␛[2J\ntwo")
         assert opened.says("#message").startswith("Copied 11 characters")
@@ -311,7 +311,7 @@ async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_leaves_n
     mail_to(home, "bob", "one")
     async with joined(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
-        await opened.until(lambda: len(index(opened).keys) == 1)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.act(way, "o", "editor")
         await opened.until(lambda: opened.says("#message") == "An editor cannot be opened from this window")
         assert list((comm_home.parent / "state").rglob("message.txt")) == []

@@ -48,7 +48,7 @@ async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_th
         await opened.act(way, "c")
         await until_on(opened, ComposeScreen)
         known = opened.app.screen.query_one("#compose-known", LineList)
-        await opened.until(lambda: list(known.keys) == ["anna", "bob"])
+        await opened.until(lambda: list(known.line_keys) == ["anna", "bob"])
         if way == "keys":
             await opened.pilot.press("down", "tab", "tab", *"hello", "ctrl+s")
         else:
@@ -148,11 +148,11 @@ async def test_not_sent_when_tried_again_then_is_refused_or_filed_and_only_then_
         opened.app.window_state.last_outcome = None
         await opened.act(way, "ctrl+s", "send again")
         await opened.until(lambda: opened.says("#message") == "FAILED -> @anna: no live session holds @anna")
-        assert len(index(opened).keys) == 1
+        assert len(index(opened).line_keys) == 1
         put(comm_home, anna=IDLE)
         await opened.act(way, "ctrl+s", "send again")
         await opened.until(lambda: opened.says("#message") == "Delivered to @anna")
-        await opened.until(lambda: not index(opened).keys)
+        await opened.until(lambda: not index(opened).line_keys)
         assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["hi"]
         assert "send again" not in opened.says("#keys"), "what can do nothing is not offered"
         await opened.pilot.press("ctrl+s")

@@ -97,11 +97,11 @@ def play(panes, encoder):
     update = panes.full_update()
     for _ in range(12):
         x, y = panes.rng.randrange(WIDTH), panes.rng.randrange(HEIGHT)
-        frame = encoder.encode(update, (x, y), ColorSystem.TRUECOLOR)
+        frame = encoder.encode_frame(update, (x, y), ColorSystem.TRUECOLOR)
         yield frame.encode(), f"{START}{panes.full_update().render_segments(CONSOLE)}\x1b[{y + 1};{x + 1}H".encode()
         if panes.rng.random() < 0.1:  # an editor had the terminal
             yield b"\x1b[1;45m\x1b[2J\x1b[3;3Hanother program", None
-            encoder.forget_screen()
+            encoder.forget_screen_contents()
         update = panes.change()
 
 
@@ -190,7 +190,7 @@ def log_screen(first, names):
 
 
 def encode(encoder, update):
-    return encoder.encode(update, (0, 0), ColorSystem.TRUECOLOR)
+    return encoder.encode_frame(update, (0, 0), ColorSystem.TRUECOLOR)
 
 
 @pytest.mark.parametrize(("margins", "names"), [(True, list("ABCDEFGHIJ")), (False, ["shop"] + [""] * 9)])

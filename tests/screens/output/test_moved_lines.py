@@ -21,7 +21,7 @@ async def test_display_when_its_terminal_scrolls_then_only_new_lines_are_rendere
 
         def print_lines(*numbers):
             terminal.feed("".join(f"\r\n\x1b[3{number % 8}mline {number}" for number in numbers).encode(), now=0.0)
-            display._set_screen(terminal.snapshot(now=9.0))
+            display._set_screen_snapshot(terminal.snapshot(now=9.0))
 
         def paint():
             rendered.clear()

@@ -11,10 +11,10 @@ from sot_tui.engine.client import (
     CommandOutcome,
     EditPrompt,
     LoadDrafts,
-    PromptOutcome,
     SavedDraft,
     SendMessage,
     SendPrompt,
+    SendPromptResult,
 )
 from tests.screens.fleets import agents, entry
 from tests.screens.list.scenes import Scene, click_words, cockpit, press
@@ -31,7 +31,7 @@ def kept(scene):
 
 
 def typed(one):
-    return one.nav.prompt_bar.draft and one.nav.query_one("#prompt-text").text
+    return one.nav.prompt_bar.open_draft and one.nav.query_one("#prompt-text").text
 
 
 async def burst(one, *keys):
@@ -67,7 +67,7 @@ async def test_box_when_the_list_changes_under_it_then_it_stays_with_its_agent()
         one.engine.put("b", "? make")
         one.engine.put("a", "* Busy")
         await press(one, "y")
-        assert one.lines.selected == "a-box"
+        assert one.lines.selected_key == "a-box"
         assert "will be queued" in one.screen_text()
         await press(one, "enter")
         assert prompts(one.engine) == [("row:a", "xy")]
@@ -100,7 +100,7 @@ async def test_draft_when_the_dashboard_closes_then_it_comes_back_for_that_agent
 
 async def test_prompt_when_its_reply_is_lost_then_a_retry_has_the_same_id_and_a_new_prompt_another():
     scene = Scene(IDLE)
-    good, scene.answers[SendPrompt] = scene.answers[SendPrompt], PromptOutcome(False, "the engine is gone")
+    good, scene.answers[SendPrompt] = scene.answers[SendPrompt], SendPromptResult(False, "the engine is gone")
     async with cockpit(scene) as one:
         await press(one, "r", *"go", "enter")
         assert (typed(one), one.says("#prompt-note")) == ("go", "Not sent to a: the engine is gone")
@@ -117,7 +117,7 @@ async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_
 
     async def refuse(_):
         await answer.wait()
-        return PromptOutcome(False, "Not sent: the queue is full")
+        return SendPromptResult(False, "Not sent: the queue is full")
 
     async with cockpit(IDLE) as one:
         one.engine.answers[SendPrompt] = refuse
@@ -125,7 +125,7 @@ async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_
         assert kept(one.engine) == ["go"]
         answer.set()
         await one.until(lambda: "Not sent to a: the queue is full" in one.says("#message"))
-        assert (typed(one), one.lines.selected, kept(one.engine)) == (None, "b-box", ["go"])
+        assert (typed(one), one.lines.selected_key, kept(one.engine)) == (None, "b-box", ["go"])
 
 
 async def test_prompt_when_the_dashboard_is_closed_at_once_then_it_is_still_sent():
@@ -133,7 +133,7 @@ async def test_prompt_when_the_dashboard_is_closed_at_once_then_it_is_still_sent
         while one.app.is_running:  # noqa: ASYNC110  (nothing tells of the shutdown)
             await asyncio.sleep(0.01)
         await asyncio.sleep(0.2)
-        return PromptOutcome(good=True)
+        return SendPromptResult(good=True)
 
     async with cockpit(IDLE) as one:
         one.engine.answers[SendPrompt] = slowly
@@ -155,7 +155,7 @@ async def test_draft_when_it_is_sent_while_the_drafts_are_being_read_then_it_doe
     async with cockpit(SlowToLoad(IDLE)) as one:
         await press(one, "r", *"go", "escape")
         loaded = one.engine.loaded = asyncio.Event()
-        loading = asyncio.create_task(one.app.window_state.drafts.load(reload=True))
+        loading = asyncio.create_task(one.app.window_state.drafts.load_stored_drafts(reload=True))
         await press(one, "r", "enter")
         loaded.set()
         await loading
@@ -167,7 +167,7 @@ async def test_marked_agents_when_one_refuses_then_only_that_one_is_tried_again(
     refusing = {"row:b"}
 
     async def answer(command):
-        return PromptOutcome(command.to not in refusing, "no")
+        return SendPromptResult(command.to not in refusing, "no")
 
     async with cockpit(IDLE | {"c": "o"}) as one:
         one.engine.make_peers("c")
@@ -247,7 +247,7 @@ async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_ano
         await press(one, "u", "y")
         assert one.app.clipboard == "left over"
         await burst(one, "r", "j", "enter", "!")
-        assert (typed(one), one.lines.selected, prompts(scene)) == ("left over!", "b-box", [])
+        assert (typed(one), one.lines.selected_key, prompts(scene)) == ("left over!", "b-box", [])
         await press(one, "enter")
         assert (prompts(scene), kept(scene)) == ([("row:b", "left over!")], [])
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.engine.client import UNSENT_PROMPT, PromptOutcome, SavedDraft, SendPrompt
+from sot_tui.engine.client import UNSENT_PROMPT, SavedDraft, SendPrompt, SendPromptResult
 from tests.screens.list.scenes import DAY, Scene, cockpit, press
 from tests.screens.pictures import check
 
@@ -28,7 +28,7 @@ async def test_picture(name, size, svg, txt):
     scene = Scene(DAY)
     scene.queue("billing", "Add a test for the 7% rate", "Then:\n- update the docs\n- commit", paused="you pressed Esc")
     scene.queue("shop", "Run the linter")
-    scene.answers[SendPrompt] = PromptOutcome(good=False, sentence="its queue could not be saved: the disk is full")
+    scene.answers[SendPrompt] = SendPromptResult(good=False, sentence="its queue could not be saved: the disk is full")
     if name == "interrupted":
         scene.interrupt("website", "parser-wt-fuzz")
     if keys[:1] == ["u"]:

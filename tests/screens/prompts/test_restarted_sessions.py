@@ -25,29 +25,29 @@ async def show(one, *sessions, joined=None):
     """List exactly these sessions; `joined` gives further ones by their addresses."""
     joined = joined or {}
     entries = {"operator-box": entry(at=None)} | {name: entry(state="idle", root="/src/notes") for name in joined}
-    listed = {rules.session_key(session): session for session in sessions} | joined
+    listed = {rules.make_agent_key_for_session(session): session for session in sessions} | joined
     one.engine.show(one.engine.fleet._replace(agents=agents(entries), sessions=listed))
-    await one.until(lambda: set(one.lines.keys) == {"operator-box", *listed})
+    await one.until(lambda: set(one.lines.line_keys) == {"operator-box", *listed})
 
 
 def pinned(one):
-    return [key for key, line in one.app.window_state.overview.entries.items() if line.mark.pinned]
+    return [key for key, line in one.app.window_state.agents_on_this_machine.entries.items() if line.mark.pinned]
 
 
 @pytest.mark.parametrize("change", [{"pid": 5000}, {"id": "cccc"}], ids=["restarted", "cleared"])
 async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that_agent(change):
     async with cockpit({}) as one:
         await show(one, FIRST, SECOND)
-        one.nav.select(rules.session_key(FIRST))
+        one.nav.select(rules.make_agent_key_for_session(FIRST))
         await press(one, "r", *"go on", "escape")
         await show(one, SECOND, joined={ADDRESS: FIRST._replace(**change)})
         await press(one, "u")
         assert "Prompt for notes~pts3" in one.screen_text()
         assert "no agent" not in one.screen_text()
         await press(one, "escape")
-        one.nav.select(rules.session_key(SECOND))
+        one.nav.select(rules.make_agent_key_for_session(SECOND))
         await press(one, "r")
-        assert one.nav.prompt_bar.draft.text == ""
+        assert one.nav.prompt_bar.open_draft.text == ""
         await press(one, "escape")
         one.nav.select(ADDRESS)
         await press(one, "r", "enter")
@@ -58,23 +58,23 @@ async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that
 async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_opening():
     async with cockpit({}, (50, 20)) as one:
         await show(one, FIRST)
-        one.nav.select(rules.session_key(FIRST))
+        one.nav.select(rules.make_agent_key_for_session(FIRST))
         await press(one, "r", *"go")
         await one.until(lambda: "started before setup? Restart it first" in one.screen_text())
         await show(one, FIRST._replace(door=BY_SIGNAL_FILE))
         await one.until(lambda: "before setup" not in one.screen_text())
-        assert one.nav.prompt_bar.draft.text == "go"
+        assert one.nav.prompt_bar.open_draft.text == "go"
 
 
 async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_follow_it():
     async with cockpit({}) as one:
         await show(one, FIRST, SECOND)
-        one.nav.select(rules.session_key(SECOND))
+        one.nav.select(rules.make_agent_key_for_session(SECOND))
         await press(one, "p", "N", *"mine", "enter")
         await show(one, FIRST, joined={ADDRESS: SECOND._replace(pid=5000)})
-        assert (pinned(one), one.lines.selected) == ([ADDRESS], ADDRESS)
+        assert (pinned(one), one.lines.selected_key) == ([ADDRESS], ADDRESS)
         await press(one, "N", "end", "2", "enter", "p")
-        assert (pinned(one), one.nav.selection.entry.label.title) == ([], "mine2")
+        assert (pinned(one), one.nav.selection.selected_entry.label.title) == ([], "mine2")
 
 
 async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conversation():
@@ -98,7 +98,7 @@ async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conve
 async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advice):
     async with cockpit({}) as one:
         await show(one, ASKING._replace(missing_step=step))
-        one.nav.select(rules.session_key(ASKING))
+        one.nav.select(rules.make_agent_key_for_session(ASKING))
         await press(one, "1")
         expected = f"Answer in its own terminal (tmux 2:notes). {advice}"
         assert one.app.window_state.last_outcome.sentence == expected

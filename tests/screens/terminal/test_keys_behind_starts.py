@@ -6,11 +6,11 @@ import pytest
 
 from bench.shared.transcripts import write
 from sot_tui.engine.client import (
+    AlternativeResumeFolders,
     CreateRow,
-    FindResumeFolders,
+    FindAlternativeResumeFolders,
     FolderSuggestions,
     ListFolders,
-    ResumeFolderOptions,
     ResumeRow,
     StartRowResult,
 )
@@ -32,7 +32,7 @@ async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home
             return StartRowResult(good=True, sentence="", row="a")
 
         one.engine.answers |= {CreateRow: started, ResumeRow: started, ListFolders: FolderSuggestions(project="/src/a")}
-        one.engine.answers[FindResumeFolders] = ResumeFolderOptions()
+        one.engine.answers[FindAlternativeResumeFolders] = AlternativeResumeFolders()
         await burst(one, keys)
         await one.until(lambda: shown in one.screen_text())
         await burst(one, "\r\rjk")

@@ -14,7 +14,7 @@ async def test_link_when_scrolled_back_to_then_its_address_is_sent_with_its_text
     viewer = FakeViewer(b"\x1b]8;;https://example.org/7\x07pull\x1b]8;;\x07 after" + b"\r\nx" * 60)
     async with entered(viewer, "v") as (one, view):
         view.action_first()
-        await one.until(lambda: "pull after" in view.text)
+        await one.until(lambda: "pull after" in view.visible_text)
         await press(one)
         segments = [
             segment

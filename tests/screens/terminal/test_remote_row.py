@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.client import ReadRemoteScreen, RemoteScreen
+from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
 from sot_tui.screens.terminal import remote_row
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.pictures import EXTREMES, SIZES, Size, check, opened
@@ -21,15 +21,15 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 TO_IT = ("slash", *"r-l", "enter")
-SHOWN = RemoteScreen(("$ make test", "412 passed in 31.2s", "\x1b[31mnot red\x1b[0m [b]not bold[/b]", "", "$ "))
-SILENT = RemoteScreen(fault="the daemon on laptop did not answer at ssh:laptop: Connection timed out")
+SHOWN = RemoteAgentScreen(("$ make test", "412 passed in 31.2s", "\x1b[31mnot red\x1b[0m [b]not bold[/b]", "", "$ "))
+SILENT = RemoteAgentScreen(fault="the daemon on laptop did not answer at ssh:laptop: Connection timed out")
 
 
-def laid_out(*answers: RemoteScreen) -> Callable[[FakeClient], None]:
+def laid_out(*answers: RemoteAgentScreen) -> Callable[[FakeClient], None]:
     """Answer one after the other; the last one again and again."""
     left = list(answers)
 
-    async def answer(asked: ReadRemoteScreen) -> RemoteScreen:
+    async def answer(asked: ReadRemoteScreen) -> RemoteAgentScreen:
         assert asked.handle == "Paper-laptop"
         if not left:
             await asyncio.Event().wait()

@@ -37,7 +37,7 @@ async def test_rows_when_one_changed_then_no_other_is_painted_again(monkeypatch)
         monkeypatch.setattr(TerminalView, "render_line", lambda view, y: painted.append(y) or before(view, y))
         draw(viewer, b"\x1b[4;1Hanother")
         one.app._refresh_screens()
-        await one.until(lambda: "another" in view.text)
+        await one.until(lambda: "another" in view.visible_text)
         assert painted == [3]
 
 
@@ -47,7 +47,7 @@ async def test_screen_when_nothing_changes_then_it_is_not_asked_for():
         one.app._refresh_screens()
         await one.until(lambda: view._has_update._waiters, "it waits for news")
         assert view.snapshot is first
-        assert view.text == "still"
+        assert view.visible_text == "still"
 
 
 async def test_row_when_the_dashboard_may_only_look_then_nothing_is_typed_and_no_size_changed():
@@ -124,7 +124,7 @@ async def test_marked_when_the_terminal_wrapped_a_line_then_one_line_is_copied()
         await one.pilot.hover(view, offset=(1, 2))
         await one.pilot.mouse_up(view, offset=(1, 2))
         assert one.app.clipboard == LONG[76:82]
-        assert view.text.split("\n")[1] == LONG[:80].rstrip()
+        assert view.visible_text.split("\n")[1] == LONG[:80].rstrip()
 
 
 async def test_copy_when_nothing_is_marked_then_wrapped_lines_are_whole_also_where_one_looks_back():

@@ -49,7 +49,7 @@ def test_settings_when_the_file_sets_every_key_then_each_is_of_the_file() -> Non
     )
     assert found.warnings == ()
     assert set(found.sources.values()) == {SettingSource.FILE}
-    assert found.get_lines("phone_allow") == ["just test", "git add *"]
+    assert found.get_setting_as_lines("phone_allow") == ["just test", "git add *"]
     assert (found.get_str("operator"), found.get_str("theme"), found.get_str("editor")) == ("anna", "nord", "ed")
     assert found.get_str("on_leave") == "never"
     assert (found.get_time_range("quiet_hours"), found.get_bool("quiet_blocked")) == ((1320, 450), True)

@@ -13,7 +13,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, inbox_pages, registry
 from sot_tui.comm.inbox import InboxReadFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import Snooze
+from sot_tui.fleet.values import AgentStateWhenSnoozed
 from sot_tui.hooks import settings as hook_settings, turn_report
 from sot_tui.session import identity, scratch
 from sot_tui.setup import scripts
@@ -95,18 +95,18 @@ def not_read(home: CommHome) -> None:
 
 
 def engine(home: CommHome) -> None:
-    held = daemon_lock.try_acquire(home, os.environ)
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
-    assert isinstance(daemon_lock.try_acquire(home, os.environ), daemon_lock.DaemonLockHolder)
+    assert isinstance(daemon_lock.try_acquire_daemon_lock(home, os.environ), daemon_lock.DaemonLockHolder)
     assert daemon_lock.read_last_lock_holder(home, os.environ).pid
-    daemon_lock.release(home, held)
-    refused = daemon_lock.try_acquire(home._replace(disk=Lockless()), os.environ)
+    daemon_lock.release_daemon_lock(home, held)
+    refused = daemon_lock.try_acquire_daemon_lock(home._replace(disk=Lockless()), os.environ)
     assert isinstance(refused, daemon_lock.DaemonLockUnavailable)
 
 
 def slot(home: CommHome) -> None:
-    path = f"{home.identity_folder}/x.txt"
-    identity.write_self_file(home, path, "h", identity.make_project("/p"))
+    path = f"{home.session_identity_files_folder}/x.txt"
+    identity.write_self_file(home, path, "h", identity.build_project_for_folder("/p"))
     assert identity.read_self_file_handle(home, path) == "h"
 
 
@@ -114,33 +114,33 @@ def settings(home: CommHome) -> None:
     path = f"{home.path}/settings.json"
     home.disk.write_new_file(path, b'{"a":1}')
     assert isinstance(
-        hook_settings.edit_settings(home, path, lambda said: {**said, "b": 2}), hook_settings.SettingsChanged
+        hook_settings.edit_settings(home, path, lambda said: {**said, "b": 2}), hook_settings.SettingsFileRewritten
     )
     home.disk.unlink(path)
 
 
 def looked_into(home: CommHome) -> None:
-    assert isinstance(inbox_pages.peek_inbox(home, "a", 1), inbox_pages.InboxPage)
-    assert isinstance(inbox_pages.peek_inbox(home, "a", 1, 2), inbox_pages.InboxPage)
-    assert isinstance(inbox_pages.search_inbox_backwards(home, "a", None, 10, bool), inbox_pages.InboxMatches)
+    assert isinstance(inbox_pages.read_inbox_page_without_marking_read(home, "a", 1), inbox_pages.InboxPage)
+    assert isinstance(inbox_pages.read_inbox_page_without_marking_read(home, "a", 1, 2), inbox_pages.InboxPage)
+    assert isinstance(inbox_pages.search_inbox_backwards(home, "a", None, 10, bool), inbox_pages.InboxSearchMatches)
     torn = home._replace(disk=Torn())
-    assert inbox_pages.peek_inbox(torn, "a", 1) == InboxReadFailed("Input/output error")
+    assert inbox_pages.read_inbox_page_without_marking_read(torn, "a", 1) == InboxReadFailed("Input/output error")
     assert inbox_pages.search_inbox_backwards(torn, "a", None, 10, bool) == InboxReadFailed("Input/output error")
 
 
 def stamped(home: CommHome) -> None:
     home.disk.write_new_file(home.registry_path, b'{"agents": {"h": {}}}')
-    assert isinstance(registry.update_last_seen(home, "h"), registry.RegistryWritten)
+    assert isinstance(registry.update_last_seen(home, "h"), registry.RegistryWriteSucceeded)
     home.disk.unlink(home.registry_path)
 
 
 def small_files(home: CommHome) -> None:
-    assert scratch.write(home, "x", "1")
-    assert scratch.read(home, "x") == "1"
-    assert snoozes.write_snoozes(home, os.environ, {"h": Snooze("done")}) == ""
+    assert scratch.write_file(home, "x", "1")
+    assert scratch.read_file(home, "x") == "1"
+    assert snoozes.write_snoozes(home, os.environ, {"h": AgentStateWhenSnoozed("done")}) == ""
     assert snoozes.read_snoozes(home, os.environ).by_handle
-    scripts.install(home, "1")
-    scripts.install(home, "1")
+    scripts.install_scripts(home, "1")
+    scripts.install_scripts(home, "1")
 
 
 def transcript(home: CommHome) -> None:
@@ -152,15 +152,15 @@ def transcript(home: CommHome) -> None:
 def whole_files(home: CommHome) -> None:
     path = f"{home.path}/x"
     home.disk.write_new_file(path, b"12345")
-    assert home.disk.read(path) == home.disk.read_up_to(path, 5) == b"12345"
+    assert home.disk.read(path) == home.disk.read_with_size_limit(path, 5) == b"12345"
     with pytest.raises(OSError, match="File too large"):
-        home.disk.read_up_to(path, 4)
+        home.disk.read_with_size_limit(path, 4)
     home.disk.unlink(path)
 
 
 def folders(home: CommHome) -> None:
     home.disk.flush_folder(home.path)
-    home.disk.revalidate(home.path)
+    home.disk.refresh_folder_cache(home.path)
     with pytest.raises(IsADirectoryError):
         home.disk.open(home.path, os.O_RDONLY)
 

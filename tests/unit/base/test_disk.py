@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.disk import Disk, NotRegularFile
+from sot_tui.base.disk import Disk, NotRegularFileError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -51,7 +51,7 @@ def test_open_when_it_is_no_regular_file_then_says_so_at_once(
     path = str(tmp_path / "x")
     thing(path)
     before = os.listdir("/proc/self/fd")
-    with pytest.raises(NotRegularFile) as caught:
+    with pytest.raises(NotRegularFileError) as caught:
         DISK.open(path, flags)
     assert (caught.value.strerror, caught.value.filename) == ("it is no regular file", path)
     assert not isinstance(caught.value, FileNotFoundError)
@@ -61,9 +61,9 @@ def test_open_when_it_is_no_regular_file_then_says_so_at_once(
 def test_open_when_a_pipe_has_another_end_then_it_is_no_regular_file_all_the_same(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "x")
     end = os.open(tmp_path / "x", os.O_RDWR)
-    with pytest.raises(NotRegularFile):
+    with pytest.raises(NotRegularFileError):
         DISK.open(f"{tmp_path}/x", os.O_WRONLY)
-    with pytest.raises(NotRegularFile):
+    with pytest.raises(NotRegularFileError):
         DISK.read(f"{tmp_path}/x")
     os.close(end)
 
@@ -77,7 +77,7 @@ def test_open_when_a_link_leads_to_a_file_then_it_is_as_good_as_one_unless_links
     (tmp_path / "file").write_bytes(b"x")
     (tmp_path / "link").symlink_to(tmp_path / "file")
     assert DISK.read(f"{tmp_path}/link") == b"x"
-    with pytest.raises(NotRegularFile):
+    with pytest.raises(NotRegularFileError):
         DISK.open(f"{tmp_path}/link", os.O_RDONLY | os.O_NOFOLLOW)
     (tmp_path / "circle").symlink_to(tmp_path / "circle")
     with pytest.raises(OSError, match="symbolic links") as caught:
@@ -95,10 +95,10 @@ def test_read_up_to_when_there_is_more_then_it_could_not_be_read(
     with open(path, "wb") as file:
         file.truncate(size)
     if whole:
-        assert DISK.read_up_to(path, limit) == bytes(size)
+        assert DISK.read_with_size_limit(path, limit) == bytes(size)
         return
     with pytest.raises(OSError, match="File too large") as caught:
-        DISK.read_up_to(path, limit)
+        DISK.read_with_size_limit(path, limit)
     assert caught.value.errno == errno.EFBIG
 
 
@@ -150,11 +150,11 @@ def test_flush_folder_when_the_kernel_refuses_it_then_it_is_not_said_to_be_kept(
 
 def test_revalidate_when_the_folder_is_gone_or_none_then_that_is_said(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
-    DISK.revalidate(str(tmp_path))
+    DISK.refresh_folder_cache(str(tmp_path))
     with pytest.raises(NotADirectoryError):
-        DISK.revalidate(f"{tmp_path}/file")
+        DISK.refresh_folder_cache(f"{tmp_path}/file")
     with pytest.raises(FileNotFoundError):
-        DISK.revalidate(f"{tmp_path}/none")
+        DISK.refresh_folder_cache(f"{tmp_path}/none")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="what stands for a Mac here is this system")

@@ -13,7 +13,7 @@ def names(fields):
 
 def test_file_when_written_into_a_new_folder_then_it_reads_back_and_leaves_nothing_else(tmp_path):
     file = JsonFile(Disk(), f"{tmp_path}/a/b/names.json")
-    assert file.load(names, "absent") == "absent"
+    assert file.read_or_default_only_if_missing(names, "absent") == "absent"
     file.write({"names": ["x"]})
     assert file.read_fields_or_empty() == {"names": ["x"]}
     assert [path.name for path in (tmp_path / "a/b").iterdir()] == ["names.json"]
@@ -24,14 +24,14 @@ def test_file_when_damaged_then_it_does_not_count_as_absent(tmp_path, text):
     (tmp_path / "names.json").write_text(text)
     file = JsonFile(Disk(), f"{tmp_path}/names.json")
     with pytest.raises(UnreadableError, match=r"names\.json could not be read: it is damaged"):
-        file.load(names, "absent")
+        file.read_or_default_only_if_missing(names, "absent")
     assert file.read_or_default(names, "fallback") == "fallback"
 
 
 def test_file_when_of_a_newer_format_then_it_is_not_replaced(tmp_path):
     (tmp_path / "names.json").write_text('{"format": 2}')
     with pytest.raises(UnreadableError, match="a newer sot-tui wrote it"):
-        JsonFile(Disk(), f"{tmp_path}/names.json").save({})
+        JsonFile(Disk(), f"{tmp_path}/names.json").write_or_raise_user_error({})
     assert (tmp_path / "names.json").read_text() == '{"format": 2}'
 
 

@@ -5,7 +5,13 @@ from __future__ import annotations
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.jsonline import StrictJsonError, decode, decode_leniently_like_jq, decode_object, encode
+from sot_tui.base.jsonline import (
+    StrictJsonError,
+    decode_leniently_like_jq,
+    decode_object,
+    decode_strict_json,
+    encode_strict_json,
+)
 from sot_tui.base.text import UNSAFE_CODE_POINTS
 
 
@@ -29,7 +35,7 @@ def nested(depth: int) -> bytes:
     ids=lambda value: repr(value)[:40],
 )
 def test_decode_when_strict_json_then_its_value(data: bytes, value: object) -> None:
-    assert decode(data) == value
+    assert decode_strict_json(data) == value
 
 
 @pytest.mark.parametrize(
@@ -67,22 +73,22 @@ def test_decode_when_strict_json_then_its_value(data: bytes, value: object) -> N
 )
 def test_decode_when_not_strict_then_refused_with_the_reason(data: bytes, why: str) -> None:
     with pytest.raises(StrictJsonError) as caught:
-        decode(data)
+        decode_strict_json(data)
     assert caught.value.message.startswith(why)
     assert isinstance(caught.value, RefusedError)
 
 
 def test_decode_when_nested_127_times_then_taken_and_breadth_does_not_count() -> None:
-    assert decode(nested(127)) is not None
-    assert decode(b'["[",' + nested(126) + b"]") is not None
-    assert decode(b"[" + b"[]," * 500 + b"[]]") == [[]] * 501
+    assert decode_strict_json(nested(127)) is not None
+    assert decode_strict_json(b'["[",' + nested(126) + b"]") is not None
+    assert decode_strict_json(b"[" + b"[]," * 500 + b"[]]") == [[]] * 501
 
 
 @pytest.mark.parametrize("data", [b'{"a":1,"a":1}', b'{"b":{"a":1,"\\u0061":2}}', b'[{"":0,"":0}]'])
 def test_decode_when_keys_must_be_unique_then_a_second_one_is_refused(data: bytes) -> None:
-    assert decode(data) is not None
+    assert decode_strict_json(data) is not None
     with pytest.raises(StrictJsonError, match="a key stands twice"):
-        decode(data, unique_keys=True)
+        decode_strict_json(data, unique_keys=True)
 
 
 @pytest.mark.parametrize("data", [b"[]", b"null", b'"x"', b"1", b"true"])
@@ -129,16 +135,16 @@ def test_decode_like_jq_when_not_strict_then_what_jq_makes_of_it(data: bytes, va
     ids=["plain", "wide", "controls", "c1", "bidi", "tags", "quotes"],
 )
 def test_encode_when_text_is_foreign_then_a_reader_gets_it_and_a_terminal_nothing(text: str) -> None:
-    document = encode({"k": [text]})
-    assert decode(document.encode()) == {"k": [text]}
+    document = encode_strict_json({"k": [text]})
+    assert decode_strict_json(document.encode()) == {"k": [text]}
     assert not set(map(ord, document)) - {0x0A} & UNSAFE_CODE_POINTS
 
 
 @pytest.mark.parametrize("code", [0xDCFF, 0xD800], ids=["no-utf8", "half-a-pair"])
 def test_encode_when_text_holds_what_is_no_character_then_it_is_replaced(code: int) -> None:
-    assert decode(encode(f"a{chr(code)}b").encode()) == "a\ufffdb"
+    assert decode_strict_json(encode_strict_json(f"a{chr(code)}b").encode()) == "a\ufffdb"
 
 
 def test_encode_when_a_number_is_none_then_refuses_to_write_it() -> None:
     with pytest.raises(ValueError, match="not JSON compliant"):
-        encode({"k": float("inf")})
+        encode_strict_json({"k": float("inf")})

@@ -17,14 +17,14 @@ from sot_tui.base.process_proof import (
     _read_boot_id,
     _read_machine_id,
     _read_pid_namespace,
-    _read_start_time,
+    _read_process_start_time,
+    build_record_for_this_process,
     check_process_liveness,
-    current_process_record,
     is_current_process,
     parse_process_record,
 )
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
+from sot_tui.comm.mounts import is_message_folder_never_read_stale
 from tests.seams import Machine
 
 ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")
@@ -128,10 +128,10 @@ def test_judge_when_any_field_is_unread_then_a_death_never_gets_easier_to_prove(
 
 
 def test_record_when_written_and_read_then_is_the_same() -> None:
-    assert D.lock_file_line == "box:m1:b1:4026531836:42:77\n"
-    assert D.id == "box.m1.b1.4026531836.42.77"
-    assert parse_process_record(D.lock_file_line.encode()) == D
-    assert parse_process_record(NOBODY.lock_file_line.encode()) == NOBODY
+    assert D.serialized_lock_file_line == "box:m1:b1:4026531836:42:77\n"
+    assert D.file_name_id == "box.m1.b1.4026531836.42.77"
+    assert parse_process_record(D.serialized_lock_file_line.encode()) == D
+    assert parse_process_record(NOBODY.serialized_lock_file_line.encode()) == NOBODY
 
 
 @pytest.mark.parametrize(
@@ -177,17 +177,17 @@ def test_own_when_all_fields_are_equal_and_read_then_only_it_is_this_processs() 
 def test_own_record_when_reads_are_not_fresh_then_the_last_four_proof_fields_are_unread() -> None:
     """LCK-05: on a mount that may serve stale data, boot, namespace, pid and start are written as `-`."""
     process = Machine("Box.example.org").start(42)
-    assert current_process_record(process, fresh_reads=True) == ProcessRecord(
+    assert build_record_for_this_process(process, fresh_reads=True) == ProcessRecord(
         "box", "m1", "b1", "4026531836", "42", "101"
     )
-    assert current_process_record(process, fresh_reads=False) == ProcessRecord("box", "-", "-", "-", "42", "-")
+    assert build_record_for_this_process(process, fresh_reads=False) == ProcessRecord("box", "-", "-", "-", "42", "-")
 
 
 @pytest.mark.parametrize("name", ["", "a:b", "a/b", "a b", "\x1b[31m"])
 def test_own_record_when_a_field_would_break_the_line_then_it_counts_as_unread(name: str) -> None:
-    record = current_process_record(Machine(name).start(), fresh_reads=True)
+    record = build_record_for_this_process(Machine(name).start(), fresh_reads=True)
     assert record.name == "-"
-    assert parse_process_record(record.lock_file_line.encode()) == record
+    assert parse_process_record(record.serialized_lock_file_line.encode()) == record
 
 
 # -- the machine itself -----------------------------------------------------------------------------------------------
@@ -204,11 +204,13 @@ linux_only = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 @linux_only
 def test_system_when_asked_for_itself_then_agrees_with_the_kernel(tmp_path: Path) -> None:
     procs = SystemProcessInfo()
-    assert procs.start_time(os.getpid()) == start_by_ps(os.getpid())
+    assert procs.read_process_start_time(os.getpid()) == start_by_ps(os.getpid())
     assert procs.boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
     assert f"pid:[{procs.pid_namespace()}]" == os.readlink("/proc/self/ns/pid")
-    record = current_process_record(procs, fresh_reads=comm_home_guarantees_fresh_reads(CommHome(str(tmp_path))))
-    assert parse_process_record(record.lock_file_line.encode()) == record
+    record = build_record_for_this_process(
+        procs, fresh_reads=is_message_folder_never_read_stale(CommHome(str(tmp_path)))
+    )
+    assert parse_process_record(record.serialized_lock_file_line.encode()) == record
 
 
 @linux_only
@@ -216,14 +218,14 @@ def test_system_when_a_process_runs_and_ends_then_its_start_is_there_and_then_go
     procs = SystemProcessInfo()
     child = subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE)
     try:
-        assert procs.start_time(child.pid) == start_by_ps(child.pid)
+        assert procs.read_process_start_time(child.pid) == start_by_ps(child.pid)
     finally:
         child.kill()
         # Killed and not yet waited for, its pid is still taken: that is no death yet.
         os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
-        assert procs.start_time(child.pid) not in {None, "-"}
+        assert procs.read_process_start_time(child.pid) not in {None, "-"}
         child.communicate()
-    assert procs.start_time(child.pid) is None
+    assert procs.read_process_start_time(child.pid) is None
 
 
 @linux_only
@@ -245,7 +247,7 @@ def test_start_when_a_process_is_called_anything_or_is_hidden_then_it_is_never_t
     if content is not None:
         (tmp_path / str(os.getpid())).mkdir()
         (tmp_path / str(os.getpid()) / "stat").write_bytes(content)
-    assert _read_start_time(os.getpid(), str(tmp_path)) == start
+    assert _read_process_start_time(os.getpid(), str(tmp_path)) == start
 
 
 @linux_only
@@ -266,7 +268,7 @@ def test_start_when_the_boot_clock_is_not_the_machines_then_it_is_unread(
     (tmp_path / str(os.getpid())).mkdir()
     (tmp_path / str(os.getpid()) / "stat").write_text(f"{os.getpid()} (python) S {'1 ' * 18}4242 20 21")
     (tmp_path / str(os.getpid()) / "timens_offsets").write_text(offsets)
-    assert _read_start_time(os.getpid(), str(tmp_path)) == start
+    assert _read_process_start_time(os.getpid(), str(tmp_path)) == start
 
 
 @linux_only
@@ -274,10 +276,10 @@ def test_start_when_there_is_no_such_process_then_it_is_gone_unless_proc_is_not_
     child = subprocess.Popen([sys.executable, "-c", ""])
     child.wait()
     (tmp_path / "self").symlink_to(str(os.getpid()))
-    assert _read_start_time(child.pid, str(tmp_path)) is None
-    assert _read_start_time(2**63, str(tmp_path)) == "-"
+    assert _read_process_start_time(child.pid, str(tmp_path)) is None
+    assert _read_process_start_time(2**63, str(tmp_path)) == "-"
     (tmp_path / "self").unlink()
-    assert _read_start_time(child.pid, str(tmp_path)) == "-"
+    assert _read_process_start_time(child.pid, str(tmp_path)) == "-"
 
 
 def test_system_when_it_hands_out_serials_then_none_comes_twice() -> None:
@@ -288,14 +290,14 @@ def test_system_when_it_hands_out_serials_then_none_comes_twice() -> None:
 
 
 def _child_record(connection: multiprocessing.connection.Connection) -> None:
-    connection.send(current_process_record(SystemProcessInfo(), fresh_reads=True))
+    connection.send(build_record_for_this_process(SystemProcessInfo(), fresh_reads=True))
 
 
 @linux_only
 @pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
 def test_system_when_forked_then_the_child_has_a_record_of_its_own() -> None:
     """What is read once is read once in each process, not once before a fork."""
-    mine = current_process_record(SystemProcessInfo(), fresh_reads=True)
+    mine = build_record_for_this_process(SystemProcessInfo(), fresh_reads=True)
     ours, theirs = multiprocessing.Pipe()
     child = multiprocessing.get_context("fork").Process(target=_child_record, args=(theirs,))
     child.start()
@@ -311,8 +313,9 @@ def test_system_when_proc_shows_another_namespace_then_nothing_is_proved() -> No
     """In a new pid namespace, /proc may still be the old one's: its pids are other processes (`unshare -p` alone)."""
     code = (
         "import os; from sot_tui.base.process_proof import *; procs = SystemProcessInfo(); "
-        "record = current_process_record(procs, fresh_reads=True); "
-        "print(record.namespace, record.start, procs.start_time(4000000), procs.start_time(1))"
+        "record = build_record_for_this_process(procs, fresh_reads=True); "
+        "print(record.namespace, record.start, procs.read_process_start_time(4000000), "
+        "procs.read_process_start_time(1))"
     )
     ran = subprocess.run(["unshare", "-Urpf", sys.executable, "-c", code], capture_output=True, text=True, check=False)
     if ran.returncode:

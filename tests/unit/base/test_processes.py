@@ -75,13 +75,13 @@ def test_running_process_is_described_exactly(start, monkeypatch):
     assert processes.list_listening_ports(pid) == [process.port]
     assert (processes.has_file_open(pid, lock), processes.has_file_open(process.child, lock)) == (True, False)
     assert processes.find_lock_holders({lock: os.stat(lock), __file__: os.stat(__file__)}, [pid]) == {lock: pid}
-    assert not processes.belongs_to_other_account(pid)
+    assert not processes.is_owned_by_other_os_user(pid)
     monkeypatch.setattr(processes, "list_all_pids", lambda: [os.getpid(), pid, process.child])  # others may be hidden
     assert sorted(processes.find_processes_in_folder(str(process.folder.parent))) == sorted([pid, process.child])
     assert processes.find_processes_in_folder(str(process.folder)[:-1]) == []
-    assert not processes.is_stopped(pid)
+    assert not processes.is_stopped_by_signal(pid)
     process.send_signal(signal.SIGSTOP)
-    until(lambda: processes.is_stopped(pid))
+    until(lambda: processes.is_stopped_by_signal(pid))
 
 
 @linux_only
@@ -111,7 +111,7 @@ def test_terminal_opened_after_the_first_question_is_found(start):
 def test_exited_process_gives_empty_answers_even_as_a_zombie():
     with subprocess.Popen(["true"]) as process:
         until(lambda: processes.read_process_status(process.pid) is None)
-        assert (processes.read_cmdline(process.pid), processes.read_cwd(process.pid)) == ([], "")
+        assert (processes.read_arguments_or_process_name(process.pid), processes.read_cwd(process.pid)) == ([], "")
     assert processes.read_environment(process.pid) == {}
     assert processes.read_process_status(process.pid) is None
 

@@ -43,10 +43,12 @@ def test_own_command_when_the_search_path_finds_this_one_then_its_name_else_its_
 
 def test_as_typed_when_a_line_begins_with_the_name_then_it_can_be_typed_here(own: Path) -> None:
     found, not_found = {"PATH": str(own.parent)}, {"PATH": "/nowhere"}
-    assert program.use_full_path_if_not_on_path(f"{NAME} list --json", found) == f"{NAME} list --json"
-    assert program.use_full_path_if_not_on_path(f"{NAME} list --json", not_found) == f"{own} list --json"
-    assert program.use_full_path_if_not_on_path(NAME, not_found) == str(own)
-    assert program.use_full_path_if_not_on_path("systemctl --user stop sotd", not_found) == "systemctl --user stop sotd"
+    assert program.qualify_program_path_in_command(f"{NAME} list --json", found) == f"{NAME} list --json"
+    assert program.qualify_program_path_in_command(f"{NAME} list --json", not_found) == f"{own} list --json"
+    assert program.qualify_program_path_in_command(NAME, not_found) == str(own)
+    assert (
+        program.qualify_program_path_in_command("systemctl --user stop sotd", not_found) == "systemctl --user stop sotd"
+    )
 
 
 def test_on_path_when_a_shell_would_run_it_then_that_and_never_one_of_the_folder_one_stands_in(

@@ -27,4 +27,4 @@ def test_run_when_the_time_is_over_then_the_programs_children_are_killed_too(tmp
 
 @pytest.mark.parametrize("command", [["/no/such/program"], ["/bin/sh", "-c", "echo half; exit 1"], ["echo", "a\0b"]])
 def test_output_when_the_program_fails_or_cannot_start_then_it_is_empty(command):
-    assert runner.capture_output(command, 60) == ""
+    assert runner.run_and_capture_stdout(command, 60) == ""

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base.clock import Timestamp
 from sot_tui.comm import facts
-from sot_tui.comm.facts import StatusSubcommand, WorkState
+from sot_tui.comm.facts import AgentWorkState, StatusSubcommand
 
 NOW = Timestamp("2026-01-02T03:04:05Z")
 ALL = {"floor": "user", "dialog": "D", "question": "Q", "waiting": "W", "done": True, "note": "N"}
@@ -25,18 +25,18 @@ def told(entry: dict[str, Any], verb: StatusSubcommand, text: str | None = None,
 @pytest.mark.parametrize(
     ("entry", "state"),
     [
-        ({"dialog": "D", "floor": "user", "question": "Q", "note": "N"}, WorkState("blocked", "D")),
-        ({"question": "Q", "waiting": "W", "done": True, "note": "N"}, WorkState("blocked", "Q")),
-        ({"question": "Q", "floor": "machine", "note": "N"}, WorkState("working", "N")),
-        ({"floor": "user", "waiting": "W", "done": True}, WorkState("working", "")),
-        ({"waiting": "W", "done": True, "note": "N"}, WorkState("waiting", "W")),
-        ({"done": True, "note": "N"}, WorkState("done", "N")),
-        ({"note": "N"}, WorkState("idle", "N")),
-        ({}, WorkState("idle", "")),
+        ({"dialog": "D", "floor": "user", "question": "Q", "note": "N"}, AgentWorkState("blocked", "D")),
+        ({"question": "Q", "waiting": "W", "done": True, "note": "N"}, AgentWorkState("blocked", "Q")),
+        ({"question": "Q", "floor": "machine", "note": "N"}, AgentWorkState("working", "N")),
+        ({"floor": "user", "waiting": "W", "done": True}, AgentWorkState("working", "")),
+        ({"waiting": "W", "done": True, "note": "N"}, AgentWorkState("waiting", "W")),
+        ({"done": True, "note": "N"}, AgentWorkState("done", "N")),
+        ({"note": "N"}, AgentWorkState("idle", "N")),
+        ({}, AgentWorkState("idle", "")),
     ],
 )
 def test_state_when_derived_then_the_first_row_of_the_contracts_table_that_fits(
-    entry: dict[str, Any], state: WorkState
+    entry: dict[str, Any], state: AgentWorkState
 ) -> None:
     assert facts.derive_work_state(entry) == state
 
@@ -44,15 +44,18 @@ def test_state_when_derived_then_the_first_row_of_the_contracts_table_that_fits(
 @pytest.mark.parametrize(
     ("entry", "state"),
     [
-        ({"question": ""}, WorkState("blocked", "")),
-        ({"dialog": None, "question": None, "floor": None, "waiting": False, "done": False}, WorkState("idle", "")),
-        ({"note": 7}, WorkState("idle", "")),
-        ({"waiting": ["a"], "note": "N"}, WorkState("waiting", "")),
-        ({"done": "yes"}, WorkState("done", "")),
+        ({"question": ""}, AgentWorkState("blocked", "")),
+        (
+            {"dialog": None, "question": None, "floor": None, "waiting": False, "done": False},
+            AgentWorkState("idle", ""),
+        ),
+        ({"note": 7}, AgentWorkState("idle", "")),
+        ({"waiting": ["a"], "note": "N"}, AgentWorkState("waiting", "")),
+        ({"done": "yes"}, AgentWorkState("done", "")),
     ],
 )
 def test_state_when_a_fact_is_of_another_kind_then_it_is_read_without_a_fault(
-    entry: dict[str, Any], state: WorkState
+    entry: dict[str, Any], state: AgentWorkState
 ) -> None:
     assert facts.derive_work_state(entry) == state
 
@@ -60,7 +63,7 @@ def test_state_when_a_fact_is_of_another_kind_then_it_is_read_without_a_fault(
 @pytest.mark.parametrize("entry", COMBINATIONS, ids=lambda entry: "+".join(entry) or "none")
 def test_dialog_when_set_then_it_reads_blocked_over_anything_and_keeps_the_rest(entry: dict[str, Any]) -> None:
     after = told(entry, StatusSubcommand.DIALOG, "Allow Bash?")
-    assert facts.derive_work_state(after) == WorkState("blocked", "Allow Bash?")
+    assert facts.derive_work_state(after) == AgentWorkState("blocked", "Allow Bash?")
     assert {name: after[name] for name in entry if name != "dialog"} == {
         name: entry[name] for name in entry if name != "dialog"
     }

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from sot_tui.comm.frames import (
-    MessageFrame,
+    ParsedInboxMessage,
     encode_frame,
     format_message_for_poll,
     is_message_addressed_to,
@@ -75,8 +75,8 @@ def test_shown_when_not_one_json_object_then_skipped(line: bytes) -> None:
 
 
 def test_parse_line_when_to_is_a_text_or_not_then_a_broadcast_is_told_from_a_line_to_nobody() -> None:
-    assert parse_inbox_line(encode_frame("b", "", "r", "m", TS)) == MessageFrame("b", "", "r", "m", TS)
-    assert parse_inbox_line(b'{"from":"b","to":7}') == MessageFrame("b", None, "", "", "")
+    assert parse_inbox_line(encode_frame("b", "", "r", "m", TS)) == ParsedInboxMessage("b", "", "r", "m", TS)
+    assert parse_inbox_line(b'{"from":"b","to":7}') == ParsedInboxMessage("b", None, "", "", "")
 
 
 @pytest.mark.parametrize(("depth", "is_shown"), [(255, True), (256, False), (985, False), (100_000, False)])

@@ -392,7 +392,7 @@ def test_read_batch_when_the_inbox_cannot_be_read_then_failed_and_never_empty(co
     (comm_home / "inbox" / "a.jsonl").mkdir()
     assert inbox.read_unread_batch(home, "a") == InboxReadFailed("Is a directory")
     assert inbox.count_unread(home, "a") == InboxReadFailed("Is a directory")
-    assert isinstance(inbox_pages.peek_inbox(home, "a", 5), InboxReadFailed)
+    assert isinstance(inbox_pages.read_inbox_page_without_marking_read(home, "a", 5), InboxReadFailed)
     assert inbox.format_unread_count_error("a", InboxReadFailed("Is a directory")) == (
         "WARNING: the unread count for @a failed (Is a directory) — run comm-poll.sh to read your mail"
     )
@@ -482,7 +482,7 @@ def test_peek_when_a_big_inbox_then_the_newest_lines_with_their_numbers_and_mark
     home = mail_home(comm_home)
     lines = numbered(5000)
     put(comm_home, b"".join(lines) + torn, cursor.format_cursor(shown, lines[shown - 1]).encode() if shown else b"")
-    seen = inbox_pages.peek_inbox(home, "a", newest)
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", newest)
     assert isinstance(seen, inbox_pages.InboxPage)
     assert seen.total == 5000
     first = max(1, 5001 - newest)
@@ -492,7 +492,7 @@ def test_peek_when_a_big_inbox_then_the_newest_lines_with_their_numbers_and_mark
 def test_peek_when_a_block_ends_at_a_line_then_still_as_many_as_asked(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, (b"x" * 63 + b"\n") * 4096)
-    seen = inbox_pages.peek_inbox(home, "a", 1024)  # exactly one block of 64 KiB
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", 1024)  # exactly one block of 64 KiB
     assert isinstance(seen, inbox_pages.InboxPage)
     assert (len(seen.lines), seen.lines[0].number, seen.lines[-1].number) == (1024, 3073, 4096)
 
@@ -502,7 +502,7 @@ def test_peek_when_other_cursors_then_marked_by_the_one_rule(comm_home: Path, sa
     home = mail_home(comm_home)
     lines = numbered(3)
     put(comm_home, b"".join(lines), said)
-    seen = inbox_pages.peek_inbox(home, "a", 10)
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", 10)
     assert isinstance(seen, inbox_pages.InboxPage)
     assert [line.read for line in seen.lines] == [True] * read + [False] * (3 - read)
 
@@ -513,7 +513,7 @@ def test_peek_when_the_cursor_is_an_old_timestamp_and_the_inbox_big_then_every_l
     home = mail_home(comm_home)
     stamps = [f"2026-01-{1 + number // 200:02}T00:00:00Z" for number in range(5000)]
     put(comm_home, b"".join(frames.encode_frame("b", "a", "r", "x", ts) for ts in stamps), b"2026-01-20T00:00:00Z")
-    seen = inbox_pages.peek_inbox(home, "a", 3000)
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", 3000)
     assert isinstance(seen, inbox_pages.InboxPage)
     assert [line.number for line in seen.lines if line.read] == list(range(2001, 4001))
 
@@ -524,14 +524,18 @@ def test_peek_when_taken_then_it_moves_nothing_and_takes_no_lock(comm_home: Path
     before = {path: path.stat().st_mtime_ns for path in comm_home.rglob("*")}
     holder = held(comm_home, fcntl.LOCK_EX)
     os.unlink(comm_home / "inbox" / "a.lock")
-    assert inbox_pages.peek_inbox(home, "a", 5) == inbox_pages.InboxPage([InboxLine(1, WHOLE[:-1], read=False)], 1)
+    assert inbox_pages.read_inbox_page_without_marking_read(home, "a", 5) == inbox_pages.InboxPage(
+        [InboxLine(1, WHOLE[:-1], read=False)], 1
+    )
     os.close(holder)
     after: dict[Any, int] = {path: path.stat().st_mtime_ns for path in comm_home.rglob("*")}
     assert {**after, comm_home / "inbox": 0} == {**before, comm_home / "inbox": 0}
 
 
 def test_peek_when_there_is_no_inbox_then_nothing(comm_home: Path) -> None:
-    assert inbox_pages.peek_inbox(mail_home(comm_home), "a", 5) == inbox_pages.InboxPage([], 0)
+    assert inbox_pages.read_inbox_page_without_marking_read(mail_home(comm_home), "a", 5) == inbox_pages.InboxPage(
+        [], 0
+    )
 
 
 def test_file_line_when_read_back_then_the_same_message(comm_home: Path) -> None:

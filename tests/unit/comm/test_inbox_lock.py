@@ -22,8 +22,8 @@ from sot_tui.comm.inbox_lock import (
     InboxLockTimeout,
     LockMode,
     acquire_inbox_lock,
+    read_lock_timeout_from_env,
     release_inbox_lock,
-    timeout_from_env,
 )
 from tests.mailbox import mail_home
 
@@ -310,17 +310,17 @@ def test_take_when_busy_then_no_descriptor_stays(comm_home: Path, lock_file: Pat
 )
 def test_wait_bound_when_a_number_then_that_many_seconds(said: str | None, seconds: float) -> None:
     environ = {} if said is None else {"SOT_INBOX_LOCK_WAIT_SECS": said}
-    assert timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) == seconds
+    assert read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) == seconds
 
 
 def test_wait_bound_when_unset_then_the_contracts_default() -> None:
     assert (
-        timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, {}),
-        timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE, {}),
+        read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, {}),
+        read_lock_timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE, {}),
     ) == (2.0, 3.0)
 
 
 @pytest.mark.parametrize("said", ["abc", "-1", "1s", " 1", "1e3", "nan", "inf", "9" * 400, ".", "１"])
 def test_wait_bound_when_no_number_of_seconds_then_misuse_that_names_the_variable(said: str) -> None:
     with pytest.raises(UsageError, match=r"^SOT_INBOX_READ_WAIT_SECS is not a number of seconds from 0 to [0-9]+: "):
-        timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE, {"SOT_INBOX_READ_WAIT_SECS": said})
+        read_lock_timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE, {"SOT_INBOX_READ_WAIT_SECS": said})

@@ -9,7 +9,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.comm import cursor, frames, inbox_pages
 from sot_tui.comm.inbox import InboxReadFailed
-from sot_tui.comm.inbox_pages import InboxLine, InboxMatches
+from sot_tui.comm.inbox_pages import InboxLine, InboxSearchMatches
 from tests.mailbox import TS, mail_home
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ def test_peek_when_older_lines_are_asked_for_then_those_with_their_numbers_and_m
 ) -> None:
     said = cursor.format_cursor(shown, LINES[shown - 1]).encode() if shown else b""
     home = put(comm_home, joined(LINES) + b'{"torn', said)
-    seen = inbox_pages.peek_inbox(home, "a", 256, before)
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", 256, before)
     assert isinstance(seen, inbox_pages.InboxPage)
     assert seen.total == COUNT
     wanted = range(max(1, before - 256), min(COUNT + 1, before))
@@ -52,7 +52,7 @@ def test_peek_when_its_last_line_was_cut_back_then_older_lines_are_marked_by_the
     comm_home: Path,
 ) -> None:
     home = put(comm_home, joined(LINES[:9]), b"5 1-1")
-    seen = inbox_pages.peek_inbox(home, "a", 4, 7)
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", 4, 7)
     assert isinstance(seen, inbox_pages.InboxPage)
     assert [(line.number, line.read) for line in seen.lines] == [(3, True), (4, True), (5, False), (6, False)]
 
@@ -62,7 +62,7 @@ def test_peek_when_the_cursor_is_an_old_timestamp_then_older_lines_are_compared_
     home = put(
         comm_home, b"".join(frames.encode_frame("b", "a", "r", "x", ts) for ts in stamps), b"2026-01-04T00:00:00Z"
     )
-    seen = inbox_pages.peek_inbox(home, "a", 4, 11)
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", 4, 11)
     assert isinstance(seen, inbox_pages.InboxPage)
     assert [(line.number, line.read) for line in seen.lines] == [(7, True), (8, True), (9, False), (10, False)]
 
@@ -71,10 +71,10 @@ def test_peek_when_the_cursor_is_an_old_timestamp_then_older_lines_are_compared_
 def test_peek_when_the_lines_are_huge_then_as_many_as_fit_and_at_least_one(comm_home: Path, before: int) -> None:
     huge = [bytes(f"{number}", "ascii") * 300_000 for number in range(1, 5)]
     home = put(comm_home, joined(huge))
-    few = inbox_pages.peek_inbox(home, "a", 4, before, max_bytes=700_000)
+    few = inbox_pages.read_inbox_page_without_marking_read(home, "a", 4, before, max_bytes=700_000)
     assert isinstance(few, inbox_pages.InboxPage)
     assert [(line.number, len(line.line)) for line in few.lines] == [(3, 300_000), (4, 300_000)]
-    one = inbox_pages.peek_inbox(home, "a", 4, before, max_bytes=1)
+    one = inbox_pages.read_inbox_page_without_marking_read(home, "a", 4, before, max_bytes=1)
     assert isinstance(one, inbox_pages.InboxPage)
     assert one.lines == [InboxLine(4, huge[3], read=False)]
 
@@ -85,7 +85,7 @@ def test_peek_when_any_page_of_any_inbox_then_its_last_lines(
 ) -> None:
     lines = [b"%d " % at + b"x" * size for at, size in enumerate(sizes, 1)]
     home = put(tmp_path_factory.mktemp("peek"), joined(lines))
-    seen = inbox_pages.peek_inbox(home, "a", newest, before, most)
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", newest, before, most)
     assert isinstance(seen, inbox_pages.InboxPage)
     wanted = list(enumerate(lines, 1))[max(0, before - 1 - newest) : before - 1]
     got = [(line.number, line.line) for line in seen.lines]
@@ -100,7 +100,7 @@ def looked_through(home: CommHome, most: int) -> tuple[list[InboxLine], int]:
     looks = 0
     while end != 0:
         got = inbox_pages.search_inbox_backwards(home, "a", end, most, lambda line: b"7" in line)
-        assert isinstance(got, InboxMatches)
+        assert isinstance(got, InboxSearchMatches)
         assert end is None or got.start < end
         found = got.lines + found
         end, looks = got.start, looks + 1
@@ -129,8 +129,8 @@ def test_look_back_when_a_line_is_longer_than_a_look_then_it_is_looked_through_w
 
 def test_look_back_when_there_is_nothing_to_read_then_nothing_is_left(comm_home: Path) -> None:
     home = put(comm_home, b"")
-    assert inbox_pages.search_inbox_backwards(home, "a", None, 10, bool) == InboxMatches([], 0)
-    assert inbox_pages.search_inbox_backwards(home, "nobody", None, 10, bool) == InboxMatches([], 0)
+    assert inbox_pages.search_inbox_backwards(home, "a", None, 10, bool) == InboxSearchMatches([], 0)
+    assert inbox_pages.search_inbox_backwards(home, "nobody", None, 10, bool) == InboxSearchMatches([], 0)
     (comm_home / "inbox" / "dir.jsonl").mkdir()
     assert inbox_pages.search_inbox_backwards(home, "dir", None, 10, bool) == InboxReadFailed("Is a directory")
 
@@ -138,7 +138,7 @@ def test_look_back_when_there_is_nothing_to_read_then_nothing_is_left(comm_home:
 def test_look_back_when_the_inbox_was_cut_back_meanwhile_then_goes_on_at_its_end(comm_home: Path) -> None:
     home = put(comm_home, joined(LINES[:7]))
     got = inbox_pages.search_inbox_backwards(home, "a", 1 << 20, 1 << 20, lambda line: b"n7" in line)
-    assert got == InboxMatches([InboxLine(7, LINES[6], read=False)], 0)
+    assert got == InboxSearchMatches([InboxLine(7, LINES[6], read=False)], 0)
 
 
 def test_look_back_when_the_cursor_is_an_old_timestamp_then_lines_are_compared_too(comm_home: Path) -> None:
@@ -149,7 +149,7 @@ def test_look_back_when_the_cursor_is_an_old_timestamp_then_lines_are_compared_t
     end: int | None = None
     for _ in range(2):  # the second look has the stamps that the cursor is compared to behind it
         got = inbox_pages.search_inbox_backwards(home, "a", end, 50_000, bool)
-        assert isinstance(got, InboxMatches)
+        assert isinstance(got, InboxSearchMatches)
         found, end = got.lines + found, got.start
     assert [(line.number, line.read) for line in found] == [(at, at <= 8) for at in range(1, 21)]
 
@@ -162,7 +162,7 @@ def test_peek_when_whole_blocks_are_as_many_bytes_as_may_be_then_no_further_one_
     lines = [b"%4d " % number + b"x" * 122 for number in range(1, 1025)]
     most = 1 << 16
     home = put(comm_home, joined(lines))
-    seen = inbox_pages.peek_inbox(home, "a", 1024, before, most)
+    seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", 1024, before, most)
     assert isinstance(seen, inbox_pages.InboxPage)
     got = [line.line for line in seen.lines]
     assert got == lines[-len(got) :]
@@ -178,6 +178,6 @@ def test_peek_when_a_page_begins_or_ends_with_a_line_that_two_looks_share_then_i
     home = put(comm_home, joined(lines))
     shared = (1 << 20) // len(lines[0] + b"\n") + 1
     for before in (shared, shared + newest):
-        seen = inbox_pages.peek_inbox(home, "a", newest, before)
+        seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", newest, before)
         assert isinstance(seen, inbox_pages.InboxPage)
         assert seen.lines == [InboxLine(at, lines[at - 1], read=False) for at in range(before - newest, before)]

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import LockManagerCheckResult, LockManagerRecord
+from sot_tui.comm.mounts import InboxLockManagerRecord, LockManagerCheckResult
 from tests.mailbox import NAMELESS, Machine
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ class MountedDisk(Disk):
         self.flushed = False
         self.fault: OSError | None = None
 
-    def mount_table(self) -> bytes:
+    def read_mount_table(self) -> bytes:
         return self.mountinfo
 
     def link(self, source: str, target: str) -> None:
@@ -80,21 +80,21 @@ def home_on(path: Path, kind: str, options: str = "rw", *, procs: SystemProcessI
 def test_lock_identity_when_each_mount_then_as_the_daemon_names_it(
     comm_home: Path, kind: str, options: str, identity: str
 ) -> None:
-    assert mounts.identify_lock_manager(home_on(comm_home, kind, options)) == identity
+    assert mounts.identify_file_locking_system(home_on(comm_home, kind, options)) == identity
 
 
 @pytest.mark.parametrize(("kind", "identity"), [("ext4", "none"), ("tmpfs", "none")])
 def test_lock_identity_when_the_machine_has_no_id_then_bare_none(comm_home: Path, kind: str, identity: str) -> None:
-    assert mounts.identify_lock_manager(home_on(comm_home, kind, procs=NAMELESS)) == identity
+    assert mounts.identify_file_locking_system(home_on(comm_home, kind, procs=NAMELESS)) == identity
     nfs = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=NAMELESS)
-    assert mounts.identify_lock_manager(nfs) == "nfs4 server:/export"
+    assert mounts.identify_file_locking_system(nfs) == "nfs4 server:/export"
 
 
 def test_lock_identity_when_the_inbox_folder_is_a_mount_of_its_own_then_that_one_counts(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     assert isinstance(home.disk, MountedDisk)
     home.disk.mountinfo += f"3 2 0:10 / {comm_home}/inbox rw - tmpfs tmpfs rw\n".encode()
-    assert mounts.identify_lock_manager(home) == "none@m1"
+    assert mounts.identify_file_locking_system(home) == "none@m1"
 
 
 def test_lock_identity_when_mounts_or_folder_become_others_then_it_is_asked_anew(comm_home: Path) -> None:
@@ -106,16 +106,19 @@ def test_lock_identity_when_mounts_or_folder_become_others_then_it_is_asked_anew
     nfs = b"2 1 0:9 / %s rw - nfs4 nas:/home rw,vers=4.2,local_lock=none\n" % os.fsencode(far)
     disk = MountedDisk(ROOT + nfs)
     home = CommHome(str(comm_home), disk=disk, procs=Machine("m1"))
-    assert [mounts.identify_lock_manager(home) for _ in "ab"] == ["local m1", "local m1"]
+    assert [mounts.identify_file_locking_system(home) for _ in "ab"] == ["local m1", "local m1"]
     comm_home.unlink()
     comm_home.symlink_to(far)
-    assert [mounts.identify_lock_manager(home) for _ in "ab"] == ["nfs4 nas:/home", "nfs4 nas:/home"]
+    assert [mounts.identify_file_locking_system(home) for _ in "ab"] == ["nfs4 nas:/home", "nfs4 nas:/home"]
     disk.mountinfo = ROOT + nfs.replace(b"nas:/home", b"nas:/other")
-    assert mounts.identify_lock_manager(home) == "nfs4 nas:/other"
+    assert mounts.identify_file_locking_system(home) == "nfs4 nas:/other"
 
 
 def test_lock_identity_when_the_mounts_cannot_be_told_then_none_of_a_mount(comm_home: Path) -> None:
-    assert mounts.identify_lock_manager(CommHome(str(comm_home), MountedDisk(b"garbage"), procs=Machine())) == "none@m1"
+    assert (
+        mounts.identify_file_locking_system(CommHome(str(comm_home), MountedDisk(b"garbage"), procs=Machine()))
+        == "none@m1"
+    )
 
 
 @pytest.mark.parametrize(
@@ -140,20 +143,20 @@ def test_appends_here_when_each_record_then_line_1_alone_decides(
     home = home_on(comm_home, "ext4")
     if record is not None:
         (comm_home / "inbox-lock-manager").write_text(record)
-    assert mounts.get_lock_manager_if_append_allowed(home) == appends
+    assert mounts.get_lock_manager_if_may_write_inbox(home) == appends
 
 
 def test_appends_here_when_both_are_bare_none_then_never(comm_home: Path) -> None:
     """RT1-07: `none` without a machine id is not even equal to itself."""
     home = home_on(comm_home, "tmpfs", procs=NAMELESS)
     (comm_home / "inbox-lock-manager").write_text("none\n")
-    assert mounts.get_lock_manager_if_append_allowed(home) is None
+    assert mounts.get_lock_manager_if_may_write_inbox(home) is None
 
 
 def test_appends_here_when_the_record_cannot_be_read_then_not(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").mkdir()
-    assert mounts.get_lock_manager_if_append_allowed(home) is None
+    assert mounts.get_lock_manager_if_may_write_inbox(home) is None
 
 
 def test_appends_here_when_not_on_linux_then_the_daemon_alone(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -161,9 +164,9 @@ def test_appends_here_when_not_on_linux_then_the_daemon_alone(comm_home: Path, m
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").write_text("none@m1\n")
     monkeypatch.setattr("sys.platform", "darwin")
-    assert mounts.identify_lock_manager(home) == "none@m1"
-    assert mounts.get_lock_manager_if_append_allowed(home) is None
-    assert mounts.get_lock_manager_if_append_allowed(home, daemon=True) == "none@m1"
+    assert mounts.identify_file_locking_system(home) == "none@m1"
+    assert mounts.get_lock_manager_if_may_write_inbox(home) is None
+    assert mounts.get_lock_manager_if_may_write_inbox(home, daemon=True) == "none@m1"
 
 
 # -- the hub's record
@@ -181,11 +184,11 @@ def drafts(path: Path) -> list[str]:
 @pytest.mark.parametrize("named_hub", [True, False])
 def test_record_when_absent_then_a_hub_on_its_own_disk_makes_it(comm_home: Path, *, named_hub: bool) -> None:
     home = home_on(comm_home, "ext4")
-    assert mounts.record_lock_manager(home, named_hub=named_hub) == LockManagerCheckResult("local m1", "")
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=named_hub) == LockManagerCheckResult("local m1", "")
     assert record_of(comm_home) == "local m1\nm1\n"
     assert stat.S_IMODE((comm_home / "inbox-lock-manager").stat().st_mode) == 0o600
     assert drafts(comm_home) == []
-    assert mounts.get_lock_manager_if_append_allowed(home) == "local m1"
+    assert mounts.get_lock_manager_if_may_write_inbox(home) == "local m1"
 
 
 @pytest.mark.parametrize("before", [None, "nfs4 server:/old\nm1\n"])
@@ -193,7 +196,9 @@ def test_record_when_a_guest_then_it_never_writes(comm_home: Path, before: str |
     home = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none")
     if before is not None:
         (comm_home / "inbox-lock-manager").write_text(before)
-    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheckResult("nfs4 server:/export", "")
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=False) == LockManagerCheckResult(
+        "nfs4 server:/export", ""
+    )
     assert record_of(comm_home) == before
 
 
@@ -201,7 +206,7 @@ def test_record_when_the_mac_counts_the_disk_as_its_own_then_a_hub(comm_home: Pa
     home = home_on(comm_home, "overlay")
     assert isinstance(home.disk, MountedDisk)
     home.disk.own_disk = True
-    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheckResult("none@m1", "")
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=False) == LockManagerCheckResult("none@m1", "")
     assert record_of(comm_home) == "none@m1\nm1\n"
 
 
@@ -211,14 +216,14 @@ def test_record_when_line_1_is_its_own_then_left_alone(comm_home: Path, writer: 
     path = comm_home / "inbox-lock-manager"
     path.write_text(f"local m1\n{writer}")
     before = path.stat().st_ino
-    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheckResult("local m1", "")
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=True) == LockManagerCheckResult("local m1", "")
     assert (path.stat().st_ino, path.read_text()) == (before, f"local m1\n{writer}")
 
 
 def test_record_when_its_own_machine_wrote_another_then_replaced_after_the_remount(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm1\n")
-    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheckResult("local m1", "")
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=True) == LockManagerCheckResult("local m1", "")
     assert record_of(comm_home) == "local m1\nm1\n"
     assert drafts(comm_home) == []
 
@@ -233,7 +238,7 @@ def test_record_when_another_machine_wrote_it_then_untouched_and_an_error(
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").write_text(before)
     named = before.split("\n", 1)[0]
-    assert mounts.record_lock_manager(home, named_hub=True).error == (
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=True).error == (
         f"the inbox lock record names {named}, written by {writer}, a different lock manager from this hub's local m1: "
         f"stop every daemon on this comm folder, delete {comm_home}/inbox-lock-manager, then start the hub"
     )
@@ -247,7 +252,7 @@ def test_record_when_the_hub_has_no_machine_id_then_nothing_and_the_recovery(
     home = home_on(comm_home, "ext4", procs=NAMELESS)
     if before is not None:
         (comm_home / "inbox-lock-manager").write_text(before)
-    found = mounts.record_lock_manager(home, named_hub=True)
+    found = mounts.write_lock_manager_file_if_hub(home, named_hub=True)
     assert found == LockManagerCheckResult(
         "none",
         f"this hub has no machine id, so it cannot own the inbox lock record at {comm_home}/inbox-lock-manager: "
@@ -264,7 +269,7 @@ def test_record_when_another_daemon_is_first_then_its_record_is_read_again(
     home = home_on(comm_home, "ext4")
     assert isinstance(home.disk, MountedDisk)
     home.disk.winner = winner
-    assert bool(mounts.record_lock_manager(home, named_hub=True).error) is fault
+    assert bool(mounts.write_lock_manager_file_if_hub(home, named_hub=True).error) is fault
     assert record_of(comm_home) == winner
     assert drafts(comm_home) == []
 
@@ -273,7 +278,7 @@ def test_record_when_it_cannot_be_written_then_said_and_no_draft_left(comm_home:
     home = home_on(comm_home, "ext4")
     assert isinstance(home.disk, MountedDisk)
     home.disk.fault = OSError(1, "Operation not permitted")
-    assert mounts.record_lock_manager(home, named_hub=True).error == (
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=True).error == (
         f"the inbox lock record at {comm_home}/inbox-lock-manager could not be written: Operation not permitted"
     )
     assert drafts(comm_home) == []
@@ -288,19 +293,21 @@ def test_record_when_the_mac_cannot_tell_whose_disk_it_is_then_a_guest(comm_home
 
     home = home_on(comm_home, "overlay")
     home = home._replace(disk=Untold(ROOT.replace(b"ext4", b"overlay")))
-    assert mounts.record_lock_manager(home, named_hub=False) == LockManagerCheckResult("none@m1", "")
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=False) == LockManagerCheckResult("none@m1", "")
     assert record_of(comm_home) is None
 
 
 def test_record_when_an_nfs_hub_has_no_machine_id_then_an_unknown_writer(comm_home: Path) -> None:
     home = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=NAMELESS)
-    assert mounts.record_lock_manager(home, named_hub=True) == LockManagerCheckResult("nfs4 server:/export", "")
+    assert mounts.write_lock_manager_file_if_hub(home, named_hub=True) == LockManagerCheckResult(
+        "nfs4 server:/export", ""
+    )
     assert record_of(comm_home) == "nfs4 server:/export\n"
     (comm_home / "inbox-lock-manager").write_text("local m1\n-\n")
-    assert "written by machine -" in mounts.record_lock_manager(home, named_hub=True).error
+    assert "written by machine -" in mounts.write_lock_manager_file_if_hub(home, named_hub=True).error
     assert record_of(comm_home) == "local m1\n-\n"
     (comm_home / "inbox-lock-manager").write_text("local m1\n")
-    assert "written by an unknown machine" in mounts.record_lock_manager(home, named_hub=True).error
+    assert "written by an unknown machine" in mounts.write_lock_manager_file_if_hub(home, named_hub=True).error
     assert record_of(comm_home) == "local m1\n"
 
 
@@ -308,4 +315,4 @@ def test_lock_record_when_there_is_one_then_both_lines(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     assert mounts.read_lock_manager_record(home) is None
     (comm_home / "inbox-lock-manager").write_text("local m1\nm2\nmore\n")
-    assert mounts.read_lock_manager_record(home) == LockManagerRecord("local m1", "m2")
+    assert mounts.read_lock_manager_record(home) == InboxLockManagerRecord("local m1", "m2")

@@ -21,15 +21,15 @@ if libc.unshare(0x20000) or libc.mount(b"none", b"/", None, 0x4000 | 0x40000, No
 from sot_tui.base.disk import Disk
 folder = sys.argv[1]
 disk, other = Disk(), Disk()
-seen = [folder.encode() in one.mount_table() for one in (disk, other)]
+seen = [folder.encode() in one.read_mount_table() for one in (disk, other)]
 for act in (lambda: libc.mount(b"t", folder.encode(), b"tmpfs", 0, None), lambda: libc.umount2(folder.encode(), 2)):
     assert act() == 0, os.strerror(ctypes.get_errno())
-    seen += [folder.encode() in one.mount_table() for one in (disk, other)]
+    seen += [folder.encode() in one.read_mount_table() for one in (disk, other)]
 child = os.fork()
 if not child:
     libc.mount(b"t", folder.encode(), b"tmpfs", 0, None)
-    os._exit(0 if folder.encode() in disk.mount_table() else 1)
-print(*seen, os.waitpid(child, 0)[1], folder.encode() in disk.mount_table())
+    os._exit(0 if folder.encode() in disk.read_mount_table() else 1)
+print(*seen, os.waitpid(child, 0)[1], folder.encode() in disk.read_mount_table())
 """
 
 
@@ -44,9 +44,9 @@ class CountingDisk(Disk):
 def test_mount_table_when_asked_again_then_the_kernels_bytes_and_no_second_read() -> None:
     disk = CountingDisk()
     with open(MOUNTINFO, "rb") as file:
-        assert disk.mount_table() == file.read()
+        assert disk.read_mount_table() == file.read()
     for _ in range(5):
-        disk.mount_table()
+        disk.read_mount_table()
     assert disk.reads == 1
 
 

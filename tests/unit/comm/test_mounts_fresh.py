@@ -15,13 +15,13 @@ import pytest
 
 from sot_tui.base import darwin
 from sot_tui.base.disk import MOUNTINFO, Disk
-from sot_tui.base.process_proof import _read_start_time
+from sot_tui.base.process_proof import _read_process_start_time
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import (
-    comm_home_guarantees_fresh_reads,
     find_comm_home_mount,
     find_mount,
+    is_message_folder_never_read_stale,
     mount_guarantees_fresh_reads,
     parse_mountinfo,
 )
@@ -104,7 +104,7 @@ class Told(Disk):
     def __init__(self, text: bytes | None) -> None:
         self.text = text
 
-    def mount_table(self) -> bytes:
+    def read_mount_table(self) -> bytes:
         if self.text is None:
             raise PermissionError(13, "no")
         return self.text
@@ -127,7 +127,7 @@ def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_pat
 def test_home_when_its_mount_is_told_or_not_then_proves_only_what_is_known(
     tmp_path: Path, text: bytes | None, *, proves: bool
 ) -> None:
-    assert comm_home_guarantees_fresh_reads(CommHome(str(tmp_path), Told(text))) is proves
+    assert is_message_folder_never_read_stale(CommHome(str(tmp_path), Told(text))) is proves
 
 
 def test_home_when_on_a_real_mount_then_agrees_with_the_device_the_kernel_names(tmp_path: Path) -> None:
@@ -219,8 +219,8 @@ def test_macos_when_it_names_no_start_then_a_process_is_gone_only_if_the_kernel_
     ended.wait()
     monkeypatch.setattr(sys, "platform", "darwin")
     monkeypatch.setattr(ctypes, "CDLL", lambda *_name, **_words: MacLibrary())
-    assert _read_start_time(os.getpid()) == "-"
-    assert _read_start_time(ended.pid) is None
+    assert _read_process_start_time(os.getpid()) == "-"
+    assert _read_process_start_time(ended.pid) is None
 
 
 def test_home_when_many_are_asked_about_then_few_are_kept_in_mind_and_each_answer_is_its_own(tmp_path: Path) -> None:

@@ -22,12 +22,12 @@ class Machine(SystemProcessInfo):
 
 @pytest.mark.parametrize("name", ["a", "A.b_c-9", "x" * 64, ".", "..", "-"])
 def test_handle_when_of_its_letters_and_length_then_it_is_valid(name: str) -> None:
-    assert names.is_handle(name)
+    assert names.is_valid_handle(name)
 
 
 @pytest.mark.parametrize("name", ["", "x" * 65, "a b", "a/b", "é", "a\n", "a\0", "fe@laptop", None, 7])
 def test_handle_when_of_anything_else_then_it_is_not(name: object) -> None:
-    assert not names.is_handle(name)
+    assert not names.is_valid_handle(name)
 
 
 @pytest.mark.parametrize(("name", "safe"), [("a", True), (".", False), ("..", False), ("...", True), ("a/b", False)])
@@ -86,7 +86,7 @@ def test_hash_when_a_name_is_no_utf8_then_it_is_taken_of_the_bytes() -> None:
 @given(st.text(), st.text(min_size=1), st.sampled_from(names.TIERS))
 def test_derived_handle_when_made_of_any_names_then_it_is_valid_and_names_files(base: str, raw: str, tier: int) -> None:
     handle = names.derive_handle(f"/p/{base}", raw, tier)
-    assert names.is_handle(handle)
+    assert names.is_valid_handle(handle)
     assert names.is_file_safe_handle(handle)
 
 

@@ -16,7 +16,13 @@ from sot_tui.base.errors import UsageError
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.registry import Registry, RegistryReadFailed, RegistryWriteFailed, RegistryWritten, update_registry
+from sot_tui.comm.registry import (
+    Registry,
+    RegistryReadFailed,
+    RegistryWriteFailed,
+    RegistryWriteSucceeded,
+    update_registry,
+)
 from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
     RegistryLockTimeout,
@@ -60,7 +66,7 @@ def book(home: CommHome) -> Any:
 
 def set_summary(text: str) -> Callable[[Registry], bool]:
     def change(found: Registry) -> bool:
-        found.agents["a-box"]["summary"] = text
+        found.entries_by_handle["a-box"]["summary"] = text
         return True
 
     return change
@@ -107,7 +113,7 @@ def test_read_when_it_fails_or_is_empty_then_is_tried_three_times_more(
     found = registry.read_registry(home._replace(disk=disk))
     assert isinstance(found, Registry)
     assert [step.name for step in disk.steps] == [
-        *["open", "read_all", "close", "revalidate"] * failures,
+        *["open", "read_all", "close", "refresh_folder_cache"] * failures,
         *["open", "read_all", "close"],
     ]
     clock = home.clock
@@ -155,7 +161,7 @@ def test_read_when_it_may_not_be_opened_then_is_unreadable_and_not_missing(home:
 def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missing(home: CommHome) -> None:
     class Gone(Flaky):
         def step(self, step: Step, act: Callable[[], Any]) -> Any:
-            if step.name == "revalidate":
+            if step.name == "refresh_folder_cache":
                 os.unlink(home.registry_path)
             return super().step(step, act)
 
@@ -168,9 +174,9 @@ def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missin
 
 def test_replace_when_the_change_says_so_then_the_new_whole_stands_there(home: CommHome) -> None:
     written = update_registry(home, set_summary("new"), RegistryLockTimeout.RULED)
-    assert isinstance(written, RegistryWritten)
+    assert isinstance(written, RegistryWriteSucceeded)
     assert book(home)["agents"]["a-box"]["summary"] == "new"
-    assert dict(written.registry.agents) == book(home)["agents"]
+    assert dict(written.registry.entries_by_handle) == book(home)["agents"]
     assert stat.S_IMODE(os.stat(home.registry_path).st_mode) == 0o600
     assert sorted(os.listdir(home.path)) == ["inbox", "read", "registry.json", "self"]
 
@@ -178,7 +184,7 @@ def test_replace_when_the_change_says_so_then_the_new_whole_stands_there(home: C
 def test_replace_when_there_is_nothing_to_write_then_the_file_stays_the_same_file(home: CommHome) -> None:
     before = file_version(home.registry_path)
     written = update_registry(home, lambda _: False, RegistryLockTimeout.RULED)
-    assert isinstance(written, RegistryWritten)
+    assert isinstance(written, RegistryWriteSucceeded)
     assert file_version(home.registry_path) == before
     assert ".registry.lock" not in os.listdir(home.path)
 
@@ -208,13 +214,15 @@ def test_replace_when_the_registry_is_unreadable_then_nothing_is_written_and_not
 
 def test_replace_when_the_change_raises_then_the_lock_is_released_and_nothing_is_written(home: CommHome) -> None:
     def change(found: Registry) -> bool:
-        found.agents["a-box"]["summary"] = object()
+        found.entries_by_handle["a-box"]["summary"] = object()
         return True
 
     with pytest.raises(TypeError):
         update_registry(home, change, RegistryLockTimeout.RULED)
     assert book(home) == BOOK
-    assert isinstance(update_registry(home, set_summary("again"), RegistryLockTimeout.HEARTBEAT), RegistryWritten)
+    assert isinstance(
+        update_registry(home, set_summary("again"), RegistryLockTimeout.HEARTBEAT), RegistryWriteSucceeded
+    )
 
 
 def test_replace_when_a_temp_file_was_left_then_it_is_no_hindrance_and_its_mode_and_target_do_not_matter(
@@ -224,11 +232,11 @@ def test_replace_when_a_temp_file_was_left_then_it_is_no_hindrance_and_its_mode_
     with open(temp, "w", encoding="ascii") as file:
         file.write("junk" * 1000)
     os.chmod(temp, 0o644)
-    assert isinstance(update_registry(home, set_summary("one"), RegistryLockTimeout.RULED), RegistryWritten)
+    assert isinstance(update_registry(home, set_summary("one"), RegistryLockTimeout.RULED), RegistryWriteSucceeded)
     assert stat.S_IMODE(os.stat(home.registry_path).st_mode) == 0o600
     (tmp_path / "elsewhere").write_text("precious")
     os.symlink(tmp_path / "elsewhere", temp)
-    assert isinstance(update_registry(home, set_summary("two"), RegistryLockTimeout.RULED), RegistryWritten)
+    assert isinstance(update_registry(home, set_summary("two"), RegistryLockTimeout.RULED), RegistryWriteSucceeded)
     assert (tmp_path / "elsewhere").read_text() == "precious"
     assert not os.path.islink(home.registry_path)
     assert book(home)["agents"]["a-box"]["summary"] == "two"
@@ -236,12 +244,12 @@ def test_replace_when_a_temp_file_was_left_then_it_is_no_hindrance_and_its_mode_
 
 def test_replace_when_another_writer_was_between_then_its_change_is_kept(home: CommHome) -> None:
     def change(found: Registry) -> bool:
-        found.agents["b-box"] = {"host": "other"}
+        found.entries_by_handle["b-box"] = {"host": "other"}
         return True
 
     assert isinstance(registry.read_registry(home), Registry)
-    assert isinstance(update_registry(home, change, RegistryLockTimeout.RULED), RegistryWritten)
-    assert isinstance(update_registry(home, set_summary("x"), RegistryLockTimeout.RULED), RegistryWritten)
+    assert isinstance(update_registry(home, change, RegistryLockTimeout.RULED), RegistryWriteSucceeded)
+    assert isinstance(update_registry(home, set_summary("x"), RegistryLockTimeout.RULED), RegistryWriteSucceeded)
     assert set(book(home)["agents"]) == {"a-box", "b-box"}
 
 
@@ -249,7 +257,9 @@ def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: Com
     held = acquire_registry_lock(home, RegistryLockTimeout.RULED)
     assert isinstance(held, HeldRegistryLock)
     try:
-        assert isinstance(registry.update_registry_while_locked(home, held, set_summary("inside")), RegistryWritten)
+        assert isinstance(
+            registry.update_registry_while_locked(home, held, set_summary("inside")), RegistryWriteSucceeded
+        )
         assert os.path.exists(home.lock_path)
     finally:
         release_registry_lock(home, held)
@@ -262,7 +272,7 @@ def test_replace_when_the_lock_was_removed_by_hand_meanwhile_then_the_old_pictur
     """A writer frozen for long, its lock removed by hand and taken by another: the other's write must stand."""
 
     def frozen(found: Registry) -> bool:
-        found.agents["a-box"]["summary"] = "old picture"
+        found.entries_by_handle["a-box"]["summary"] = "old picture"
         os.unlink(home.lock_path)
         with open(home.lock_path, "w", encoding="ascii") as file:
             file.write("other:m2:b2:1:5:6\n")
@@ -362,7 +372,7 @@ def done_book(**entry: object) -> bytes:
 def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_touched(home: CommHome) -> None:
     """WRK-18: viewing removes the `done` fact and turns a `done` state into `idle`; the rest is unchanged."""
     put(home, done_book(summary="s", status_at="x", last_seen="y", odd=[1]))
-    assert isinstance(registry.clear_done_flag(home, "a-box", "BOX"), RegistryWritten)
+    assert isinstance(registry.clear_done_flag(home, "a-box", "BOX"), RegistryWriteSucceeded)
     assert book(home)["agents"]["a-box"] == {
         "host": "box",
         "state": "idle",
@@ -373,7 +383,7 @@ def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_t
         "odd": [1],
     }
     put(home, done_book(state="working"))
-    assert isinstance(registry.clear_done_flag(home, "a-box", "box"), RegistryWritten)
+    assert isinstance(registry.clear_done_flag(home, "a-box", "box"), RegistryWriteSucceeded)
     assert book(home)["agents"]["a-box"]["state"] == "working"
 
 
@@ -422,7 +432,7 @@ def test_replace_when_a_test_listens_then_it_comes_through_each_named_point_in_o
     points: list[str] = []
     set_race_point_listener(points.append)
     try:
-        assert isinstance(update_registry(home, set_summary("x"), RegistryLockTimeout.RULED), RegistryWritten)
+        assert isinstance(update_registry(home, set_summary("x"), RegistryLockTimeout.RULED), RegistryWriteSucceeded)
     finally:
         set_race_point_listener(None)
     assert [point for point in points if point != "lock.recorded"] == [
@@ -464,6 +474,6 @@ def test_forget_row_when_a_row_is_gone_then_its_entries_of_this_box_go_and_no_ot
     found = registry.parse_registry(json.dumps({"agents": entries}).encode())
     assert found is not None
     assert registry.remove_row_entries(found, "ws-1", "named", "box")
-    assert list(found.agents) == ["away", "nowhere", "other", "free", "odd"]
+    assert list(found.entries_by_handle) == ["away", "nowhere", "other", "free", "odd"]
     assert not registry.remove_row_entries(found, "ws-1", "other", "box")
-    assert list(found.agents) == ["away", "nowhere", "other", "free", "odd"]
+    assert list(found.entries_by_handle) == ["away", "nowhere", "other", "free", "odd"]

@@ -22,7 +22,7 @@ from sot_tui.comm.registry_lock import (
     HeldRegistryLock,
     LockAlreadyFree,
     LockNotAcquired,
-    LockNotCleared,
+    RegistryLockNotCleared,
     RegistryLockTimeout,
     StaleLockCleared,
     acquire_registry_lock,
@@ -63,10 +63,10 @@ class World:
 
     def hold(self, record: ProcessRecord | bytes, path: str = "") -> None:
         with open(path or self.lock, "wb") as file:
-            file.write(record.lock_file_line.encode() if isinstance(record, ProcessRecord) else record)
+            file.write(record.serialized_lock_file_line.encode() if isinstance(record, ProcessRecord) else record)
 
     def marker(self, record: ProcessRecord) -> str:
-        return f"{self.lock}.reclaim.{record.id}"
+        return f"{self.lock}.reclaim.{record.file_name_id}"
 
     def holder(self, path: str = "") -> str:
         with open(path or self.lock, encoding="ascii") as file:
@@ -78,7 +78,7 @@ class World:
 
 @pytest.fixture
 def world(tmp_path: Path) -> Iterator[World]:
-    registry_lock.pop_reclaimed_dead_holders()
+    registry_lock.pop_holders_of_removed_stale_locks()
     yield World(tmp_path)
     registry_lock._reset_mutex_after_fork()  # a test that ends inside leaves nobody waiting
 
@@ -176,7 +176,9 @@ def test_take_when_free_then_its_steps_are_few(world: World) -> None:
     disk = Counting()
     home = world.process(disk)
     release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.RULED)))
-    steps = [step.name for step in disk.steps if step.name not in {"mount_table", "real_path", "target_stat"}]
+    steps = [
+        step.name for step in disk.steps if step.name not in {"read_mount_table", "real_path", "stat_following_links"}
+    ]
     assert steps == ["open", "write", "close", "link", "stat", "unlink", "stat", "unlink"]
 
 
@@ -185,7 +187,7 @@ def test_take_when_the_link_is_answered_with_an_error_but_was_made_then_it_is_ta
     """TAK-03: if `link` reports an error but did create the lock, the caller holds it."""
     home = world.process(Refusing("link", world.lock, error, times=1, done=True))
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
-    assert world.holder() == held.record.lock_file_line
+    assert world.holder() == held.record.serialized_lock_file_line
     assert world.files() == [".registry.lock"]
     assert world.clock.slept == []
 
@@ -201,12 +203,12 @@ def test_take_when_the_lock_is_anothers_then_a_failed_link_is_no_take(world: Wor
 def test_take_when_a_temp_file_has_its_name_then_it_is_neither_used_nor_touched(world: World) -> None:
     """Two takers of one temp file would each find it to be the lock."""
     home = world.process()
-    left = f"{world.lock}.tmp.{world.record(home).id}.1"
+    left = f"{world.lock}.tmp.{world.record(home).file_name_id}.1"
     world.hold(b"left\n", left)
     os.link(left, world.lock)
     world.hold(ELSEWHERE)  # the same file under both names
     assert "is held by otherbox pid 4242" in refused(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
-    assert world.holder() == world.holder(left) == ELSEWHERE.lock_file_line
+    assert world.holder() == world.holder(left) == ELSEWHERE.serialized_lock_file_line
 
 
 def test_take_when_two_machines_share_a_name_and_a_pid_then_they_are_two_takers(world: World) -> None:
@@ -228,7 +230,7 @@ def test_release_when_the_lock_was_removed_by_hand_and_taken_by_another_then_it_
     world.hold(ELSEWHERE)
     os.utime(world.lock, (1, 1))  # a moment of its own, as it may have the inode of the other
     release_registry_lock(home, held)
-    assert world.holder() == ELSEWHERE.lock_file_line
+    assert world.holder() == ELSEWHERE.serialized_lock_file_line
     assert not registry_lock._thread_mutex.locked()
 
 
@@ -398,14 +400,14 @@ def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even
     home = world.process()
     held = taken(acquire_registry_lock(home, wait))
     assert world.clock.slept == [1.0]
-    assert world.holder() == held.record.lock_file_line
+    assert world.holder() == held.record.serialized_lock_file_line
     assert world.files() == [".registry.lock", os.path.basename(world.marker(dead))]
-    assert world.holder(world.marker(dead)) == held.record.lock_file_line
+    assert world.holder(world.marker(dead)) == held.record.serialized_lock_file_line
     assert stat.S_IMODE(os.stat(world.marker(dead)).st_mode) == 0o600
     release_registry_lock(home, held)
     assert world.files() == [os.path.basename(world.marker(dead))]
-    assert registry_lock.pop_reclaimed_dead_holders(threading.get_ident()) == [dead]
-    assert registry_lock.pop_reclaimed_dead_holders() == []  # it is told once
+    assert registry_lock.pop_holders_of_removed_stale_locks(threading.get_ident()) == [dead]
+    assert registry_lock.pop_holders_of_removed_stale_locks() == []  # it is told once
 
 
 def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_threads_to_tell(world: World) -> None:
@@ -417,8 +419,8 @@ def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_thread
     )
     writer.start()
     writer.join()
-    assert registry_lock.pop_reclaimed_dead_holders(threading.get_ident()) == []
-    assert registry_lock.pop_reclaimed_dead_holders() == [dead]
+    assert registry_lock.pop_holders_of_removed_stale_locks(threading.get_ident()) == []
+    assert registry_lock.pop_holders_of_removed_stale_locks() == [dead]
 
 
 def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world: World, points: list[str]) -> None:
@@ -430,16 +432,16 @@ def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world:
     names = [
         (step.name, os.path.basename(str(step.args[-1] if step.name == "link" else step.args[0])))
         for step in disk.steps
-        if step.name in {"revalidate", "link", "unlink", "open"} and ".tmp." not in str(step.args[-1])
+        if step.name in {"refresh_folder_cache", "link", "unlink", "open"} and ".tmp." not in str(step.args[-1])
         if ".tmp." not in str(step.args[0]) or step.name == "link"
     ]
     lock, marker, folder = ".registry.lock", os.path.basename(world.marker(dead)), os.path.basename(world.path)
     assert names == [
         ("link", lock),
-        ("revalidate", folder),
+        ("refresh_folder_cache", folder),
         ("open", lock),
         ("link", marker),
-        ("revalidate", folder),
+        ("refresh_folder_cache", folder),
         ("open", lock),
         ("unlink", lock),
         ("link", lock),
@@ -493,9 +495,9 @@ def test_take_when_the_holder_cannot_be_proved_dead_then_it_is_never_forced(worl
     world.clock.wall += 1_000_000
     for wait in RegistryLockTimeout:
         refused(acquire_registry_lock(world.process(), wait))
-    assert isinstance(clear_stale_lock(world.process()), LockNotCleared)
+    assert isinstance(clear_stale_lock(world.process()), RegistryLockNotCleared)
     assert world.files() == [".registry.lock"]
-    assert world.holder() == holder.lock_file_line
+    assert world.holder() == holder.serialized_lock_file_line
 
 
 def test_take_when_the_mount_proves_no_fresh_read_then_nothing_is_reclaimed_and_no_proof_is_written(
@@ -511,7 +513,7 @@ def test_take_when_the_mount_proves_no_fresh_read_then_nothing_is_reclaimed_and_
     assert world.files() == [".registry.lock"]
     os.unlink(world.lock)
     held = taken(acquire_registry_lock(world.process(MountedDisk(STALE_MOUNT)), RegistryLockTimeout.RULED))
-    assert world.holder() == held.record.lock_file_line == f"box:-:-:-:{held.record.pid}:-\n"
+    assert world.holder() == held.record.serialized_lock_file_line == f"box:-:-:-:{held.record.pid}:-\n"
 
 
 def test_take_when_another_took_the_lock_during_the_settle_then_it_is_not_removed(world: World) -> None:
@@ -525,7 +527,7 @@ def test_take_when_another_took_the_lock_during_the_settle_then_it_is_not_remove
 
     world.clock.on_sleep = settle
     sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
-    assert world.holder() == other.lock_file_line
+    assert world.holder() == other.serialized_lock_file_line
     assert f"is held by box pid {other.pid} start {other.start} (" in sentence
     assert sentence.endswith(": it took the lock during the reclaim. If it is dead, run any comm command on box.")
 
@@ -564,7 +566,7 @@ def test_take_when_another_retakes_first_then_the_retake_fails_and_nobody_is_rem
     finally:
         set_race_point_listener(None)
     assert done == ["lock.removed"]
-    assert world.holder() == other.lock_file_line
+    assert world.holder() == other.serialized_lock_file_line
     assert ": it took the lock during the reclaim. If it is dead," in sentence
 
 
@@ -583,7 +585,7 @@ def test_take_when_the_reread_fails_then_the_lock_stays_and_the_next_try_adopts_
     home = world.process(disk)
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert world.clock.slept == [1.0, pytest.approx(0.05), 1.0]  # a second try, which settles anew
-    assert world.holder(world.marker(dead)) == held.record.lock_file_line
+    assert world.holder(world.marker(dead)) == held.record.serialized_lock_file_line
 
 
 @pytest.mark.parametrize("error", [errno.EIO, errno.ESTALE, errno.EACCES])
@@ -593,7 +595,7 @@ def test_take_when_the_dead_lock_cannot_be_removed_then_it_is_not_taken(world: W
     sentence = refused(
         acquire_registry_lock(world.process(Refusing("unlink", world.lock, error)), RegistryLockTimeout.HEARTBEAT)
     )
-    assert world.holder() == dead.lock_file_line
+    assert world.holder() == dead.serialized_lock_file_line
     assert f": it is dead, but the lock could not be removed ({errno.errorcode[error]} (" in sentence
 
 
@@ -618,7 +620,7 @@ def test_walk_when_the_reclaimer_died_too_then_its_marker_is_passed(world: World
         world.hold(other, world.marker(one))
     held = taken(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert world.clock.slept == [1.0]
-    assert world.holder(world.marker(chain[-1])) == held.record.lock_file_line
+    assert world.holder(world.marker(chain[-1])) == held.record.serialized_lock_file_line
     assert len(world.files()) == 6  # every marker is kept
 
 
@@ -652,7 +654,7 @@ def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: Reg
         f": it is dead, but its reclaim by box pid {live.pid} did not finish: it is running. "
         "If it is dead, run any comm command on box."
     ) in sentence
-    assert world.holder() == dead.lock_file_line
+    assert world.holder() == dead.serialized_lock_file_line
 
 
 def test_walk_when_a_marker_names_a_record_it_has_passed_then_nobody_can_pass_it(world: World) -> None:
@@ -663,12 +665,12 @@ def test_walk_when_a_marker_names_a_record_it_has_passed_then_nobody_can_pass_it
     world.hold(one, world.marker(two))
     sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
     assert sentence.endswith(
-        f": its reclaim marker {world.marker(two)} names {one.lock_file_line.strip()}, which its reclaim "
+        f": its reclaim marker {world.marker(two)} names {one.serialized_lock_file_line.strip()}, which its reclaim "
         "chain already holds, "
         f"so no reclaim can pass it. If its holder is dead, remove {world.lock} by hand and retry."
     )
     assert f"registry lock {world.lock} still held (" in sentence
-    assert world.holder() == one.lock_file_line
+    assert world.holder() == one.serialized_lock_file_line
 
 
 def test_walk_when_a_marker_names_this_process_then_it_is_adopted(world: World) -> None:
@@ -728,7 +730,7 @@ def test_walk_when_a_marker_cannot_be_read_then_the_lock_stays(world: World) -> 
     assert (
         f": it is dead, but its reclaim marker {world.marker(dead)} could not be read (EACCES (Permission" in sentence
     )
-    assert world.holder() == dead.lock_file_line
+    assert world.holder() == dead.serialized_lock_file_line
 
 
 def test_walk_when_the_marker_cannot_be_taken_then_the_lock_stays(world: World) -> None:
@@ -772,7 +774,7 @@ def test_walk_when_a_marker_vanishes_again_and_again_then_its_name_is_tried_four
     sentence = refused(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
     assert "its reclaim marker was removed just then" in sentence
     assert 99 - disk.times == registry_lock.MAX_MARKER_RETRIES + 1
-    assert world.holder() == dead.lock_file_line
+    assert world.holder() == dead.serialized_lock_file_line
 
 
 # -- a lock that a thread of this process left ------------------------------------------------------------------------
@@ -890,7 +892,7 @@ def test_turn_when_it_comes_late_then_it_counts_inside_the_same_deadline(world: 
     other = world.record(world.process())
 
     def leaves(_: float) -> None:
-        if sum(world.clock.slept) > 5.999 and world.holder() != other.lock_file_line:
+        if sum(world.clock.slept) > 5.999 and world.holder() != other.serialized_lock_file_line:
             release_registry_lock(home, held)
             world.hold(other)
 
@@ -948,9 +950,9 @@ class Mounted(MountedDisk):
 
     looks = 0
 
-    def mount_table(self) -> bytes:
+    def read_mount_table(self) -> bytes:
         self.looks += 1
-        return super().mount_table()
+        return super().read_mount_table()
 
 
 def test_self_when_locks_are_taken_then_the_mount_is_looked_at_once_a_second(world: World) -> None:
@@ -1075,7 +1077,7 @@ def test_clear_when_another_reclaimed_and_took_it_then_says_who_has_it_now(world
     assert clear_stale_lock(world.process()) == StaleLockCleared(
         f"registry lock {world.lock} was cleared by another writer; box pid {other.pid} holds it now", by_another=True
     )
-    assert world.holder() == other.lock_file_line
+    assert world.holder() == other.serialized_lock_file_line
 
 
 def test_clear_when_the_reclaimer_does_not_finish_then_refuses_after_two_seconds(world: World) -> None:
@@ -1083,9 +1085,9 @@ def test_clear_when_the_reclaimer_does_not_finish_then_refuses_after_two_seconds
     world.hold(dead)
     world.hold(other, world.marker(dead))
     outcome = clear_stale_lock(world.process())
-    assert isinstance(outcome, LockNotCleared)
+    assert isinstance(outcome, RegistryLockNotCleared)
     assert sum(world.clock.slept) == pytest.approx(2.0)
-    assert world.holder() == dead.lock_file_line
+    assert world.holder() == dead.serialized_lock_file_line
 
 
 def test_clear_when_the_reclaimer_dies_meanwhile_then_its_marker_is_passed(world: World) -> None:
@@ -1115,7 +1117,7 @@ def test_clear_when_another_thread_is_inside_then_waits_and_then_says_so(world: 
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     outcome = clear_stale_lock(home)
-    assert outcome == LockNotCleared(
+    assert outcome == RegistryLockNotCleared(
         f"NOT cleared: registry lock {world.lock} was not tried: another thread of this daemon held its turn "
         "past the bound"
     )
@@ -1270,7 +1272,7 @@ def test_inspection_when_the_holder_releases_and_exits_meanwhile_then_the_lock_i
     world = World(tmp_path)
     holder, observer = world.process(), world.process()
     held = acquire_registry_lock(holder, RegistryLockTimeout.RULED)
-    start_time, pid = observer.procs.start_time, holder.procs.pid()
+    start_time, pid = observer.procs.read_process_start_time, holder.procs.pid()
 
     def exit_first(asked):
         if asked == pid and os.path.exists(world.lock):
@@ -1278,5 +1280,5 @@ def test_inspection_when_the_holder_releases_and_exits_meanwhile_then_the_lock_i
             world.machine.end(pid)
         return start_time(asked)
 
-    monkeypatch.setattr(observer.procs, "start_time", exit_first)
+    monkeypatch.setattr(observer.procs, "read_process_start_time", exit_first)
     assert inspect_lock(observer).state is LockFileState.FREE

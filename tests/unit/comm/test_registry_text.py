@@ -88,13 +88,13 @@ def test_parse_when_it_is_not_one_document_with_agents_then_is_none(data: bytes)
 )
 def test_parse_when_it_is_one_document_then_says_what_any_reader_says(data: bytes) -> None:
     registry, expected = read(data), json.loads(data)
-    assert dict(registry.agents) == expected["agents"]
-    assert list(registry.agents) == list(expected["agents"])
+    assert dict(registry.entries_by_handle) == expected["agents"]
+    assert list(registry.entries_by_handle) == list(expected["agents"])
     assert {key: found for key, found in registry.document.items() if key != "agents"} == {
         key: found for key, found in expected.items() if key != "agents"
     }
     again = read(data)  # from what was kept of the first look
-    assert dict(again.agents) == expected["agents"]
+    assert dict(again.entries_by_handle) == expected["agents"]
     assert value(serialize_registry(read(data))) == expected
 
 
@@ -102,7 +102,7 @@ def test_write_when_one_entry_changes_then_all_else_stays_letter_for_letter() ->
     foreign = '{"n": 1e1000, "f": 0.10, "i": 12345678901234567890123, "e": 1E2, "s": "\\ud800\\/é", "dup": 1, "dup": 2}'
     data = f'{{"zz": {{"kept":  1}}, "agents": {{"other": {foreign},"me":{{"a":1}},"odd": [1, 2 ]}}, "version": 1}}'
     registry = read(data.encode())
-    registry.agents["me"]["a"] = 2
+    registry.entries_by_handle["me"]["a"] = 2
     written = serialize_registry(registry).decode()
     assert f'"other": {foreign},' in written
     assert '"odd": [1, 2 ]' in written
@@ -115,20 +115,20 @@ def test_write_when_one_entry_changes_then_all_else_stays_letter_for_letter() ->
 def test_write_when_an_entry_with_odd_numbers_changes_then_they_stay_as_they_were_written() -> None:
     odd = b'"big": 1e1000, "long": 0.1234567890123456789012345, "int": 12345678901234567890123'
     registry = read(b'{"agents": {"me": {' + odd + b', "a": 1}}}')
-    registry.agents["me"]["a"] = 2
+    registry.entries_by_handle["me"]["a"] = 2
     assert b'"me": {' + odd + b', "a": 2}' in serialize_registry(registry)
 
 
 def test_write_when_an_integer_is_longer_than_python_reads_then_it_is_kept() -> None:
     digits = "9" * 5000
     registry = read(f'{{"agents": {{"me": {{"n": {digits}, "l": [{digits}], "a": 1}}}}}}'.encode())
-    registry.agents["me"]["a"] = 2
+    registry.entries_by_handle["me"]["a"] = 2
     assert f'"n": {digits}, "l": [{digits}], "a": 2'.encode() in serialize_registry(registry)
 
 
 def test_write_when_text_holds_half_a_surrogate_pair_then_it_is_escaped_and_comes_back() -> None:
     registry = read(b'{"agents": {"me": {"s": "x\\ud800y"}}}')
-    registry.agents["me"]["t"] = "\udcff é"  # as argv holds bytes that are no UTF-8
+    registry.entries_by_handle["me"]["t"] = "\udcff é"  # as argv holds bytes that are no UTF-8
     registry.document["top\udc80"] = "\ud83d"
     written = serialize_registry(registry)
     assert '"s": "x\\ud800y", "t": "\\udcff é"'.encode() in written
@@ -139,8 +139,14 @@ def test_write_when_text_holds_half_a_surrogate_pair_then_it_is_escaped_and_come
 
 def test_write_when_done_then_one_entry_stands_on_each_line() -> None:
     registry = read(PLAIN)
-    registry.agents["c-box"] = {"expertise": ["x", "y"], "done": True, "none": None, "f": 1.5, "q": 'a"b\\\n'}
-    del registry.agents["b-box"]
+    registry.entries_by_handle["c-box"] = {
+        "expertise": ["x", "y"],
+        "done": True,
+        "none": None,
+        "f": 1.5,
+        "q": 'a"b\\\n',
+    }
+    del registry.entries_by_handle["b-box"]
     assert serialize_registry(registry).decode() == (
         "{\n"
         '  "protocol_version": 1,\n'
@@ -176,7 +182,7 @@ def test_write_when_the_document_is_no_registry_then_raises_before_anything_is_w
 
 
 def test_agents_when_changed_in_every_way_then_behave_like_a_dict() -> None:
-    agents = read(PLAIN).agents
+    agents = read(PLAIN).entries_by_handle
     plain = json.loads(PLAIN)["agents"]
     for book in (agents, plain):
         book["c"] = {"n": 1}
@@ -205,18 +211,18 @@ def test_registry_when_it_holds_what_is_no_entry_then_says_none() -> None:
     assert registry.entry("a") is None
     assert registry.entry("b") == {}
     assert registry.entry("c") is None
-    assert registry.version == "2"
-    assert read(PLAIN).version == 1
-    assert read(b'{"agents":{}}').version is None
+    assert registry.protocol_version == "2"
+    assert read(PLAIN).protocol_version == 1
+    assert read(b'{"agents":{}}').protocol_version is None
 
 
 def test_parse_when_two_readers_hold_one_registry_then_neither_sees_the_others_changes() -> None:
     one, other = read(PLAIN), read(PLAIN)
-    one.agents["a-box"]["host"] = "changed"
-    one.agents["new"] = {}
+    one.entries_by_handle["a-box"]["host"] = "changed"
+    one.entries_by_handle["new"] = {}
     one.document["more"] = 1
-    assert other.agents["a-box"] == {"host": "box", "last_seen": "x"}
-    assert dict(read(PLAIN).agents) == json.loads(PLAIN)["agents"]
+    assert other.entries_by_handle["a-box"] == {"host": "box", "last_seen": "x"}
+    assert dict(read(PLAIN).entries_by_handle) == json.loads(PLAIN)["agents"]
     assert "more" not in read(PLAIN).document
 
 
@@ -239,14 +245,14 @@ def test_parse_when_two_readers_hold_one_registry_then_neither_sees_the_others_c
 )
 def test_parse_when_it_was_seen_before_in_part_then_reads_what_stands_there_now(now: bytes) -> None:
     read(b'{"agents": {"a": 1, "b": 2, "c": 3}}')
-    assert dict(read(now).agents) == json.loads(now)["agents"]
+    assert dict(read(now).entries_by_handle) == json.loads(now)["agents"]
     assert value(serialize_registry(read(now))) == json.loads(now)
 
 
 def test_parse_when_a_key_stands_twice_and_the_last_one_was_seen_before_then_the_last_one_counts() -> None:
     read(b'{"agents": {"a": {"n": 1}, "b": {"n": 2}}}')
     now = b'{"agents": {"b": {"n": 9}, "a": {"n": 1}, "b": {"n": 2}}}'
-    assert dict(read(now).agents) == json.loads(now)["agents"]
+    assert dict(read(now).entries_by_handle) == json.loads(now)["agents"]
 
 
 @pytest.mark.parametrize(
@@ -278,7 +284,7 @@ def test_parse_when_only_one_entry_is_new_then_parses_that_one_alone(monkeypatch
             return decoder.raw_decode(text, at)
 
     monkeypatch.setattr(registry_json, "_DECODER", Watched())
-    assert len(read(first.replace(b'"n": 7}', b'"n": 7000}')).agents) == 100
+    assert len(read(first.replace(b'"n": 7}', b'"n": 7000}')).entries_by_handle) == 100
     assert len(parsed) == 1
 
 
@@ -297,17 +303,17 @@ def test_parse_when_nested_past_what_the_daemon_reads_then_is_none_and_what_was_
     book = parse_registry(f'{{"x":{top},"agents":{{"a":{entry}}}}}'.encode())
     assert (book is not None) is (depth <= (126 if where == "top" else 125))
     if book is not None:
-        assert book.agents["a"] is not None
+        assert book.entries_by_handle["a"] is not None
         assert value in serialize_registry(book).decode()
 
 
 def test_parse_when_an_integer_is_as_long_as_python_reads_then_it_is_one_and_counts_exactly() -> None:
-    assert read(b'{"agents":{"a":' + b"9" * 4300 + b"}}").agents["a"] == int("9" * 4300)
+    assert read(b'{"agents":{"a":' + b"9" * 4300 + b"}}").entries_by_handle["a"] == int("9" * 4300)
 
 
 def test_parse_when_a_plain_value_stands_beside_the_agents_then_it_is_read() -> None:
     book = read(b'{"protocol_version":7,"name":"x","none":null,"agents":{}}')
-    assert book.version == 7
+    assert book.protocol_version == 7
 
 
 def test_parse_when_a_reader_changes_what_stands_beside_the_agents_then_no_other_reader_sees_it() -> None:

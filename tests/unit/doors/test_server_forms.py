@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.agents.doors.request_form import FormReply
+from sot_tui.agents.doors.request_form import ReplyToAgentRequest
 from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, form_from_codex_request
 
 NO_FIELDS = {"message": "Go?", "mode": "form", "requestedSchema": {"properties": {}}}
@@ -32,7 +32,7 @@ def test_command_has_the_digits_of_its_dialog(available, decisions, effects):
     assert results(form) == [{"decision": decision} for decision in decisions]
     assert form.effects == tuple(effects.split())
     assert (form.refusal, form.submit([], "later")) == tuple(
-        FormReply({"decision": "decline"}, it) for it in ("", "later")
+        ReplyToAgentRequest({"decision": "decline"}, it) for it in ("", "later")
     )
 
 

@@ -55,7 +55,7 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
     )
     assert dict(explanation.explain_agent_state(fleet, one, NOW)).get("alerted by", "").partition(",")[0] == way
-    assert (handle in notice_policy.find_notifiable_sessions(fleet)) is bool(door)
+    assert (handle in notice_policy.find_sessions_notifiable_without_typing(fleet)) is bool(door)
 
 
 @pytest.mark.parametrize(
@@ -67,10 +67,10 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
 )  # fmt: skip
 def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
     home = get_current_comm_home()
-    assert announced_mail.claim_right_to_send_notice(home, "s", BATCH)
-    assert announced_mail.claim_right_to_send_notice(home, "s", count) is news
+    assert announced_mail.try_claim_unread_mail_notice(home, "s", BATCH)
+    assert announced_mail.try_claim_unread_mail_notice(home, "s", count) is news
     announced_mail.forget_last_mail_notice(home, "s")
-    assert announced_mail.claim_right_to_send_notice(home, "s", BATCH)
+    assert announced_mail.try_claim_unread_mail_notice(home, "s", BATCH)
 
 
 @pytest.mark.parametrize("step", [1, 2, 3, 4])
@@ -80,7 +80,7 @@ def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(s
     def rival():
         steps.append(None)
         if len(steps) == step:
-            claims.append(announced_mail.claim_right_to_send_notice(home, "s", BATCH))
+            claims.append(announced_mail.try_claim_unread_mail_notice(home, "s", BATCH))
 
     class Raced(Disk):
         def open(self, *words, **more):
@@ -91,5 +91,5 @@ def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(s
             rival()
             return super().lock(*words)
 
-    claims.append(announced_mail.claim_right_to_send_notice(home._replace(disk=Raced()), "s", BATCH))
+    claims.append(announced_mail.try_claim_unread_mail_notice(home._replace(disk=Raced()), "s", BATCH))
     assert sorted(claims) == [False, True]

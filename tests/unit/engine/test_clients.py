@@ -14,12 +14,11 @@ from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import commands, fleet_events, socket_client
 from sot_tui.engine.client import (
-    AdvanceInboxCursor,
-    CollectEditorFile,
-    CommandChannel,
+    ClearStaleRegistryLock,
     CommandOrigin,
+    CommandOriginChannel,
     CommandOutcome,
-    CreateEditorFile,
+    CreateTempFileForEditor,
     DeleteDraft,
     EventTopic,
     InspectAllLocks,
@@ -27,25 +26,26 @@ from sot_tui.engine.client import (
     ListFolders,
     LoadDrafts,
     LockRecoveryStatus,
+    MarkMessageBatchRead,
     MarkTurnSeen,
-    ReadEvents,
+    ReadAndDeleteEditorFile,
+    ReadEventLog,
     ReadInbox,
     ReadMessage,
-    RecoverLock,
-    RemoveStaleHandle,
+    RemoveStaleAddress,
     ResumeRow,
     SavedDraft,
     SaveDraft,
     SearchMail,
     SendBroadcast,
     SendMessage,
-    SetAway,
+    SetAwayMode,
     SnoozeWaitingAgent,
     TerminalUnavailable,
 )
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import EngineRole, LockPhase, RegistryReadStatus
+from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
 from tests.caller import burst
 from tests.screens.real import DEADLINE_SECS, entry, hold_lock, kill, put
 
@@ -84,7 +84,7 @@ async def served(home: CommHome, engine: Engine, pool: GrowingThreadPool) -> soc
     async with asyncio.timeout(DEADLINE_SECS):
         await engine.serving.wait()
     assert engine.server is not None
-    found = await socket_client.connect(home, environ(), engine.server.config.path, pool.run)
+    found = await socket_client.connect_to_engine(home, environ(), engine.server.config.path, pool.run)
     assert isinstance(found, socket_client.EngineSocketClient), found
     return found
 
@@ -131,8 +131,8 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
         await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
         await until(
             lambda: (
-                fleet_events._strip_volatile_fields(at.client.fleet)
-                == fleet_events._strip_volatile_fields(at.engine.fleet)
+                fleet_events._strip_fields_changing_every_poll(at.client.fleet)
+                == fleet_events._strip_fields_changing_every_poll(at.engine.fleet)
             ),
             "the very same",
         )
@@ -159,15 +159,15 @@ async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_t
         assert broadcast.left == ("gone",)
         assert await do(MarkTurnSeen("anna")) == CommandOutcome(good=True, sentence="marked @anna as seen")
         assert "done" not in entry(home, "anna")
-        assert (await do(RemoveStaleHandle("gone"))).good
-        assert (await do(InspectRegistryLock())).phase is LockPhase.FREE
+        assert (await do(RemoveStaleAddress("gone"))).good
+        assert (await do(InspectRegistryLock())).phase is RegistryLockPhase.FREE
         locks = await do(InspectAllLocks())
-        assert (locks.registry.phase, locks.markers.chain) == (LockPhase.FREE, ())
-        assert (await do(RecoverLock("nothing"))).what is LockRecoveryStatus.ANOTHER
+        assert (locks.registry.phase, locks.markers.chain) == (RegistryLockPhase.FREE, ())
+        assert (await do(ClearStaleRegistryLock("nothing"))).what is LockRecoveryStatus.ANOTHER
         assert not (await do(SnoozeWaitingAgent("anna"))).good
         assert not (await do(ResumeRow("none"))).good
         assert (await do(ListFolders(f"{comm_home}/in"))).names == (f"{comm_home}/inbox",)
-        events = await do(ReadEvents())
+        events = await do(ReadEventLog())
         assert {EventTopic.ENGINE, EventTopic.OPERATOR, EventTopic.MAIL, EventTopic.DONE} <= {
             line.what for line in events.lines
         }
@@ -189,7 +189,7 @@ async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_m
         await until(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
         polled = await at.client.run_command(ReadInbox("operator-box", poll=True))
         assert [letter.text for letter in polled.letters] == ["hello"]
-        assert (await at.client.run_command(AdvanceInboxCursor(polled.batch))).good
+        assert (await at.client.run_command(MarkMessageBatchRead(polled.batch))).good
         assert (comm_home / "read" / "operator-box.cursor").exists()
         await until(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
 
@@ -216,9 +216,9 @@ async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
         (kept,) = (await at.client.run_command(LoadDrafts())).drafts
         assert (kept.text, kept.left, kept.to_all) == (draft.text, draft.left, True)
         assert (await at.client.run_command(DeleteDraft("to:anna"))).good
-        sheet = await at.client.run_command(CreateEditorFile("text"))
+        sheet = await at.client.run_command(CreateTempFileForEditor("text"))
         assert not sheet.fault
-        assert (await at.client.run_command(CollectEditorFile(sheet))).text == "text"
+        assert (await at.client.run_command(ReadAndDeleteEditorFile(sheet))).text == "text"
 
 
 async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
@@ -227,7 +227,7 @@ async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind
         holder = hold_lock(home)
         kill(holder)
         seen = await at.client.run_command(InspectRegistryLock())
-        done = await at.client.run_command(RecoverLock(seen.record))
+        done = await at.client.run_command(ClearStaleRegistryLock(seen.record))
         assert done.what in {LockRecoveryStatus.CLEARED, LockRecoveryStatus.REFUSED}
         assert done.sentence
 
@@ -320,18 +320,18 @@ async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(
         async with asyncio.timeout(DEADLINE_SECS):
             await engine.serving.wait()
         assert engine.server is not None
-        said = await socket_client.connect(home, environ(), engine.server.config.path, pool.run)
+        said = await socket_client.connect_to_engine(home, environ(), engine.server.config.path, pool.run)
         assert isinstance(said, socket_client.EngineConnectFailure)
         assert "it runs below claude, an agent; only a person's own process may ask for it" in said.reason
         assert engine.windows == 0
-        other = await socket_client.connect(
+        other = await socket_client.connect_to_engine(
             CommHome(f"{comm_home}-other"), environ(), engine.server.config.path, pool.run
         )
         assert isinstance(other, socket_client.EngineConnectFailure)
         assert other.reason.startswith(
             f"this daemon serves the comm home {comm_home}, and you are on {comm_home}-other"
         )
-    nobody = await socket_client.connect(home, environ(), engine._hosting.path, pool.run)
+    nobody = await socket_client.connect_to_engine(home, environ(), engine._hosting.path, pool.run)
     assert nobody == socket_client.EngineConnectFailure(
         f"nobody answers at {engine._hosting.path}", may_start_soon=True
     )
@@ -358,7 +358,7 @@ async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(
             (b"login: \n", "what it says is not understood: what it says is no frame"),
         ):
             says[:] = [line]
-            said = await socket_client.connect(home, environ(), path, pool.run)
+            said = await socket_client.connect_to_engine(home, environ(), path, pool.run)
             assert isinstance(said, socket_client.EngineConnectFailure)
             assert said.reason.startswith(why), said
             assert not said.may_start_soon
@@ -379,22 +379,24 @@ async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_
         await at.client.run_command(DeleteDraft("slot"))
         await burst(at.engine.server.config.path, "tui.do", {"command": "drop_draft", "fields": {"slot": "slot"}})
     window = (
-        CommandOrigin(CommandChannel.HOST) if kind == "local" else CommandOrigin(CommandChannel.WINDOW, os.getpid())
+        CommandOrigin(CommandOriginChannel.HOST)
+        if kind == "local"
+        else CommandOrigin(CommandOriginChannel.WINDOW, os.getpid())
     )
     assert [origin._replace(terminal="") for origin in origins] == [
         window,
-        CommandOrigin(CommandChannel.SOCKET, os.getpid()),
+        CommandOrigin(CommandOriginChannel.SOCKET, os.getpid()),
     ]
 
 
 async def test_caller_when_it_is_turned_away_then_the_log_names_it_and_nothing_is_done(comm_home):
     async with Engine(put(comm_home), environ(), tick_s=0.1, why_not_user=lambda *_: "it runs below claude") as engine:
         await until(engine.serving.is_set, "the socket")
-        request = {"command": SetAway.spec.name, "fields": {"away": True}}
+        request = {"command": SetAwayMode.spec.name, "fields": {"away": True}}
         assert (await burst(engine.server.config.path, "tui.do", request))["code"] == "not_a_person"
         (line,) = (
             line
-            for line in (await engine.run_command(ReadEvents())).lines
+            for line in (await engine.run_command(ReadEventLog())).lines
             if line.what is EventTopic.WIRE and not line.good
         )
         assert str(os.getpid()) in line.text

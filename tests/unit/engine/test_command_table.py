@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import service
-from sot_tui.engine.client import COMMANDS, Command, CommandOutcome, CreateRow, SendMessage, SetAway
+from sot_tui.engine.client import COMMANDS, Command, CommandOutcome, CreateRow, SendMessage, SetAwayMode
 from sot_tui.engine.command_types import command as table
 from sot_tui.engine.commands import HANDLERS, command_handler
 from sot_tui.engine.ops import json_values
@@ -92,7 +92,7 @@ def test_command_when_it_has_no_name_of_its_own_then_it_cannot_be_defined(name):
 
 def test_handler_when_the_command_has_one_then_a_second_is_an_error():
     with pytest.raises(TypeError, match="set_away has two handlers"):
-        command_handler(SetAway)(print)
+        command_handler(SetAwayMode)(print)
 
 
 def test_client_when_imported_then_it_knows_every_command_without_the_handlers():

@@ -12,7 +12,7 @@ from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm import registry
 from sot_tui.engine import liveness
-from sot_tui.engine.client import MarkTurnSeen, RecoverLock
+from sot_tui.engine.client import ClearStaleRegistryLock, MarkTurnSeen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from tests.e2e import forks
@@ -81,7 +81,7 @@ async def test_dead_lock_when_a_window_is_open_then_it_stays_until(comm_home, th
         assert os.path.exists(home.lock_path)
         match then:
             case "recover":
-                await window.run_command(RecoverLock(record))
+                await window.run_command(ClearStaleRegistryLock(record))
             case "command":
                 await window.run_command(MarkTurnSeen("anna"))
             case "session":
@@ -132,7 +132,7 @@ async def test_write_when_the_engine_looks_while_it_runs_then_its_clearing_is_st
             registry.update_last_seen(engine.core.home, "anna")
             looked.wait(60)
 
-        writing = asyncio.create_task(engine.core.write_registry("the slow write", write))
+        writing = asyncio.create_task(engine.core.run_registry_write("the slow write", write))
         await until(lambda: not engine.fleet.lock.dead, "a look")
         await asyncio.sleep(0.3)  # three more of them
         looked.set()

@@ -12,7 +12,7 @@ import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import window_state_store
-from sot_tui.engine.client import EditorFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
+from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.engine.window_state_store import WindowStateStore
 from tests.faults.disks import Crash, Dying, Failing, steps_of
 from tests.seams import EPOCH, JumpingClock
@@ -245,7 +245,7 @@ def test_sheet_when_it_is_none_of_this_store_then_nothing_is_read_or_removed(tmp
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "w") as file:
         file.write("mine")
-    assert here.read_and_remove_editor_file(EditorFile(path)) == MessageBody(
+    assert here.read_and_remove_editor_file(EditorTempFile(path)) == MessageBody(
         fault=f"this is no sheet of this engine: {path}"
     )
     assert os.path.exists(path)
@@ -265,6 +265,6 @@ def test_sheet_when_its_dashboard_is_gone_then_is_swept_and_a_living_ones_is_not
 
 def test_sheet_when_there_is_no_room_then_says_so(tmp_path: Path) -> None:
     (tmp_path / "state").write_text("no folder")
-    assert store(tmp_path).create_editor_file(b"x") == EditorFile(
+    assert store(tmp_path).create_editor_file(b"x") == EditorTempFile(
         fault="there is no file to open an editor with: Not a directory"
     )

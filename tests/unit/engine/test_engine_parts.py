@@ -17,7 +17,7 @@ from sot_tui.engine import home_watch, operator
 from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryStatus
 from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
 from sot_tui.engine.fleet_events import FleetEvent, ServiceFailed, ServiceRecovered
-from sot_tui.engine.registry_observer import RegistryObserver
+from sot_tui.engine.registry_observer import RegistryAndLockReader
 from sot_tui.engine.service_supervisor import (
     FIRST_BACKOFF_SECS,
     SHARED_TICK_SECS,
@@ -201,11 +201,11 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
 def test_recover_when_the_lock_is_free_or_anothers_then_leaves_it_alone(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
-    observer = RegistryObserver(home)
-    assert observer.recover_lock("box:m:b:n:1:2").what is LockRecoveryStatus.ANOTHER
+    observer = RegistryAndLockReader(home)
+    assert observer.clear_lock_of_dead_holder("box:m:b:n:1:2").what is LockRecoveryStatus.ANOTHER
     lock = comm_home / ".registry.lock"
     lock.write_text("far:m:b:1:1:2\n")
-    found = observer.recover_lock("box:m:b:n:1:2")
+    found = observer.clear_lock_of_dead_holder("box:m:b:n:1:2")
     assert (found.what, found.sentence) == (
         LockRecoveryStatus.ANOTHER,
         f"{ANOTHER_WRITER}: it is held by far pid 1 start 2 now",
@@ -220,7 +220,9 @@ def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_ho
     held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
     assert isinstance(held, registry_lock.HeldRegistryLock)
     try:
-        found = RegistryObserver(home).recover_lock(held.record.lock_file_line.rstrip("\n"))
+        found = RegistryAndLockReader(home).clear_lock_of_dead_holder(
+            held.record.serialized_lock_file_line.rstrip("\n")
+        )
         assert found.what is LockRecoveryStatus.REFUSED
         assert found.sentence.startswith(f"registry lock {home.lock_path} is held by ")
         assert (comm_home / ".registry.lock").exists()
@@ -231,7 +233,7 @@ def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_ho
 def test_registry_when_its_bytes_are_the_same_then_is_not_taken_apart_again(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
-    observer = RegistryObserver(home)
+    observer = RegistryAndLockReader(home)
     first, second = observer.read_registry(), observer.read_registry()
     assert first.agents is second.agents  # type: ignore[union-attr]  # both were read well
 
@@ -247,7 +249,7 @@ def test_operator_when_the_home_is_reached_otherwise_or_was_moved_then_is_the_sa
         home = CommHome(str(path))
         person = operator.get_user_identity(home, environ, "")
         assert operator.register_user_address(home, environ, person) == "operator-box"
-        return identity.send_refusal_reason(operator.verify_user_address(home, environ, person))
+        return identity.explain_why_cannot_send(operator.verify_user_address(home, environ, person))
 
     comm_home.parent.mkdir(exist_ok=True)
     assert sender(comm_home) is None

@@ -13,34 +13,44 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import event_log
 from sot_tui.engine.client import EventLogEntry, EventTopic
-from sot_tui.engine.event_log import EventDescription, EventLogBuffer
+from sot_tui.engine.event_log import EventLogBuffer, EventLogLineContent
 from sot_tui.engine.fleet_events import (
     EngineRoleDecided,
     FleetEvent,
     FleetFieldsUpdated,
-    LockInspected,
-    LogEvent,
+    LogOnlyEvent,
     RegistryLoaded,
     RegistryLoadFailed,
+    RegistryLockInspected,
     ServiceFailed,
     ServiceRecovered,
     UnreadCountsUpdated,
     apply_event_to_fleet,
 )
-from sot_tui.fleet.values import Agent, EngineRole, Fleet, LockPhase, LockState, Mail, MailCountStatus
+from sot_tui.fleet.values import (
+    Agent,
+    EngineRole,
+    Fleet,
+    InboxSummary,
+    MailCountStatus,
+    RegistryLockPhase,
+    RegistryLockState,
+)
 from tests.seams import MountedDisk
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-HELD = LockState(LockPhase.HELD, record="r", holder="box pid 1 start 2", age_s=0.5, verdict="alive: pid 1 runs")
-FREE = LockState(LockPhase.FREE)
+HELD = RegistryLockState(
+    RegistryLockPhase.HELD, record="r", holder="box pid 1 start 2", age_s=0.5, verdict="alive: pid 1 runs"
+)
+FREE = RegistryLockState(RegistryLockPhase.FREE)
 VIEWS = EngineRoleDecided(EngineRole.VIEWER, "pid 4 runs it")
 UNREAD = RegistryLoadFailed(missing=False, reason="it is empty")
 READ = RegistryLoaded(MappingProxyType({"a": Agent("a")}), 1, 10.0)
 
 
-def lines(*events: FleetEvent) -> list[EventDescription]:
+def lines(*events: FleetEvent) -> list[EventLogLineContent]:
     """Return what is told while these events come in."""
     fleet, said = Fleet(home="/comm"), []
     for event in events:
@@ -53,28 +63,28 @@ def lines(*events: FleetEvent) -> list[EventDescription]:
 
 CASES = [
     pytest.param(
-        [LogEvent(EventTopic.MAIL, "filed -> @b")],
-        [EventDescription(EventTopic.MAIL, "filed -> @b")],
+        [LogOnlyEvent(EventTopic.MAIL, "filed -> @b")],
+        [EventLogLineContent(EventTopic.MAIL, "filed -> @b")],
         id="what-happened-says-itself",
     ),
     pytest.param(
         [ServiceFailed("watch", "gone; next try in 0.5 s", 1.0), ServiceFailed("watch", "gone; next try in 1 s", 2.0)],
         [
-            EventDescription(EventTopic.DUTY, "watch: gone; next try in 0.5 s", good=False),
-            EventDescription(EventTopic.DUTY, "watch: gone; next try in 1 s", good=False),
+            EventLogLineContent(EventTopic.DUTY, "watch: gone; next try in 0.5 s", good=False),
+            EventLogLineContent(EventTopic.DUTY, "watch: gone; next try in 1 s", good=False),
         ],
         id="each-try-of-a-duty",
     ),
     pytest.param(
         [ServiceFailed("watch", "gone", 1.0), ServiceFailed("watch", "gone", 2.0)],
-        [EventDescription(EventTopic.DUTY, "watch: gone", good=False)],
+        [EventLogLineContent(EventTopic.DUTY, "watch: gone", good=False)],
         id="the-same-fault-once",
     ),
     pytest.param(
         [ServiceFailed("watch", "gone", 1.0), ServiceRecovered("watch"), ServiceRecovered("watch")],
         [
-            EventDescription(EventTopic.DUTY, "watch: gone", good=False),
-            EventDescription(EventTopic.DUTY, "watch: it works again"),
+            EventLogLineContent(EventTopic.DUTY, "watch: gone", good=False),
+            EventLogLineContent(EventTopic.DUTY, "watch: it works again"),
         ],
         id="a-duty-that-works-again",
     ),
@@ -83,37 +93,42 @@ CASES = [
     pytest.param(
         [READ, UNREAD, UNREAD, READ],
         [
-            EventDescription(EventTopic.REGISTRY, "it could not be read: it is empty", good=False),
-            EventDescription(EventTopic.REGISTRY, "it can be read again"),
+            EventLogLineContent(EventTopic.REGISTRY, "it could not be read: it is empty", good=False),
+            EventLogLineContent(EventTopic.REGISTRY, "it can be read again"),
         ],
         id="an-unreadable-spell",
     ),
-    pytest.param([LockInspected(HELD, 1.0), LockInspected(FREE, 2.0)], [], id="a-lock-of-a-moment"),
+    pytest.param([RegistryLockInspected(HELD, 1.0), RegistryLockInspected(FREE, 2.0)], [], id="a-lock-of-a-moment"),
     pytest.param(
-        [LockInspected(HELD, 1.0), LockInspected(HELD, 3.5), LockInspected(HELD, 9.0), LockInspected(FREE, 10.0)],
         [
-            EventDescription(
+            RegistryLockInspected(HELD, 1.0),
+            RegistryLockInspected(HELD, 3.5),
+            RegistryLockInspected(HELD, 9.0),
+            RegistryLockInspected(FREE, 10.0),
+        ],
+        [
+            EventLogLineContent(
                 EventTopic.LOCK,
                 "the registry lock is held for 2s by box pid 1 start 2: alive: pid 1 runs",
                 good=False,
             ),
-            EventDescription(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is free again"),
+            EventLogLineContent(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is free again"),
         ],
         id="a-wedged-lock",
     ),
     pytest.param(
         [
-            LockInspected(HELD, 1.0),
-            LockInspected(HELD, 3.5),
-            LockInspected(HELD._replace(record="s", holder="x pid 3"), 4.0),
+            RegistryLockInspected(HELD, 1.0),
+            RegistryLockInspected(HELD, 3.5),
+            RegistryLockInspected(HELD._replace(record="s", holder="x pid 3"), 4.0),
         ],
         [
-            EventDescription(
+            EventLogLineContent(
                 EventTopic.LOCK,
                 "the registry lock is held for 2s by box pid 1 start 2: alive: pid 1 runs",
                 good=False,
             ),
-            EventDescription(
+            EventLogLineContent(
                 EventTopic.LOCK,
                 "the registry lock that was held by box pid 1 start 2 is held by x pid 3 now",
             ),
@@ -123,13 +138,16 @@ CASES = [
     pytest.param(
         [VIEWS, FleetFieldsUpdated({"operator": "me"}), VIEWS, EngineRoleDecided(EngineRole.HOST)],
         [
-            EventDescription(EventTopic.ENGINE, "pid 4 runs it"),
-            EventDescription(EventTopic.ENGINE, "started, watching /comm"),
+            EventLogLineContent(EventTopic.ENGINE, "pid 4 runs it"),
+            EventLogLineContent(EventTopic.ENGINE, "started, watching /comm"),
         ],
         id="a-viewer-that-takes-over",
     ),
     pytest.param(
-        [UnreadCountsUpdated({"a": Mail(MailCountStatus.COUNTED, 3)}), FleetFieldsUpdated({"events": 4, "aside": {}})],
+        [
+            UnreadCountsUpdated({"a": InboxSummary(MailCountStatus.COUNTED, 3)}),
+            FleetFieldsUpdated({"events": 4, "aside": {}}),
+        ],
         [],
         id="what-the-nav-shows-anyway",
     ),
@@ -138,7 +156,7 @@ CASES = [
 
 @pytest.mark.parametrize(("events", "said"), CASES)
 def test_line_when_an_event_comes_then_says_what_was_done_or_decided(
-    events: list[FleetEvent], said: list[EventDescription]
+    events: list[FleetEvent], said: list[EventLogLineContent]
 ) -> None:
     assert lines(*events) == said
 
@@ -146,7 +164,7 @@ def test_line_when_an_event_comes_then_says_what_was_done_or_decided(
 def test_memory_when_it_is_full_then_holds_the_newest_lines_and_counts_on() -> None:
     book = EventLogBuffer()
     for number in range(event_log.MEMORY_LINES + 5):
-        book.add(EventDescription(EventTopic.MAIL, f"line {number}"), 1.0)
+        book.add(EventLogLineContent(EventTopic.MAIL, f"line {number}"), 1.0)
     assert book.last_number == event_log.MEMORY_LINES + 5
     assert len(book.get_lines_after(0)) == len(book.get_unwritten_lines()) == event_log.MEMORY_LINES
     assert book.get_lines_after(book.last_number - 2) == (

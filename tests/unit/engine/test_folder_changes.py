@@ -11,7 +11,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine import folder_changes
 from sot_tui.engine.answers.requests import PendingRequests
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.rows.dialogs import TerminalDialogs
+from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.session_watch import SessionWatcher
 from sot_tui.fleet.values import EngineRole, Fleet
@@ -87,9 +87,9 @@ async def test_sessions_when_their_folder_is_made_anew_then_it_is_watched_anew(c
     folder.mkdir(parents=True)
     core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(stance=EngineRole.VIEWER))
     task = asyncio.create_task(
-        SessionWatcher(core, PendingRequests(core), "", 900, TerminalDialogs(core.home.clock), lambda: None).run(
-            lambda: None
-        )
+        SessionWatcher(
+            core, PendingRequests(core), "", 900, TerminalDialogController(core.home.clock), lambda: None
+        ).run(lambda: None)
     )
     try:
         await until(lambda: steps, "it watches")

@@ -26,7 +26,7 @@ NAMES = [f"a.{number}" for number in range(200)]
 def home(comm_home, monkeypatch):
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
-    mounts.record_lock_manager(home, named_hub=True)
+    mounts.write_lock_manager_file_if_hub(home, named_hub=True)
     monkeypatch.setattr(home_watch, "MAILBOXES_PER_SCAN", 0)
     monkeypatch.setattr(home_watch, "CHECK_SECS", 0.05)
     if mount := mounts.find_comm_home_mount(home):

@@ -17,7 +17,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import fleet_events
-from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, ReadEvents, SnoozeWaitingAgent
+from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, ReadEventLog, SnoozeWaitingAgent
 from sot_tui.engine.daemon import stop_when_idle
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hand_over import DaemonHandover
@@ -51,11 +51,12 @@ async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_
         assert "done" not in entry(home, "anna")
         await until(
             lambda: (
-                fleet_events._strip_volatile_fields(first.fleet) == fleet_events._strip_volatile_fields(second.fleet)
+                fleet_events._strip_fields_changing_every_poll(first.fleet)
+                == fleet_events._strip_fields_changing_every_poll(second.fleet)
             ),
             "the very same fleet",
         )
-        lines = (await second.run_command(ReadEvents())).lines
+        lines = (await second.run_command(ReadEventLog())).lines
         assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
         told: list[None] = []
         second.subscribe_to_changes(lambda: told.append(None))()
@@ -156,14 +157,14 @@ async def test_connection_when_the_lock_is_held_and_nobody_serves_then_looks_and
     comm_home: Path,
 ) -> None:
     home = put(comm_home, anna=DONE)
-    held = daemon_lock.try_acquire(home, environ(), "daemon")
+    held = daemon_lock.try_acquire_daemon_lock(home, environ(), "daemon")
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     async with connect(home) as one:
         await until(lambda: one.fleet.stance_why, "its reason")
         assert f"the daemon of pid {os.getpid()} hosts and serves no window here: nobody answers at " in (
             one.fleet.stance_why
         )
-        daemon_lock.release(home, held)
+        daemon_lock.release_daemon_lock(home, held)
         await until(lambda: one.fleet.stance is EngineRole.HOST, "it takes over")
 
 

@@ -22,20 +22,20 @@ from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import client, hosting
 from sot_tui.engine.client import (
-    AdvanceInboxCursor,
     BroadcastResult,
+    ClearStaleRegistryLock,
     CommandOutcome,
-    CreateEditorFile,
+    CreateTempFileForEditor,
     DeleteDraft,
-    EditorFile,
+    EditorTempFile,
     EventTopic,
     LockRecoveryResult,
     LockRecoveryStatus,
+    MarkMessageBatchRead,
     MarkTurnSeen,
-    ReadEvents,
+    ReadEventLog,
     ReadInbox,
-    RecoverLock,
-    RemoveStaleHandle,
+    RemoveStaleAddress,
     SavedDraft,
     SaveDraft,
     SendBroadcast,
@@ -43,7 +43,7 @@ from sot_tui.engine.client import (
     SnoozeWaitingAgent,
 )
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import EngineRole, MailCountStatus, RegistryReadStatus, Snooze
+from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, MailCountStatus, RegistryReadStatus
 from tests.peer import ScriptedDaemon
 from tests.screens.real import DEADLINE_SECS, hold_lock, kill, put
 from tests.seams import MountedDisk
@@ -119,7 +119,7 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
             assert (await second.run_command(MarkTurnSeen("anna"))).good
             await until(lambda: not second.fleet.agents["anna"].done, "it writes")
             lines = [
-                line.text for line in (await second.run_command(ReadEvents())).lines if line.what is EventTopic.ENGINE
+                line.text for line in (await second.run_command(ReadEventLog())).lines if line.what is EventTopic.ENGINE
             ]
             assert lines == [why, f"started, watching {comm_home}"]
 
@@ -128,7 +128,7 @@ async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) 
     home = put(comm_home, anna=DONE)
     words = (
         "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
-        "print(type(daemon_lock.try_acquire(get_current_comm_home(), os.environ)).__name__, flush=True); "
+        "print(type(daemon_lock.try_acquire_daemon_lock(get_current_comm_home(), os.environ)).__name__, flush=True); "
         "sys.stdin.read()"
     )
     holder = await asyncio.create_subprocess_exec(
@@ -157,7 +157,7 @@ async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_
         assert not cursor.exists()
         polled = await first.run_command(ReadInbox("operator-box", poll=True))
         assert polled.batch
-        await first.run_command(AdvanceInboxCursor(polled.batch))
+        await first.run_command(MarkMessageBatchRead(polled.batch))
         assert cursor.exists()
 
 
@@ -174,7 +174,7 @@ async def test_engine_when_read_only_then_changes_no_byte_anywhere(comm_home: Pa
         assert one.fleet.get_mail("gone").unread == 1
         for command in (
             MarkTurnSeen("anna"),
-            RemoveStaleHandle("gone"),
+            RemoveStaleAddress("gone"),
             SnoozeWaitingAgent("anna"),
             SendMessage("anna", "x"),
         ):
@@ -220,17 +220,20 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
             BroadcastResult(False, "FAILED -> --broadcast: why; nothing was sent", left=("a",)),
         ),
         (MarkTurnSeen("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (RemoveStaleHandle("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (RemoveStaleAddress("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
         (SnoozeWaitingAgent("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
         (SaveDraft(SavedDraft("s", "anna", "x")), CommandOutcome(good=False, sentence="why; nothing was written")),
         (DeleteDraft("s"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (RecoverLock("r"), LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is")),
-        (CreateEditorFile("x"), EditorFile(fault="why; no file was made")),
-        (client.SendPrompt("anna", "x"), client.PromptOutcome(good=False, sentence="Not sent: why")),
+        (
+            ClearStaleRegistryLock("r"),
+            LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is"),
+        ),
+        (CreateTempFileForEditor("x"), EditorTempFile(fault="why; no file was made")),
+        (client.SendPrompt("anna", "x"), client.SendPromptResult(good=False, sentence="Not sent: why")),
         (client.RemovePrompt("p"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (AdvanceInboxCursor(1), CommandOutcome(good=True)),
+        (MarkMessageBatchRead(1), CommandOutcome(good=True)),
         (ReadInbox("anna"), None),
-        (ReadEvents(), None),
+        (ReadEventLog(), None),
     ],
 )
 def test_command_when_nothing_may_be_written_then_is_refused_with_the_reason(command: object, answer: object) -> None:
@@ -260,7 +263,7 @@ def test_dashboard_when_read_only_is_asked_for_then_says_that() -> None:
 
 def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
     class Hidden(SystemProcessInfo):
-        def status(self, _pid):
+        def read_process_status(self, _pid):
             return UNKNOWN
 
     words = hosting.get_read_only_reason(CommHome("/nowhere", procs=Hidden()), requested=False)
@@ -279,8 +282,8 @@ async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_f
         await one.run_command(SendMessage("anna", "hello"))
         await one.run_command(SendMessage("nobody", "hello"))
         await until(lambda: one.fleet.get_mail("anna").unread == 1, "the count")
-        await one.run_command(RemoveStaleHandle("gone"))
-        lines = (await one.run_command(ReadEvents())).lines
+        await one.run_command(RemoveStaleAddress("gone"))
+        lines = (await one.run_command(ReadEventLog())).lines
         told = [(line.what, line.text.split(":")[0], line.good) for line in lines]
         assert told[:2] == [
             (EventTopic.ENGINE, f"started, watching {comm_home}", True),
@@ -297,7 +300,7 @@ async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_f
             ),
         ]
         assert one.fleet.events == lines[-1].number == len(lines)
-        assert (await one.run_command(ReadEvents(lines[-2].number))).lines == lines[-1:]
+        assert (await one.run_command(ReadEventLog(lines[-2].number))).lines == lines[-1:]
         await until(lambda: path.exists() and "Removed @gone" in path.read_text(encoding="utf-8"), "the file")
     written = path.read_text(encoding="utf-8").splitlines()
     assert [text.split(" ", 2)[2] for text in written] == [*(line.text for line in lines), "stopped"]
@@ -312,7 +315,7 @@ async def test_stamp_when_the_lock_is_held_then_that_it_was_missed_is_told(comm_
             found: list[str] = []
 
             async def missed() -> bool:
-                found[:] = [line.text for line in (await one.run_command(ReadEvents())).lines if not line.good]
+                found[:] = [line.text for line in (await one.run_command(ReadEventLog())).lines if not line.good]
                 return any(text.startswith("your stamp was missed: ERROR: registry lock ") for text in found)
 
             loop = asyncio.get_running_loop()
@@ -333,7 +336,7 @@ async def test_watch_when_a_folder_is_another_one_then_that_it_began_anew_is_tol
         wanted = "watch: a watched folder is another one than it was; it is watched anew"
         loop = asyncio.get_running_loop()
         deadline = loop.time() + DEADLINE_SECS
-        while wanted not in [line.text for line in (await one.run_command(ReadEvents())).lines]:
+        while wanted not in [line.text for line in (await one.run_command(ReadEventLog())).lines]:
             assert loop.time() < deadline
             await asyncio.sleep(0.05)
 
@@ -362,7 +365,9 @@ async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_
         await looked(one)
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert outcome == CommandOutcome(good=True, sentence="set @anna aside until something changes")
-        assert dict(one.fleet.aside) == {"anna": Snooze("done", one.fleet.agents["anna"].status_at, 0, "")}
+        assert dict(one.fleet.aside) == {
+            "anna": AgentStateWhenSnoozed("done", one.fleet.agents["anna"].status_at, 0, "")
+        }
         assert await one.run_command(SnoozeWaitingAgent("nobody")) == CommandOutcome(
             good=False, sentence="@nobody does not need you"
         )
@@ -419,21 +424,21 @@ async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_s
     (comm_home / "read" / "gone.cursor").write_text("0")
     async with engine(home) as one:
         await until(joined(one), "the join")
-        outcome = await one.run_command(RemoveStaleHandle("gone"))
+        outcome = await one.run_command(RemoveStaleAddress("gone"))
         words = "Removed @gone from the registry (row only; comm-despawn.sh does full teardown)."
         assert outcome == CommandOutcome(good=True, sentence=words)
         book = registry.read_registry(home)
         assert not isinstance(book, registry.RegistryReadFailed)
-        assert set(book.agents) == {"anna", "row", "operator-box"}
+        assert set(book.entries_by_handle) == {"anna", "row", "operator-box"}
         assert (comm_home / "inbox" / "gone.jsonl").read_text() == "x\n"
         assert (comm_home / "read" / "gone.cursor").exists()
-        assert await one.run_command(RemoveStaleHandle("anna")) == CommandOutcome(
+        assert await one.run_command(RemoveStaleAddress("anna")) == CommandOutcome(
             False, "@anna is live again; nothing was removed"
         )
-        assert await one.run_command(RemoveStaleHandle("operator-box")) == CommandOutcome(
+        assert await one.run_command(RemoveStaleAddress("operator-box")) == CommandOutcome(
             False, "this is you; nothing was removed"
         )
-        assert (await one.run_command(RemoveStaleHandle("row"))).sentence == (
+        assert (await one.run_command(RemoveStaleAddress("row"))).sentence == (
             "comm-leave.sh: REFUSING to remove @row: it is held by a row (row ws-1)"
         )
 
@@ -492,7 +497,8 @@ async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told
         async with Engine(home, apart, tick_s=0.1) as second:
             assert second.fleet.stance is EngineRole.VIEWER
             assert second.fleet.stance_why == (
-                f"another daemon (sot-tui {about.version()}) serves {first.server.config.path if first.server else ''} "
+                f"another daemon (sot-tui {about.get_package_version()}) serves "
+                f"{first.server.config.path if first.server else ''} "
                 f"for the message folder {other.path} (give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR "
                 "of its own); this one is read-only until it ends"
             )

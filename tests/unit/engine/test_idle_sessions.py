@@ -17,7 +17,7 @@ from sot_tui.engine import session_watch
 from sot_tui.engine.answers.requests import PendingRequests
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.maintenance.process_exits import ProcessExitWatcher
-from sot_tui.engine.rows.dialogs import TerminalDialogs
+from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet.values import EngineRole, Fleet
 from tests.unit.engine.test_engine_home import until
@@ -44,7 +44,7 @@ def start_session():
 async def watching(comm_home, tick_s):
     """Yield a running session watcher and its engine core."""
     core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(stance=EngineRole.VIEWER))
-    dialogs = TerminalDialogs(core.home.clock)
+    dialogs = TerminalDialogController(core.home.clock)
     watcher = session_watch.SessionWatcher(core, PendingRequests(core), "", tick_s, dialogs, lambda: None)
     task = asyncio.create_task(watcher.run(lambda: None))
     try:
@@ -105,7 +105,9 @@ async def test_session_files_when_addresses_are_linked_without_a_links_folder_th
 ):
     """A link can come from a terminal's stored conversation, before any hook has created that folder."""
     monkeypatch.setattr(session_watch, "FOLLOW_UP_SECS", 900)
-    monkeypatch.setattr(handle_links, "read_handle_links", lambda *_: {"api": handle_links.HandleSessionLink("other")})
+    monkeypatch.setattr(
+        handle_links, "read_address_to_session_links", lambda *_: {"api": handle_links.HandleSessionLink("other")}
+    )
     start_session()
     async with watching(comm_home, tick_s=900) as (watcher, core):
         await watcher.rescan_and_wait()

@@ -9,9 +9,9 @@ import pytest
 from sot_tui.engine.fleet_events import (
     FleetEvent,
     FleetFieldsUpdated,
-    LockInspected,
     RegistryLoaded,
     RegistryLoadFailed,
+    RegistryLockInspected,
     ServiceFailed,
     ServiceRecovered,
     UnreadCountsUpdated,
@@ -20,18 +20,18 @@ from sot_tui.engine.fleet_events import (
 from sot_tui.fleet.values import (
     Agent,
     Fleet,
-    LockPhase,
-    LockState,
-    Mail,
+    InboxSummary,
     MailCountStatus,
+    RegistryLockPhase,
+    RegistryLockState,
+    RegistryReadResult,
     RegistryReadStatus,
-    RegistryState,
     RowSnapshot,
     State,
 )
 
 ANNA, BEA = Agent("anna", state=State.IDLE), Agent("bea", state=State.WORKING)
-HELD = LockState(LockPhase.HELD, record="box:m:b:n:1:2", holder="box pid 1 start 2", age_s=0.1)
+HELD = RegistryLockState(RegistryLockPhase.HELD, record="box:m:b:n:1:2", holder="box pid 1 start 2", age_s=0.1)
 
 
 def folded(*events: FleetEvent, start: Fleet | None = None) -> Fleet:
@@ -48,7 +48,7 @@ def read(*agents: Agent, at: float = 10.0) -> RegistryLoaded:
 def test_registry_when_read_then_its_agents_stand_in_the_order_of_their_handles() -> None:
     fleet = folded(read(BEA, ANNA))
     assert list(fleet.agents) == ["anna", "bea"]
-    assert fleet.registry == RegistryState(RegistryReadStatus.PRESENT, 10.0, version=1)
+    assert fleet.registry == RegistryReadResult(RegistryReadStatus.PRESENT, 10.0, version=1)
     assert fleet.revision == 1
 
 
@@ -56,7 +56,7 @@ def test_registry_when_unreadable_then_the_last_good_agents_stay_with_their_age(
     """WRI-11: failing to read the registry does not mean that an entry is gone."""
     fleet = folded(read(ANNA), RegistryLoadFailed(missing=False, reason="it is empty"))
     assert list(fleet.agents) == ["anna"]
-    assert fleet.registry == RegistryState(
+    assert fleet.registry == RegistryReadResult(
         RegistryReadStatus.UNREADABLE, 10.0, missing=False, why="it is empty", version=1
     )
     again = folded(read(ANNA, at=20.0), start=fleet)
@@ -77,8 +77,11 @@ def test_registry_when_read_again_unchanged_then_nobody_is_told_and_its_age_is_n
 
 
 def test_mail_when_counted_then_stands_beside_the_handle_and_goes_with_it() -> None:
-    fleet = folded(read(ANNA, BEA), UnreadCountsUpdated({"anna": Mail(MailCountStatus.COUNTED, 2), "nobody": Mail()}))
-    assert dict(fleet.mail) == {"anna": Mail(MailCountStatus.COUNTED, 2)}
+    fleet = folded(
+        read(ANNA, BEA),
+        UnreadCountsUpdated({"anna": InboxSummary(MailCountStatus.COUNTED, 2), "nobody": InboxSummary()}),
+    )
+    assert dict(fleet.mail) == {"anna": InboxSummary(MailCountStatus.COUNTED, 2)}
     assert dict(folded(read(BEA), start=fleet).mail) == {}
 
 
@@ -86,46 +89,51 @@ def test_mail_when_counted_then_stands_beside_the_handle_and_goes_with_it() -> N
 def test_mail_when_it_cannot_be_counted_then_the_last_good_number_stays(trust: MailCountStatus) -> None:
     fleet = folded(
         read(ANNA),
-        UnreadCountsUpdated({"anna": Mail(MailCountStatus.COUNTED, 2, "o")}),
-        UnreadCountsUpdated({"anna": Mail(trust, words="w")}),
+        UnreadCountsUpdated({"anna": InboxSummary(MailCountStatus.COUNTED, 2, "o")}),
+        UnreadCountsUpdated({"anna": InboxSummary(trust, words="w")}),
     )
-    assert fleet.mail["anna"] == Mail(trust, 2, "o", "w")
+    assert fleet.mail["anna"] == InboxSummary(trust, 2, "o", "w")
 
 
 def test_lock_when_the_same_record_is_seen_again_then_looks_and_age_grow() -> None:
-    fleet = folded(LockInspected(HELD, 100.0), LockInspected(HELD, 102.5))
+    fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD, 102.5))
     assert (fleet.lock.looks, fleet.lock.age_s, fleet.lock.is_stuck) == (2, 2.5, True)
 
 
 def test_lock_when_another_holder_has_it_then_counting_starts_again() -> None:
-    fleet = folded(LockInspected(HELD, 100.0), LockInspected(HELD._replace(record="other"), 103.0))
+    fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD._replace(record="other"), 103.0))
     assert (fleet.lock.looks, fleet.lock.is_stuck) == (1, False)
 
 
 def test_lock_when_old_by_its_file_then_one_look_does_not_raise_a_banner() -> None:
     """A clock of the file server that is far behind makes every lock look old."""
-    fleet = folded(LockInspected(HELD._replace(age_s=3600.0), 100.0))
+    fleet = folded(RegistryLockInspected(HELD._replace(age_s=3600.0), 100.0))
     assert not fleet.lock.is_stuck
 
 
 def test_lock_when_free_again_then_nothing_of_the_holder_stays() -> None:
-    free = LockState(LockPhase.FREE)
-    assert folded(LockInspected(HELD, 1.0), LockInspected(HELD, 9.0), LockInspected(free, 9.5)).lock == free
+    free = RegistryLockState(RegistryLockPhase.FREE)
+    assert (
+        folded(
+            RegistryLockInspected(HELD, 1.0), RegistryLockInspected(HELD, 9.0), RegistryLockInspected(free, 9.5)
+        ).lock
+        == free
+    )
 
 
 def test_lock_when_only_its_age_differs_then_nobody_is_told() -> None:
-    fleet = folded(LockInspected(HELD, 100.0), LockInspected(HELD, 103.0))
-    assert folded(LockInspected(HELD._replace(age_s=5.0), 105.0), start=fleet).revision == fleet.revision
+    fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD, 103.0))
+    assert folded(RegistryLockInspected(HELD._replace(age_s=5.0), 105.0), start=fleet).revision == fleet.revision
 
 
 def test_lock_when_one_look_meets_a_write_of_a_moment_then_nobody_is_told() -> None:
     """Fifty writes a second would otherwise be a hundred repaints."""
-    free = folded(LockInspected(LockState(LockPhase.FREE), 100.0))
-    met = folded(LockInspected(HELD, 101.0), start=free)
-    another = folded(LockInspected(HELD._replace(record="other"), 101.1), start=met)
-    again = folded(LockInspected(LockState(LockPhase.FREE), 101.2), start=another)
+    free = folded(RegistryLockInspected(RegistryLockState(RegistryLockPhase.FREE), 100.0))
+    met = folded(RegistryLockInspected(HELD, 101.0), start=free)
+    another = folded(RegistryLockInspected(HELD._replace(record="other"), 101.1), start=met)
+    again = folded(RegistryLockInspected(RegistryLockState(RegistryLockPhase.FREE), 101.2), start=another)
     assert {free.revision} == {fleet.revision for fleet in (met, another, again)}
-    assert folded(LockInspected(HELD, 101.5), start=met).revision > met.revision
+    assert folded(RegistryLockInspected(HELD, 101.5), start=met).revision > met.revision
 
 
 def test_fault_when_it_lasts_then_keeps_its_first_moment_and_goes_when_mended() -> None:

@@ -423,8 +423,8 @@ class Counting(MountedDisk):
 
     looks = 0
 
-    def read_up_to(self, path: str, limit: int) -> bytes:
-        found = super().read_up_to(path, limit)
+    def read_with_size_limit(self, path: str, limit: int) -> bytes:
+        found = super().read_with_size_limit(path, limit)
         self.looks += path.endswith("registry.json")
         return found
 

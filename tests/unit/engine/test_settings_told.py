@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.client import EventTopic, ReadEvents
+from sot_tui.engine.client import EventTopic, ReadEventLog
 from sot_tui.engine.service import Engine
 from sot_tui.screens.window_state import WindowState
 
@@ -27,7 +27,7 @@ def settings(text: str) -> None:
 async def test_settings_when_several_keys_are_wrong_then_each_is_told_once(comm_home: Path) -> None:
     settings('colour = 1\nsound = true\nmouse = "maybe"\n')
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        told = [line.text for line in (await engine.run_command(ReadEvents(0))).lines if line.what is EventTopic.DUTY]
+        told = [line.text for line in (await engine.run_command(ReadEventLog(0))).lines if line.what is EventTopic.DUTY]
         stand = [fault.sentence for fault in engine.fleet.faults]
         for words in WRONG.values():
             assert len([line for line in told if words in line]) == 1, told

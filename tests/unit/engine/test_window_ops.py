@@ -18,8 +18,9 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
     COMMANDS,
     BroadcastResult,
+    ClearStaleRegistryLock,
     CommandOutcome,
-    CreateEditorFile,
+    CreateTempFileForEditor,
     InboxMessage,
     LockRecoveryResult,
     LockRecoveryStatus,
@@ -30,7 +31,6 @@ from sot_tui.engine.client import (
     PauseRegistryWrites,
     ReadInbox,
     ReadMessage,
-    RecoverLock,
     SavedDraft,
     SavedDraftList,
     SaveDraft,
@@ -128,7 +128,7 @@ async def test_do_when_a_person_asks_then_done_and_its_outcome_is_the_answer(one
     one.desk.outcome = MessagePage("h", (LETTER,), total=3)
     said = await do(one, "open_mail", handle="h", newest=10)
     assert said["outcome"]["letters"][0]["kind"] == "directed"
-    assert one.desk.done == [SendMessage("h", "hi"), RecoverLock("a:b:c:d:1:2"), ReadInbox("h", 10)]
+    assert one.desk.done == [SendMessage("h", "hi"), ClearStaleRegistryLock("a:b:c:d:1:2"), ReadInbox("h", 10)]
 
 
 @pytest.mark.parametrize(
@@ -175,8 +175,8 @@ def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
         SearchMail(("a",), spot=MailSearchPosition(("h", "i"), None, 1, 2)),
         SendBroadcast("x", ("a", "b")),
         SaveDraft(SavedDraft("s", "h", "text", left=("a",))),
-        CreateEditorFile("x", LETTER),
-        CreateEditorFile("x"),
+        CreateTempFileForEditor("x", LETTER),
+        CreateTempFileForEditor("x"),
     ):
         kind = COMMANDS[command.spec.name]
         said = json.loads(json.dumps(json_values.encode_value(command)))
@@ -284,8 +284,8 @@ def test_person_when_a_process_is_itself_an_agent_or_cannot_be_read_then_it_is_n
 class Blank(SystemProcessInfo):
     """A system on which this process is just becoming another program."""
 
-    def arguments(self, pid):
-        return [] if pid == os.getpid() else super().arguments(pid)
+    def read_process_arguments(self, pid):
+        return [] if pid == os.getpid() else super().read_process_arguments(pid)
 
 
 def test_person_when_a_process_has_no_command_line_then_it_is_none(comm_home: Path) -> None:

@@ -40,11 +40,15 @@ def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row
     agents = {"shop-box": Agent("shop-box", host="box", workspace_id=row.id)}
     fleet = Fleet(host="box", agents=agents, rows={row.id: row})
     lines = session_matching.match_sessions_to_agents(
-        fleet, [session], handle_links.read_handle_links(home, environ, agents), NOW
+        fleet, [session], handle_links.read_address_to_session_links(home, environ, agents), NOW
     )
     assert (
         list(lines)
-        == {"row": [rules.terminal_list_key(row.id)], "own": [rules.session_key(session)], "nowhere": []}[where]
+        == {
+            "row": [rules.make_agent_key_for_terminal(row.id)],
+            "own": [rules.make_agent_key_for_session(session)],
+            "nowhere": [],
+        }[where]
     )
 
 
@@ -54,6 +58,6 @@ def test_links_when_most_agents_have_no_terminal_here_then_their_folders_are_not
     agents = {f"agent-{number}": Agent(f"agent-{number}", workspace_id=f"ws-{number}") for number in range(100)}
     listed, listdir = [], os.listdir
     monkeypatch.setattr(os, "listdir", lambda path: listed.append(path) or listdir(path))
-    links = handle_links.read_handle_links(home, environ, agents)
+    links = handle_links.read_address_to_session_links(home, environ, agents)
     assert {handle: link.session for handle, link in links.items()} == {"agent-1": "started"}
     assert [os.path.basename(path) for path in listed if "/ws-" in path] == ["ws-1"]

@@ -16,7 +16,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import registry_entry
-from sot_tui.fleet.evidence import StateInputs, derive_agent_state, derive_main_turn_state
+from sot_tui.fleet.evidence import AgentStateInputs, derive_agent_state, derive_state_ignoring_background_tasks
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 from sot_tui.notify import unhooked_needs
 
@@ -48,49 +48,52 @@ def idle_since(time):
 
 
 CASES = [
-    (StateInputs(facts(floor="user"), report=said("blocked"), ended="exit 3"), "ended: exit 3 (process)"),
-    (StateInputs(report=said("blocked", "approve Bash: ls"), screen=DIALOG), "blocked: approve Bash: ls (report)"),
-    (StateInputs(report=said("blocked"), screen=DIALOG), "blocked: Bash command (report)"),
-    (StateInputs(report=said("done"), screen=DIALOG), "blocked: Bash command (screen)"),
-    (StateInputs(report=said("error", "", BackgroundTask("a", "blocked", "may I?", 1))), "blocked: may I? (report)"),
-    (StateInputs(report=said("blocked", "which?", HELPER)), "blocked: which? (report)"),
-    (StateInputs(facts(done=True), report=said("error", "400", HELPER)), "error: 400 (report)"),
-    (StateInputs(facts(dialog="old"), report=said("working", "Testing")), "working: Testing (report)"),
-    (StateInputs(facts(floor="user", note="index"), report=said("working")), "working: index (report)"),
-    (StateInputs(facts(done=True), report=said("done", "", HELPER)), "working: Read on (report)"),
-    (StateInputs(facts(done=True), report=said("done", "", BUILD)), "working: make (report)"),
+    (AgentStateInputs(facts(floor="user"), report=said("blocked"), ended="exit 3"), "ended: exit 3 (process)"),
+    (AgentStateInputs(report=said("blocked", "approve Bash: ls"), screen=DIALOG), "blocked: approve Bash: ls (report)"),
+    (AgentStateInputs(report=said("blocked"), screen=DIALOG), "blocked: Bash command (report)"),
+    (AgentStateInputs(report=said("done"), screen=DIALOG), "blocked: Bash command (screen)"),
     (
-        StateInputs(facts(done=True, note="up"), report=said("done", "", SERVER)),
+        AgentStateInputs(report=said("error", "", BackgroundTask("a", "blocked", "may I?", 1))),
+        "blocked: may I? (report)",
+    ),
+    (AgentStateInputs(report=said("blocked", "which?", HELPER)), "blocked: which? (report)"),
+    (AgentStateInputs(facts(done=True), report=said("error", "400", HELPER)), "error: 400 (report)"),
+    (AgentStateInputs(facts(dialog="old"), report=said("working", "Testing")), "working: Testing (report)"),
+    (AgentStateInputs(facts(floor="user", note="index"), report=said("working")), "working: index (report)"),
+    (AgentStateInputs(facts(done=True), report=said("done", "", HELPER)), "working: Read on (report)"),
+    (AgentStateInputs(facts(done=True), report=said("done", "", BUILD)), "working: make (report)"),
+    (
+        AgentStateInputs(facts(done=True, note="up"), report=said("done", "", SERVER)),
         "done: up · still running: serve (report)",
     ),
-    (StateInputs(facts(floor="user", dialog="old"), report=said("idle")), "idle:  (report)"),
-    (StateInputs(facts(state="idle"), report=said("done")), "idle:  (report)"),
-    (StateInputs(idle_since(NOW - 60), session_report=RESTING, session=ANSWERED), "done: missed (session file)"),
-    (StateInputs(idle_since(NOW - 20), session_report=RESTING, session=ANSWERED), "idle: missed (session file)"),
-    (StateInputs(idle_since(NOW - 60), report=said("done"), session=SEEN), "done: missed (report)"),
-    (StateInputs(idle_since(NOW - 60), report=said("idle"), session=SEEN), "idle: missed (report)"),
-    (StateInputs(facts(done=True), report=said("idle")), "done:  (report)"),
-    (StateInputs(report=said("done")), "done:  (report)"),
-    (StateInputs(facts(question="q?", waiting="CI"), report=said("done")), "blocked: q? (report)"),
+    (AgentStateInputs(facts(floor="user", dialog="old"), report=said("idle")), "idle:  (report)"),
+    (AgentStateInputs(facts(state="idle"), report=said("done")), "idle:  (report)"),
+    (AgentStateInputs(idle_since(NOW - 60), session_report=RESTING, session=ANSWERED), "done: missed (session file)"),
+    (AgentStateInputs(idle_since(NOW - 20), session_report=RESTING, session=ANSWERED), "idle: missed (session file)"),
+    (AgentStateInputs(idle_since(NOW - 60), report=said("done"), session=SEEN), "done: missed (report)"),
+    (AgentStateInputs(idle_since(NOW - 60), report=said("idle"), session=SEEN), "idle: missed (report)"),
+    (AgentStateInputs(facts(done=True), report=said("idle")), "done:  (report)"),
+    (AgentStateInputs(report=said("done")), "done:  (report)"),
+    (AgentStateInputs(facts(question="q?", waiting="CI"), report=said("done")), "blocked: q? (report)"),
     (
-        StateInputs(facts(question="q?", waiting="CI"), HandleSessionLink(asked="q?"), report=said("idle")),
+        AgentStateInputs(facts(question="q?", waiting="CI"), HandleSessionLink(asked="q?"), report=said("idle")),
         "waiting: CI (report)",
     ),
-    (StateInputs(session_report=UNSURE, report=said("idle")), "idle:  (report)"),
+    (AgentStateInputs(session_report=UNSURE, report=said("idle")), "idle:  (report)"),
     (
-        StateInputs(facts(floor="user"), session_report=UNSURE),
+        AgentStateInputs(facts(floor="user"), session_report=UNSURE),
         "working: running, or asking to run: ls (session file)",
     ),
-    (StateInputs(facts(dialog="Allow?"), session_report=UNSURE), "blocked: Allow? (registry)"),
-    (StateInputs(facts(floor="user"), HandleSessionLink(gone=True)), "ended: its session has ended (process)"),
-    (StateInputs(facts(question="q?"), HandleSessionLink(gone=True)), "blocked: q? (registry)"),
+    (AgentStateInputs(facts(dialog="Allow?"), session_report=UNSURE), "blocked: Allow? (registry)"),
+    (AgentStateInputs(facts(floor="user"), HandleSessionLink(gone=True)), "ended: its session has ended (process)"),
+    (AgentStateInputs(facts(question="q?"), HandleSessionLink(gone=True)), "blocked: q? (registry)"),
     (
-        StateInputs(facts(floor="user"), HandleSessionLink(gone=True), running="", in_row=True),
+        AgentStateInputs(facts(floor="user"), HandleSessionLink(gone=True), running="", in_row=True),
         "shell: at its prompt (process)",
     ),
-    (StateInputs(facts(waiting="CI"), running=""), "waiting: CI (registry)"),
-    (StateInputs(running="vim"), "shell: running vim (process)"),
-    (StateInputs(), "no signal: no status reported yet (none)"),
+    (AgentStateInputs(facts(waiting="CI"), running=""), "waiting: CI (registry)"),
+    (AgentStateInputs(running="vim"), "shell: running vim (process)"),
+    (AgentStateInputs(), "no signal: no status reported yet (none)"),
 ]
 
 
@@ -129,14 +132,14 @@ def told(*texts):
 
 
 def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_holds_no_wake_back():
-    found = terminal_status.derive_report_from_terminal_status(
+    found = terminal_status.terminal_status_to_status_report(
         told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
     )
-    assert [derive_agent_state(StateInputs(report=found), NOW + age).state for age in (599, 600)] == [
+    assert [derive_agent_state(AgentStateInputs(report=found), NOW + age).state for age in (599, 600)] == [
         State.WORKING,
         State.DONE,
     ]
-    assert derive_main_turn_state(found) is State.DONE
+    assert derive_state_ignoring_background_tasks(found) is State.DONE
 
 
 @pytest.mark.parametrize(
@@ -153,7 +156,7 @@ def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_ho
     ],
 )
 def test_signs_when_read_by_an_agents_table_then_they_mean_this(texts, agent, state):
-    found = terminal_status.derive_report_from_terminal_status(told(*texts), catalog.BUILT_IN[agent])
+    found = terminal_status.terminal_status_to_status_report(told(*texts), catalog.BUILT_IN[agent])
     assert (found.state, found.parts) == (state, ())
 
 

@@ -11,32 +11,32 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.explanation import explain_agent_state
 from sot_tui.fleet.filters import describe_unknown_filter_field, filter_agent_list
 from sot_tui.fleet.registry_entry import parse_agent
-from sot_tui.fleet.state import is_live, program_kind
+from sot_tui.fleet.state import classify_terminal_program, has_recent_heartbeat
 from sot_tui.fleet.status.attention import (
     AttentionItem,
     AttentionReason,
-    FleetCounts,
+    DashboardHeaderCounts,
+    capture_state_for_snooze,
     collect_attention_items,
     compute_fleet_counts,
-    get_attention_item,
+    get_reason_agent_needs_user,
     is_snoozed,
-    make_snooze,
     sorted_agent_keys,
 )
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import (
     Agent,
     Fleet,
-    LockPhase,
-    LockState,
-    Mail,
+    InboxSummary,
     MailCountStatus,
+    MailNoticeFailure,
+    RegistryLockPhase,
+    RegistryLockState,
+    RegistryReadResult,
     RegistryReadStatus,
-    RegistryState,
     RowSnapshot,
     State,
-    WakeFailure,
 )
 
 NOW = 1_780_000_000.0
@@ -56,7 +56,7 @@ def entry(seen: float = 8, at: float | None = 8, host: str = "box", **said: obje
 def fleet_of(entries: dict[str, object], mail: dict[str, int] | None = None, **changes: object) -> Fleet:
     agents = {handle: parse_agent(handle, said) for handle, said in entries.items()}
     counted = {
-        handle: Mail(MailCountStatus.COUNTED, number, format_timestamp(NOW - 60) if number else "")
+        handle: InboxSummary(MailCountStatus.COUNTED, number, format_timestamp(NOW - 60) if number else "")
         for handle, number in (mail or {}).items()
     }
     plain = Fleet(host="box", operator="me", agents=MappingProxyType(agents), mail=MappingProxyType(counted))
@@ -112,16 +112,19 @@ def test_line_when_derived_then_says_what_the_entry_says(
     said: object, state: State, word: str, summary: str, doubtful: bool
 ) -> None:
     fleet = fleet_of({"a": said})
-    shown = display_status(fleet, fleet.agents["a"], NOW)
+    shown = build_display_status(fleet, fleet.agents["a"], NOW)
     assert (shown.state, shown.word, shown.summary, shown.doubtful) == (state, word, summary, doubtful)
 
 
 def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 2})
-    shown = display_status(fleet, fleet.agents["me"], NOW)
+    shown = build_display_status(fleet, fleet.agents["me"], NOW)
     assert (shown.state, shown.summary, shown.since) == (State.YOU, "2 messages for you", NOW - 60)
-    assert display_status(fleet_of({"me": entry()}), fleet.agents["me"], NOW).summary == "no new mail"
-    assert display_status(fleet_of({"me": entry()}, {"me": 1}), fleet.agents["me"], NOW).summary == "1 message for you"
+    assert build_display_status(fleet_of({"me": entry()}), fleet.agents["me"], NOW).summary == "no new mail"
+    assert (
+        build_display_status(fleet_of({"me": entry()}, {"me": 1}), fleet.agents["me"], NOW).summary
+        == "1 message for you"
+    )
 
 
 @pytest.mark.parametrize(
@@ -147,17 +150,19 @@ def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
 )
 def test_need_when_asked_then_is_the_one_predicate(said: object, unread: int, why: AttentionReason | None) -> None:
     fleet = fleet_of({"a": said}, {"a": unread})
-    found = get_attention_item(fleet, fleet.agents["a"], NOW)
+    found = get_reason_agent_needs_user(fleet, fleet.agents["a"], NOW)
     assert (found.why if found else None) is why
 
 
 def test_need_of_the_operator_when_mail_is_there_then_is_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 1})
-    assert get_attention_item(fleet, fleet.agents["me"], NOW) == AttentionItem("me", AttentionReason.MAIL, NOW - 60)
+    assert get_reason_agent_needs_user(fleet, fleet.agents["me"], NOW) == AttentionItem(
+        "me", AttentionReason.MAIL, NOW - 60
+    )
 
 
 def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> None:
-    lock = LockState(LockPhase.HELD, age_s=4, looks=2, looked_at=NOW)
+    lock = RegistryLockState(RegistryLockPhase.HELD, age_s=4, looks=2, looked_at=NOW)
     entries: dict[str, object] = {
         "new": BLOCKED | {"status_at": format_timestamp(NOW - 5)},
         "old": DONE | {"status_at": format_timestamp(NOW - 500)},
@@ -187,7 +192,7 @@ def test_order_when_nothing_is_needed_then_goes_by_state_and_name() -> None:
 def test_counts_when_taken_then_name_every_state_and_the_operators_mail() -> None:
     fleet = fleet_of({"a": BLOCKED, "b": WORKING, "c": WORKING, "me": entry()}, {"me": 3})
     found = compute_fleet_counts(fleet, NOW)
-    assert isinstance(found, FleetCounts)
+    assert isinstance(found, DashboardHeaderCounts)
     assert (found.needs, found.mail, found.by_state[State.WORKING], found.by_state[State.IDLE]) == (2, 3, 2, 0)
     assert set(found.by_state) == set(State)
 
@@ -195,17 +200,19 @@ def test_counts_when_taken_then_name_every_state_and_the_operators_mail() -> Non
 @pytest.mark.parametrize(
     ("lock", "wedged"),
     [
-        pytest.param(LockState(LockPhase.HELD, age_s=2.0, looks=2), True, id="two-seconds-seen-twice"),
-        pytest.param(LockState(LockPhase.HELD, age_s=1.9, looks=9), False, id="not-yet"),
-        pytest.param(LockState(LockPhase.HELD, age_s=3600, looks=1), False, id="old-by-its-file-but-seen-once"),
-        pytest.param(LockState(LockPhase.FREE, age_s=9, looks=9), False, id="free"),
-        pytest.param(LockState(LockPhase.OLDER_VERSION, age_s=9, looks=2), True, id="older-version"),
-        pytest.param(LockState(LockPhase.UNPARSABLE, age_s=9, looks=2), True, id="unparsable"),
-        pytest.param(LockState(LockPhase.UNREADABLE, age_s=9, looks=2), True, id="unreadable"),
-        pytest.param(LockState(), False, id="not-looked-at"),
+        pytest.param(RegistryLockState(RegistryLockPhase.HELD, age_s=2.0, looks=2), True, id="two-seconds-seen-twice"),
+        pytest.param(RegistryLockState(RegistryLockPhase.HELD, age_s=1.9, looks=9), False, id="not-yet"),
+        pytest.param(
+            RegistryLockState(RegistryLockPhase.HELD, age_s=3600, looks=1), False, id="old-by-its-file-but-seen-once"
+        ),
+        pytest.param(RegistryLockState(RegistryLockPhase.FREE, age_s=9, looks=9), False, id="free"),
+        pytest.param(RegistryLockState(RegistryLockPhase.OLDER_VERSION, age_s=9, looks=2), True, id="older-version"),
+        pytest.param(RegistryLockState(RegistryLockPhase.UNPARSABLE, age_s=9, looks=2), True, id="unparsable"),
+        pytest.param(RegistryLockState(RegistryLockPhase.UNREADABLE, age_s=9, looks=2), True, id="unreadable"),
+        pytest.param(RegistryLockState(), False, id="not-looked-at"),
     ],
 )
-def test_lock_when_held_past_two_seconds_then_is_wedged(lock: LockState, wedged: bool) -> None:
+def test_lock_when_held_past_two_seconds_then_is_wedged(lock: RegistryLockState, wedged: bool) -> None:
     assert lock.is_stuck is wedged
 
 
@@ -269,19 +276,21 @@ def test_entry_when_its_fields_have_wrong_types_then_they_count_as_not_said() ->
 
 def test_liveness_when_the_bound_is_another_then_follows_it() -> None:
     fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 60)}}, live_secs=30)
-    assert not is_live(fleet, fleet.agents["a"], NOW)
-    assert is_live(fleet._replace(live_secs=61), fleet.agents["a"], NOW)
+    assert not has_recent_heartbeat(fleet, fleet.agents["a"], NOW)
+    assert has_recent_heartbeat(fleet._replace(live_secs=61), fleet.agents["a"], NOW)
 
 
 def test_mail_that_could_not_be_counted_when_explained_then_is_not_zero() -> None:
     fleet = fleet_of({"a": IDLE})._replace(
-        mail=MappingProxyType({"a": Mail(MailCountStatus.FAULT, words="Permission denied")})
+        mail=MappingProxyType({"a": InboxSummary(MailCountStatus.FAULT, words="Permission denied")})
     )
     assert dict(explain_agent_state(fleet, fleet.agents["a"], NOW))["mail"] == "could not be counted: Permission denied"
 
 
 def aside(fleet: Fleet, *handles: str) -> Fleet:
-    return fleet._replace(aside=MappingProxyType({name: make_snooze(fleet, fleet.agents[name]) for name in handles}))
+    return fleet._replace(
+        aside=MappingProxyType({name: capture_state_for_snooze(fleet, fleet.agents[name]) for name in handles})
+    )
 
 
 def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> None:
@@ -311,13 +320,13 @@ def test_need_that_was_set_aside_when_something_changes_then_needs_the_person_ag
 ) -> None:
     before = aside(fleet_of({"a": BLOCKED}, {"a": 1}), "a")
     after = fleet_of({"a": said}, {"a": unread})._replace(aside=before.aside)
-    assert (get_attention_item(after, after.agents["a"], NOW) is not None) is again
+    assert (get_reason_agent_needs_user(after, after.agents["a"], NOW) is not None) is again
 
 
 def test_mail_that_was_set_aside_when_as_much_new_mail_came_then_needs_the_person_again() -> None:
     before = aside(fleet_of({"me": entry(at=None)}, {"me": 2}), "me")
     assert collect_attention_items(before, NOW) == ()
-    newer = MappingProxyType({"me": Mail(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
+    newer = MappingProxyType({"me": InboxSummary(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
     assert len(collect_attention_items(before._replace(mail=newer), NOW)) == 1
 
 
@@ -360,7 +369,7 @@ ALL: dict[str, object] = {
 )  # fmt: skip
 def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str]) -> None:
     fleet = fleet_of(ALL)
-    lines = overview.build_overview(fleet, UserMarks(), NOW).entries
+    lines = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries
     assert [line.agent.handle for line in filter_agent_list(fleet, map(lines.get, ALL), text, NOW)] == names
 
 
@@ -374,15 +383,18 @@ def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str])
     ],
 )
 def test_title_when_made_then_holds_the_headers_counts(fleet: Fleet, words: str) -> None:
-    read = fleet._replace(registry=RegistryState(RegistryReadStatus.PRESENT, NOW))
-    seen = overview.build_overview(read, UserMarks(), NOW)
+    read = fleet._replace(registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW))
+    seen = overview.build_agent_list_snapshot(read, UserMarks(), NOW)
     assert overview.format_window_title(read, seen) == words
-    unreadable, nobody = read._replace(registry=RegistryState(RegistryReadStatus.UNREADABLE)), overview.Overview({}, 0)
+    unreadable, nobody = (
+        read._replace(registry=RegistryReadResult(RegistryReadStatus.UNREADABLE)),
+        overview.AgentListSnapshot({}, 0),
+    )
     assert overview.format_window_title(unreadable, nobody).endswith(": the address book cannot be read")
-    assert overview.format_window_title(unreadable, overview.Overview({}, 1)).endswith(
+    assert overview.format_window_title(unreadable, overview.AgentListSnapshot({}, 1)).endswith(
         ": 1 needs you, the address book cannot be read"
     ), "a need on another machine is still known"
-    assert overview.format_window_title(read._replace(registry=RegistryState()), nobody) in {"sot box", "sot"}
+    assert overview.format_window_title(read._replace(registry=RegistryReadResult()), nobody) in {"sot box", "sot"}
 
 
 def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() -> None:
@@ -399,12 +411,12 @@ def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() ->
     [("claude", "agent"), ("codex", "agent"), ("", "agent"), ("none", "shell"), ("shell", "shell"), ("vim", "command")],
 )
 def test_kind_when_something_runs_in_a_row_then_is_an_agent_a_shell_or_a_command(agent: str, kind: str) -> None:
-    assert program_kind(RowSnapshot("ws-a-1", "a", "a", "/a", agent, "ready", "a")) == kind
+    assert classify_terminal_program(RowSnapshot("ws-a-1", "a", "a", "/a", agent, "ready", "a")) == kind
 
 
 def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its_root() -> None:
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
-    fleet = fleet._replace(unwoken=MappingProxyType({"a": WakeFailure("it types", NOW - 120)}))
+    fleet = fleet._replace(unwoken=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, fleet.agents["a"], NOW)}
     assert (told["wake"], told["root"]) == ("not told of its messages: it types, for 2m", "/src/a")
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, fleet.agents["b"], NOW)}
@@ -413,7 +425,7 @@ def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its
 
 def test_line_when_a_stale_one_has_mail_then_says_how_much_first() -> None:
     fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 600)}}, {"a": 2})
-    assert display_status(fleet, fleet.agents["a"], NOW).summary.startswith("2 unread · last seen 10m ago")
+    assert build_display_status(fleet, fleet.agents["a"], NOW).summary.startswith("2 unread · last seen 10m ago")
 
 
 def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out() -> None:

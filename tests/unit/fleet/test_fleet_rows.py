@@ -8,7 +8,7 @@ from types import MappingProxyType
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.engine.rows.row import Row, new_run_id
+from sot_tui.engine.rows.row import Row, generate_run_id
 from sot_tui.fleet import as_json, overview
 from sot_tui.fleet.explanation import explain_agent_state
 from sot_tui.fleet.filters import filter_agent_list
@@ -16,18 +16,26 @@ from sot_tui.fleet.queries.turn_progress import get_turn_progress
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
     describe_how_program_ended,
+    find_address_of_agent_in_terminal,
     find_agent,
-    find_live_address_in_terminal,
     find_terminal,
-    label_or_address,
+    get_agent_label_or_address,
+    get_terminal_program_name,
     list_agents,
-    program_name,
-    terminal_list_key,
+    make_agent_key_for_terminal,
 )
 from sot_tui.fleet.status.attention import collect_attention_items, compute_fleet_counts, sorted_agent_keys
-from sot_tui.fleet.status.display import display_status
+from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import Fleet, LockPhase, LockState, Mail, MailCountStatus, RowSnapshot, State
+from sot_tui.fleet.values import (
+    Fleet,
+    InboxSummary,
+    MailCountStatus,
+    RegistryLockPhase,
+    RegistryLockState,
+    RowSnapshot,
+    State,
+)
 
 NOW = 1_780_000_000.0
 API = RowSnapshot("ws-api-1", "api", "Api", "/src/api", "none", "ready")
@@ -63,10 +71,10 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
 ) -> None:
     fleet = fleet_of(row, **said)
     keys = [one.handle for one in list_agents(fleet)]
-    assert (terminal_list_key(row.id) in keys) is alone
-    one = find_agent(fleet, terminal_list_key(row.id))
+    assert (make_agent_key_for_terminal(row.id) in keys) is alone
+    one = find_agent(fleet, make_agent_key_for_terminal(row.id))
     assert one is not None
-    assert (one.handle == terminal_list_key(row.id), find_terminal(fleet, one)) == (alone, row)
+    assert (one.handle == make_agent_key_for_terminal(row.id), find_terminal(fleet, one)) == (alone, row)
     assert sorted(sorted_agent_keys(fleet, NOW)) == sorted(keys)
     assert sum(compute_fleet_counts(fleet, NOW).by_state.values()) == len(keys)
 
@@ -86,10 +94,15 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
 def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, state: State, summary: str) -> None:
     """Without evidence of a state, the nav says what is missing and never shows idle."""
     fleet = fleet_of(row)
-    one = find_agent(fleet, terminal_list_key(row.id))
+    one = find_agent(fleet, make_agent_key_for_terminal(row.id))
     assert one is not None
-    shown = display_status(fleet, one, NOW)
-    assert (label_or_address(one), shown.state, shown.summary, shown.doubtful) == ("Api", state, summary, True)
+    shown = build_display_status(fleet, one, NOW)
+    assert (get_agent_label_or_address(one), shown.state, shown.summary, shown.doubtful) == (
+        "Api",
+        state,
+        summary,
+        True,
+    )
     assert collect_attention_items(fleet, NOW) == ()
     said = dict(explain_agent_state(fleet, one, NOW))
     assert said["why"].startswith("its process is gone" if state is State.ENDED else "no status has come")
@@ -99,10 +112,10 @@ def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, st
 
 def test_line_when_its_rows_run_is_over_then_it_has_ended_whatever_it_said() -> None:
     fleet = fleet_of(OVER, web_box=entry(workspace_id=OVER.id, state="working", summary="at it", floor="user"))
-    shown = display_status(fleet, fleet.agents["web-box"], NOW)
+    shown = build_display_status(fleet, fleet.agents["web-box"], NOW)
     assert (shown.state, shown.summary, shown.doubtful) == (State.ENDED, "its run has ended: exit 3", True)
     old = fleet_of(OVER, web_box=entry(7200, workspace_id=OVER.id, state="idle", summary=""))
-    assert display_status(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3"
+    assert build_display_status(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3"
     assert [need.handle for need in collect_attention_items(old, NOW)] == []
 
 
@@ -118,9 +131,9 @@ def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state
     fleet = fleet_of(silent, ended, zeta=entry(), anna=entry(state="idle"), gone=entry(7200))
     assert sorted_agent_keys(fleet, NOW) == (
         "anna",
-        terminal_list_key(silent.id),
+        make_agent_key_for_terminal(silent.id),
         "zeta",
-        terminal_list_key(ended.id),
+        make_agent_key_for_terminal(ended.id),
         "gone",
     )
 
@@ -128,16 +141,16 @@ def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state
 @pytest.mark.parametrize(
     ("text", "found"),
     [
-        ("api", [terminal_list_key(API.id)]),
-        ("state:ended", [terminal_list_key(OVER.id)]),
-        ("reported", [terminal_list_key(API.id)]),
-        ("host:box !state:ended", ["anna", terminal_list_key(API.id)]),
-        ("!api", ["anna", terminal_list_key(OVER.id)]),
+        ("api", [make_agent_key_for_terminal(API.id)]),
+        ("state:ended", [make_agent_key_for_terminal(OVER.id)]),
+        ("reported", [make_agent_key_for_terminal(API.id)]),
+        ("host:box !state:ended", ["anna", make_agent_key_for_terminal(API.id)]),
+        ("!api", ["anna", make_agent_key_for_terminal(OVER.id)]),
     ],
 )
 def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: str, found: list[str]) -> None:
     fleet = fleet_of(API, OVER._replace(handle=""), anna=entry(state="idle"))
-    every = overview.build_overview(fleet, UserMarks(), NOW).entries.values()
+    every = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries.values()
     assert [line.agent.handle for line in filter_agent_list(fleet, every, text, NOW)] == found
 
 
@@ -156,7 +169,7 @@ def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: 
 def test_joined_when_a_live_session_of_the_row_has_said_so_then_is_its_handle(
     said: dict[str, dict[str, object]], handle: str
 ) -> None:
-    assert find_live_address_in_terminal(fleet_of(API, **said), API.id, NOW) == handle
+    assert find_address_of_agent_in_terminal(fleet_of(API, **said), API.id, NOW) == handle
 
 
 def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> None:
@@ -168,7 +181,7 @@ def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> No
         None,
         OVER,
     ]
-    assert [program_name(row) for row in (API, OVER, None)] == ["shell", "claude", ""]
+    assert [get_terminal_program_name(row) for row in (API, OVER, None)] == ["shell", "claude", ""]
     assert [describe_how_program_ended(row) for row in (API, None)] == ["", ""]
 
 
@@ -208,27 +221,30 @@ def test_json_when_a_version_is_no_number_that_every_reader_holds_then_is_null(v
 
 
 def test_json_when_mail_was_not_counted_then_is_null_and_says_why_and_never_0() -> None:
-    mail = {"me": Mail(MailCountStatus.FAULT, words="no such disk"), "anna": Mail(MailCountStatus.COUNTED, 3)}
+    mail = {
+        "me": InboxSummary(MailCountStatus.FAULT, words="no such disk"),
+        "anna": InboxSummary(MailCountStatus.COUNTED, 3),
+    }
     fleet = fleet_of(anna=entry(state="idle"), me=entry())
     told = as_json.serialize_fleet(fleet._replace(mail=MappingProxyType(mail)), NOW)
     by_handle = {one["handle"]: one["mail"] for one in told["agents"]}
     assert told["counts"]["mail"] is None
     shown = {name: (one["counted"], one["unread"], one["words"]) for name, one in by_handle.items()}
     assert shown == {"me": (False, None, "no such disk"), "anna": (True, 3, None)}
-    mail["me"] = Mail(MailCountStatus.COUNTED, 2)
+    mail["me"] = InboxSummary(MailCountStatus.COUNTED, 2)
     assert as_json.serialize_fleet(fleet._replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
 
 
 def test_json_when_the_registry_lock_is_free_then_it_has_no_age() -> None:
     fleet = fleet_of()
-    for phase, age in ((LockPhase.FREE, None), (LockPhase.HELD, 42)):
-        lock = LockState(phase, age_s=30.0, looked_at=NOW - 12)
+    for phase, age in ((RegistryLockPhase.FREE, None), (RegistryLockPhase.HELD, 42)):
+        lock = RegistryLockState(phase, age_s=30.0, looked_at=NOW - 12)
         assert as_json.serialize_fleet(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age
 
 
 NEW = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ready", "web-box", is_agent=True, started=NOW - 1)
 REGISTERED = {"host": "box", "workspace_id": NEW.id, "status": "spawning", "joined": format_timestamp(NOW - 1)}
-UNREAD = MappingProxyType({"web-box": Mail(trust=MailCountStatus.COUNTED, unread=1)})
+UNREAD = MappingProxyType({"web-box": InboxSummary(trust=MailCountStatus.COUNTED, unread=1)})
 
 
 @pytest.mark.parametrize(
@@ -243,7 +259,7 @@ UNREAD = MappingProxyType({"web-box": Mail(trust=MailCountStatus.COUNTED, unread
 )
 def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fields):
     fleet = fleet_of(*rows, web_box=fields)._replace(mail=UNREAD)
-    line = overview.build_overview(fleet, UserMarks(), NOW).entries["web-box"]
+    line = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries["web-box"]
     assert (line.state_label, line.why) == ("Starting", None)
     listed = as_json.serialize_agent(fleet, line.agent, NOW)
     assert (listed["state"], listed["summary"], listed["needs_you"]) == ("no signal", "starting", None)
@@ -260,10 +276,12 @@ def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fiel
     ],
 )
 def test_new_agent_when_it_stays_silent_or_ends_then_it_is_no_longer_starting(row, fields, age, label):
-    listed = overview.build_overview(fleet_of(row, web_box=fields), UserMarks(), NOW + age)
+    listed = overview.build_agent_list_snapshot(fleet_of(row, web_box=fields), UserMarks(), NOW + age)
     assert listed.entries["web-box"].state_label == label
 
 
 def test_start_time_when_read_from_the_id_of_a_run_then_it_is_when_the_id_was_made():
-    times = [Row("i", "s", "l", "/r", 0, run=run).started_at for run in (new_run_id(NOW + 0.5, bytes(10)), "", "run-1")]
+    times = [
+        Row("i", "s", "l", "/r", 0, run=run).started_at for run in (generate_run_id(NOW + 0.5, bytes(10)), "", "run-1")
+    ]
     assert times == [NOW + 0.5, 0.0, 0.0]

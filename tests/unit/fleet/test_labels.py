@@ -23,7 +23,7 @@ def home(comm_home):
 
 def fleet_of(*parts, host="box", joined=None):
     """Return a fleet of entries, rows and sessions; `joined` gives sessions by their addresses."""
-    sessions = {rules.session_key(part): part for part in parts if isinstance(part, Session)}
+    sessions = {rules.make_agent_key_for_session(part): part for part in parts if isinstance(part, Session)}
     return Fleet(
         host=host,
         agents={part.handle: part for part in parts if isinstance(part, Agent)},
@@ -33,7 +33,7 @@ def fleet_of(*parts, host="box", joined=None):
 
 
 def listed(*parts, **more):
-    return list(labels.display_names(fleet_of(*parts, **more)).values())
+    return list(labels.get_display_names_by_key(fleet_of(*parts, **more)).values())
 
 
 @pytest.mark.parametrize("host", ["box", "Anns-MacBook-Pro", "build.example.org", "Büro PC", "a-b-c-d-e-f-g-h"])
@@ -96,14 +96,14 @@ def test_names_when_the_declared_host_is_not_the_one_in_addresses_then_neither_i
     outside = Agent(f"notes-term-{names.build_handle_host_suffix(machine)}", "box", root="/src/notes")
     elsewhere = Agent(f"api-{machine}", "atlas", root="/srv/api")
     fleet = fleet_of(row, outside, elsewhere)._replace(address_host=machine)
-    assert sorted(labels.display_names(fleet).values()) == [f"api-{machine}", "notes", "shop/coupons"]
+    assert sorted(labels.get_display_names_by_key(fleet).values()) == [f"api-{machine}", "notes", "shop/coupons"]
 
 
 @pytest.mark.parametrize("folder", ["/src/shop", "/src/shop/web"])
 @pytest.mark.parametrize("other", [CODEX, SHOP._replace(id="bbbb", pid=4207, terminal="pts/4")])
 def test_names_and_order_when_one_of_two_is_restarted_and_joins_then_they_stay(folder, other):
     def shown(fleet):
-        entries = overview.build_overview(fleet, UserMarks(), 0).entries.values()
+        entries = overview.build_agent_list_snapshot(fleet, UserMarks(), 0).entries.values()
         return [(entry.name, rules.find_session(fleet, entry.agent).id) for entry in entries]
 
     first, other = SHOP._replace(folder=folder, terminal="pts/3"), other._replace(folder=folder)
@@ -125,15 +125,17 @@ def test_command_when_a_project_has_two_agents_then_it_refuses_and_names_both(ho
 def test_title_when_the_user_has_named_the_line_then_that_wins_and_the_name_stays():
     fleet = fleet_of(CODEX)
     (agent,) = rules.list_agents(fleet)
-    assert labels.build_label(fleet, agent).heading == "shop · Rate limiter"
-    assert labels.build_label(fleet, agent, UserMarks({agent.handle: {"name": "urgent"}})).heading == "shop · urgent"
+    assert labels.build_agent_label(fleet, agent).heading == "shop · Rate limiter"
+    assert (
+        labels.build_agent_label(fleet, agent, UserMarks({agent.handle: {"name": "urgent"}})).heading == "shop · urgent"
+    )
 
 
 def test_json_and_filter_when_a_line_has_a_title_then_they_have_it_too():
     fleet = fleet_of(CODEX, SHOP._replace(folder="/src/docs"))
     described = next(line for line in as_json.serialize_fleet(fleet, 0)["sessions"] if line["agent"] == "codex")
     assert [described[key] for key in ("listed_as", "title", "place")] == ["shop", "Rate limiter", "tmux 2:api"]
-    lines = overview.build_overview(fleet, UserMarks(), 0).entries.values()
+    lines = overview.build_agent_list_snapshot(fleet, UserMarks(), 0).entries.values()
     for text in ("limiter", "codex", "tmux"):
         assert [line.label.kind_and_location for line in filters.filter_agent_list(fleet, lines, text, 0)] == [
             "Codex in tmux 2:api"

@@ -14,7 +14,7 @@ from hypothesis import given, strategies as st
 from sot_tui.base import config
 from sot_tui.comm import frames, registry
 from sot_tui.fleet import from_registry, scan, snoozes
-from sot_tui.fleet.values import STUCK_LOCK_SECS, Fleet, LockPhase, Snooze
+from sot_tui.fleet.values import STUCK_LOCK_SECS, AgentStateWhenSnoozed, Fleet, RegistryLockPhase
 from sot_tui.wire import endpoints
 from tests.mailbox import TS, mail_home
 from tests.seams import JumpingClock
@@ -50,7 +50,7 @@ def read(entries: dict[str, object], indent: int | None = None) -> Registry:
 def test_agents_when_looked_at_again_and_again_then_are_those_of_a_first_look(
     looks: list[tuple[dict[str, object], int | None]],
 ) -> None:
-    named = from_registry.ParsedAgents()
+    named = from_registry.ParsedRegistryAgents()
     for entries, indent in looks:
         named = from_registry.parse_registry_agents(read(entries, indent), named)
         assert list(named.agents.items()) == list(from_registry.parse_registry_agents(read(entries)).agents.items())
@@ -66,7 +66,7 @@ def test_agents_when_one_entry_changes_then_the_others_are_the_very_same() -> No
 def test_agents_when_an_entry_was_changed_in_hand_then_its_old_text_says_nothing() -> None:
     book = read({"a": {"summary": "x"}})
     first = from_registry.parse_registry_agents(read({"a": {"summary": "x"}}))
-    book.agents["a"]["summary"] = "y"
+    book.entries_by_handle["a"]["summary"] = "y"
     assert from_registry.parse_registry_agents(book, first).agents["a"].summary == "y"
 
 
@@ -74,7 +74,7 @@ def test_agents_when_an_entry_was_changed_in_hand_then_its_old_text_says_nothing
 
 
 def seen(home: CommHome) -> Fleet:
-    found = scan.read_fleet(home, os.environ, config.load_config(os.environ))
+    found = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ))
     assert isinstance(found, Fleet)
     return found
 
@@ -85,7 +85,7 @@ def home(comm_home: Path) -> CommHome:
 
 
 def test_fleet_when_there_is_no_registry_then_it_is_no_fleet(home: CommHome) -> None:
-    found = scan.read_fleet(home, os.environ, config.load_config(os.environ))
+    found = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ))
     assert isinstance(found, registry.RegistryReadFailed)
     assert found.missing
 
@@ -115,16 +115,16 @@ def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_a
         os.utime(home.lock_path, (clock.now() - age_s, clock.now() - age_s))
     found = seen(home)
     assert clock.slept == [scan.LOCK_RECHECK_SECS] * (looks - 1)
-    assert (found.lock.phase is LockPhase.FREE) is (age_s is None)
+    assert (found.lock.phase is RegistryLockPhase.FREE) is (age_s is None)
 
 
 def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what_is_snoozed(home, monkeypatch):
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     settings = config.load_config(os.environ)
     assert from_registry.build_startup_fleet(home, os.environ, settings) is None
-    entries = {"a": {"state": "blocked"}, from_registry.operator_handle("box", settings): {}}
+    entries = {"a": {"state": "blocked"}, from_registry.get_user_mail_address("box", settings): {}}
     Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
-    assert not snoozes.write_snoozes(home, os.environ, {"a": Snooze("blocked", "", 0, "")})
+    assert not snoozes.write_snoozes(home, os.environ, {"a": AgentStateWhenSnoozed("blocked", "", 0, "")})
     found = from_registry.build_startup_fleet(home, os.environ, settings)
     assert (list(found.agents), list(found.aside), found.host, found.operator) == (["a"], ["a"], "box", "")
 

@@ -15,7 +15,7 @@ from sot_tui.base import lock_table
 from sot_tui.base.lock_table import KernelLockEntry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet import proc_locks
-from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLocks, LockProcess
+from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
 from tests.seams import FRESH_MOUNT, JumpingClock, Machine, MountedDisk
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ def inbox_file(home: CommHome, name: str) -> Path:
     return Path(home.inbox_folder) / name
 
 
-def until_waits(home: CommHome, pid: int) -> InboxLocks:
+def until_waits(home: CommHome, pid: int) -> InboxLockScan:
     """Look until the kernel lists a waiter; it blocks a moment after it said that it would."""
     deadline = time.monotonic() + DEADLINE_SECS
     while time.monotonic() < deadline:
@@ -126,7 +126,7 @@ def test_look_when_a_writer_holds_and_another_waits_then_both_are_named(home: Co
     assert seen.unknown == ""
     (hold,) = seen.held
     assert hold.handle == "Docs-box"
-    start = home.procs.start_time(holder.pid)
+    start = home.procs.read_process_start_time(holder.pid)
     assert [(one.pid, one.writes, one.start, one.gone) for one in hold.holders] == [(holder.pid, True, start, False)]
     assert [(one.pid, one.writes) for one in hold.waiters] == [(waiter.pid, False)]
     assert hold.holders[0].name.startswith("python")
@@ -262,25 +262,27 @@ def test_look_when_the_mount_names_another_device_than_stat_then_both_are_looked
 
 def test_hold_when_the_same_is_seen_again_then_its_age_grows_and_a_new_holder_starts_anew() -> None:
     clock = JumpingClock()
-    one, other = LockProcess(5, writes=True), LockProcess(6, writes=True)
-    first = InboxLocks(
+    one, other = ProcessUsingInboxLock(5, writes=True), ProcessUsingInboxLock(6, writes=True)
+    first = InboxLockScan(
         (InboxLockHolders("a", (one,), (), 1000.0), InboxLockHolders("b", (one,), (), 1000.0)), mono=1000.0
     )
     clock.pass_(7)
-    again = InboxLocks(
+    again = InboxLockScan(
         (InboxLockHolders("a", (one,), (other,), 1007.0), InboxLockHolders("b", (other,), (), 1007.0)),
         mono=clock.monotonic(),
     )
-    seen = proc_locks.carry_over_first_seen_times(first, again)
+    seen = proc_locks.carry_over_lock_first_seen_times(first, again)
     assert [seen.seconds_with_same_holders(hold) for hold in seen.held] == [7.0, 0.0]
     assert [hold.waiters for hold in seen.held] == [(other,), ()]
 
 
 def test_process_when_the_kernel_does_not_name_it_then_is_said_so() -> None:
-    assert proc_locks.describe_process(LockProcess(0, writes=True)) == "a process that the kernel does not name"
-    assert proc_locks.describe_process(LockProcess(7, writes=True, name="vi")) == "pid 7 vi"
-    assert proc_locks.describe_process(LockProcess(7, writes=True)) == "pid 7"
-    hold = InboxLockHolders("a", (), (LockProcess(7, writes=True),))
+    assert (
+        proc_locks.describe_process(ProcessUsingInboxLock(0, writes=True)) == "a process that the kernel does not name"
+    )
+    assert proc_locks.describe_process(ProcessUsingInboxLock(7, writes=True, name="vi")) == "pid 7 vi"
+    assert proc_locks.describe_process(ProcessUsingInboxLock(7, writes=True)) == "pid 7"
+    hold = InboxLockHolders("a", (), (ProcessUsingInboxLock(7, writes=True),))
     assert proc_locks.describe_lock_holders(hold) == "its holder is not shown; somebody waits for it"
 
 
@@ -295,7 +297,10 @@ def test_look_when_the_kernel_names_no_pid_then_no_process_is_asked_about_and_no
     machine = Machine()
     machine.start(4121)
     machine.running[0] = "77"
-    for pid, known in ((0, LockProcess(0, writes=True)), (4121, LockProcess(4121, writes=True, start="101"))):
+    for pid, known in (
+        (0, ProcessUsingInboxLock(0, writes=True)),
+        (4121, ProcessUsingInboxLock(4121, writes=True, start="101")),
+    ):
         listing = f"1: FLOCK  ADVISORY  WRITE {pid} {place} 0 EOF\n".encode()
         (hold,) = proc_locks.scan_inbox_locks(home._replace(disk=Told(listing), procs=machine.start())).held
         assert hold.holders[0]._replace(name="") == known

@@ -10,7 +10,7 @@ from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import CachedFileReader, Session, parse_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import needs, session_matching, state as rules
-from sot_tui.fleet.values import Agent, Fleet, Request, RowSnapshot
+from sot_tui.fleet.values import Agent, Fleet, PendingAgentRequest, RowSnapshot
 
 
 def session(pid, since):
@@ -27,13 +27,15 @@ def test_handle_stays_with_its_process_when_its_conversation_is_open_twice(times
 
 def test_dialog_on_a_rows_screen_stands_in_for_its_own_request_only():
     row = RowSnapshot("ws-1", "shop", "shop", "/shop", "claude", "ready", report=StatusReport(BLOCKED, since=1.0))
-    key = rules.terminal_list_key(row.id)
+    key = rules.make_agent_key_for_terminal(row.id)
     requests = {
-        name: Request(name, "same", needs.TERMINAL, 1.0, "permission", name, (name,), (), asker=name, command=command)
+        name: PendingAgentRequest(
+            name, "same", needs.TERMINAL, 1.0, "permission", name, (name,), (), asker=name, command=command
+        )
         for name, command in (("ann", "make"), ("bob", "make lint"))
     }
     fleet = Fleet(host="box", rows={row.id: row}, sessions={key: session(10, 1.0)}, requests=requests)
-    dialog = Request("keys", row.id, needs.KEYS, 1.0, "permission", "", ("│ make", "│ lint"), ("Yes", "No"))
+    dialog = PendingAgentRequest("keys", row.id, needs.KEYS, 1.0, "permission", "", ("│ make", "│ lint"), ("Yes", "No"))
     listed = needs.list_items_needing_user(fleet, {key: dialog}, 2.0)
     assert [(need["id"], need["subagent"]) for need in listed] == [("keys", "bob"), ("ann", "ann")]
     assert rules.list_answerable_requests(fleet, rules.find_agent(fleet, key), 2.0) == []  # so the screen is read
@@ -62,5 +64,5 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
 def test_request_that_no_hook_has_sent_takes_its_command_from_the_screen():
     report = StatusReport(BLOCKED, "permission prompt")
     dialog = " Bash command · from the bob agent\n Run it\n╌╌╌\n │ make\n │ lint\n╌╌╌\n ❯ 1. Yes\n   2. No"
-    assert claude_files.add_command_to_approve_to_report(report, dialog).says == "approve from the bob agent: make lint"
-    assert claude_files.add_command_to_approve_to_report(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report
+    assert claude_files.add_pending_command_to_report(report, dialog).says == "approve from the bob agent: make lint"
+    assert claude_files.add_pending_command_to_report(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report

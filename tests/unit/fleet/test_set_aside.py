@@ -10,13 +10,13 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import Snooze
+from sot_tui.fleet.values import AgentStateWhenSnoozed
 from tests.seams import MountedDisk
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-MARK = Snooze("blocked", "2026-05-29T18:04:00Z", 2, "2026-05-29T18:00:00Z")
+MARK = AgentStateWhenSnoozed("blocked", "2026-05-29T18:04:00Z", 2, "2026-05-29T18:00:00Z")
 
 
 @pytest.fixture
@@ -27,7 +27,7 @@ def home(comm_home: Path) -> CommHome:
 def test_marks_when_written_then_are_read_back_after_a_restart_and_are_private(home: CommHome) -> None:
     assert snoozes.write_snoozes(home, os.environ, {"MyRepo-box": MARK}) == ""
     assert snoozes.read_snoozes(home, os.environ) == ({"MyRepo-box": MARK}, "")
-    path = paths.snooze_file(os.environ)
+    path = paths.snoozed_agents_file_path(os.environ)
     assert os.stat(path).st_mode & 0o777 == 0o600
     for folder in (paths.daemon_state_folder(os.environ), paths.tui_state_folder(os.environ)):
         assert os.stat(folder).st_mode & 0o777 == 0o700
@@ -58,7 +58,7 @@ def test_marks_of_another_comm_home_when_written_then_both_stand(home: CommHome)
 @pytest.mark.parametrize("data", [b"{", b"[]", b"\xff", b'{"x": NaN}'], ids=["torn", "no-object", "no-text", "nan"])
 def test_file_when_it_cannot_be_read_then_nothing_is_hidden_and_it_is_left_alone(home: CommHome, data: bytes) -> None:
     snoozes.write_snoozes(home, os.environ, {"a": MARK})
-    path = paths.snooze_file(os.environ)
+    path = paths.snoozed_agents_file_path(os.environ)
     with open(path, "wb") as file:
         file.write(data)
     seen = snoozes.read_snoozes(home, os.environ)
@@ -73,9 +73,9 @@ def test_file_when_it_cannot_be_read_then_nothing_is_hidden_and_it_is_left_alone
 def test_mark_when_it_is_of_another_shape_then_it_alone_counts_as_none(home: CommHome, said: str) -> None:
     snoozes.write_snoozes(home, os.environ, {})
     paths.make_tui_state_folder(home.disk, os.environ)
-    with open(paths.snooze_file(os.environ), "w", encoding="utf-8") as file:
+    with open(paths.snoozed_agents_file_path(os.environ), "w", encoding="utf-8") as file:
         file.write(f'{{"{home.path}": {{"a": {said}, "b": {{"state": "done"}}}}}}')
-    assert dict(snoozes.read_snoozes(home, os.environ).by_handle) == {"b": Snooze("done")}
+    assert dict(snoozes.read_snoozes(home, os.environ).by_handle) == {"b": AgentStateWhenSnoozed("done")}
 
 
 @pytest.mark.parametrize("step", ["open", "write", "flush", "rename", "mkdir"])

@@ -13,7 +13,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.unopened_mail import UnopenedMessage
-from sot_tui.fleet.values import Mail, MailCountStatus
+from sot_tui.fleet.values import InboxSummary, MailCountStatus
 
 ONE, TWO = UnopenedMessage(3, "1-10", "2026-01-02T03:04:05Z"), UnopenedMessage(7, "2-10", "2026-01-02T03:04:06Z")
 
@@ -81,11 +81,13 @@ def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: C
 
 
 def test_counted_when_an_inbox_has_become_shorter_then_a_line_it_has_no_more_waits_for_nobody() -> None:
-    mail = Mail(MailCountStatus.COUNTED, total=7)
-    assert unopened_mail.add_unopened_count(mail, (ONE, TWO))[5:7] == (2, ONE.at)
-    assert unopened_mail.add_unopened_count(mail._replace(total=6), (ONE, TWO))[5:7] == (1, ONE.at)
-    assert unopened_mail.add_unopened_count(mail._replace(total=0), (ONE, TWO))[5:7] == (0, "")
-    assert unopened_mail.add_unopened_count(mail._replace(total=0, trust=MailCountStatus.BUSY), (ONE, TWO))[5:7] == (
+    mail = InboxSummary(MailCountStatus.COUNTED, total=7)
+    assert unopened_mail.with_unopened_message_count(mail, (ONE, TWO))[5:7] == (2, ONE.at)
+    assert unopened_mail.with_unopened_message_count(mail._replace(total=6), (ONE, TWO))[5:7] == (1, ONE.at)
+    assert unopened_mail.with_unopened_message_count(mail._replace(total=0), (ONE, TWO))[5:7] == (0, "")
+    assert unopened_mail.with_unopened_message_count(mail._replace(total=0, trust=MailCountStatus.BUSY), (ONE, TWO))[
+        5:7
+    ] == (
         2,
         ONE.at,
     )

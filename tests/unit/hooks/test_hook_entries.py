@@ -261,5 +261,5 @@ def test_install_without_the_optional_form_hook_is_still_complete() -> None:
     current = hook_entries.with_hooks_installed({}, "claude", "sot-tui")
     earlier = {"hooks": {event: groups for event, groups in current["hooks"].items() if event != "Elicitation"}}
     assert hook_entries.find_missing_hook_entries(earlier, "claude", "sot-tui") == []
-    assert hook_entries.is_fully_installed(earlier, "claude", "sot-tui")
+    assert hook_entries.are_required_hooks_installed(earlier, "claude", "sot-tui")
     assert hook_entries.with_hooks_installed(earlier, "claude", "sot-tui") == current

@@ -14,7 +14,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, SotError, UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import settings as hook_settings
-from sot_tui.hooks.settings import SettingsChanged, SettingsUnchanged
+from sot_tui.hooks.settings import SettingsFileRewritten, SettingsFileUnchanged
 from tests.faults.disks import Dying, Failing, dies, steps_of
 from tests.seams import JumpingClock, Machine
 
@@ -39,7 +39,7 @@ def file(tmp_path: Path) -> Path:
 def test_file_when_changed_then_layout_and_mode_stay_and_the_old_text_lies_beside_it(file: Path) -> None:
     before = file.read_bytes()
     done = hook_settings.edit_settings(home(), str(file), add)
-    assert isinstance(done, SettingsChanged)
+    assert isinstance(done, SettingsFileRewritten)
     assert (
         file.read_text()
         == '{\n    "model": "opus",\n    "é": [\n        1.5,\n        "项目"\n    ],\n    "added": true\n}'
@@ -53,16 +53,16 @@ def test_file_when_changed_then_layout_and_mode_stay_and_the_old_text_lies_besid
 
 def test_file_when_nothing_changes_then_it_is_not_written(file: Path) -> None:
     seen = file.stat()
-    assert hook_settings.edit_settings(home(), str(file), dict) == SettingsUnchanged()
+    assert hook_settings.edit_settings(home(), str(file), dict) == SettingsFileUnchanged()
     assert (file.stat().st_ino, file.stat().st_mtime_ns) == (seen.st_ino, seen.st_mtime_ns)
     assert list(file.parent.iterdir()) == [file]
 
 
 def test_file_when_there_is_none_then_it_is_made_private_or_left_out(tmp_path: Path) -> None:
     path = tmp_path / "new" / "settings.json"
-    assert hook_settings.edit_settings(home(), str(path), add, create=False) == SettingsUnchanged()
+    assert hook_settings.edit_settings(home(), str(path), add, create=False) == SettingsFileUnchanged()
     assert not path.parent.exists()
-    assert hook_settings.edit_settings(home(), str(path), add) == SettingsChanged("")
+    assert hook_settings.edit_settings(home(), str(path), add) == SettingsFileRewritten("")
     assert path.read_text() == '{\n  "added": true\n}\n'
     assert path.stat().st_mode & 0o777 == 0o600
 
@@ -78,7 +78,7 @@ def test_file_when_it_is_a_link_then_what_it_leads_to_is_written_and_the_link_st
     else:
         file.unlink()
     file.symlink_to(os.path.relpath(place, file.parent))
-    assert isinstance(hook_settings.edit_settings(home(), str(file), add), SettingsChanged)
+    assert isinstance(hook_settings.edit_settings(home(), str(file), add), SettingsFileRewritten)
     assert file.is_symlink()
     assert json.loads(place.read_text())["added"] is True
 
@@ -106,7 +106,7 @@ def test_backups_when_of_one_second_then_none_is_written_over(file: Path) -> Non
     backups = set()
     for number in range(3):
         done = hook_settings.edit_settings(home(), str(file), lambda settings, n=number: {**settings, "n": n})  # type: ignore[misc]
-        assert isinstance(done, SettingsChanged)
+        assert isinstance(done, SettingsFileRewritten)
         backups.add(done.backup)
     assert len(backups) == 3
 
@@ -128,7 +128,7 @@ class _Busy(Disk):
 
 def test_file_when_another_program_changes_it_meanwhile_then_both_changes_stand(file: Path) -> None:
     done = hook_settings.edit_settings(home(_Busy(file, 2)), str(file), add)
-    assert isinstance(done, SettingsChanged)
+    assert isinstance(done, SettingsFileRewritten)
     assert json.loads(file.read_text()) == {"theirs": 3, "added": True}
     assert sorted(path.name for path in file.parent.iterdir()) == sorted([file.name, Path(done.backup).name])
 
@@ -171,7 +171,7 @@ def test_file_when_a_rename_was_made_and_answered_with_an_error_then_it_counts_a
         path.unlink()
     file.write_bytes(before)
     done = hook_settings.edit_settings(home(Failing(rename, errno.EIO, lie=True)), str(file), add)
-    assert isinstance(done, SettingsChanged)
+    assert isinstance(done, SettingsFileRewritten)
     assert Path(done.backup).read_bytes() == before
     assert json.loads(file.read_text())["added"] is True
 

@@ -95,7 +95,7 @@ def test_join_when_the_turn_that_runs_is_another_sessions_then_it_says_nothing(
 def test_turn_when_its_note_is_torn_then_there_is_none(session: JoinedSession) -> None:
     slot = session.who_am_i().self_file
     for text in ("", "user", f"user when {KEY}", "user 2026-01-02T03:04:05Z", "\0\0"):
-        scratch.write(session.home, "turn-box-a__nopane", text)
+        scratch.write_file(session.home, "turn-box-a__nopane", text)
         assert turns.get_running_turn(session.home, slot, KEY) is None
 
 
@@ -129,10 +129,16 @@ def test_answer_when_it_is_to_the_question_then_the_turn_goes_on_as_the_users(se
     ask(session, {"questions": [{"question": "q?"}]}, tool_use_id="toolu/1 x")
     assert session.scratch("askq-toolu_1_x.marker") == ""
     before = session.h
-    assert hook_events.record_answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu_2")) == ""
-    assert hook_events.record_answer(session.home, session.who_am_i(), session.event()) == ""
+    assert (
+        hook_events.record_question_answered(session.home, session.who_am_i(), session.event(tool_use_id="toolu_2"))
+        == ""
+    )
+    assert hook_events.record_question_answered(session.home, session.who_am_i(), session.event()) == ""
     assert session.h == before
-    assert hook_events.record_answer(session.home, session.who_am_i(), session.event(tool_use_id="toolu/1 x")) == ""
+    assert (
+        hook_events.record_question_answered(session.home, session.who_am_i(), session.event(tool_use_id="toolu/1 x"))
+        == ""
+    )
     assert (session.h["floor"], session.h["state"]) == ("user", "working")
     assert "question" not in session.h
     assert session.scratch("askq-toolu_1_x.marker") is None
@@ -145,7 +151,7 @@ def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
     ask(session, {}, tool_use_id="t")
     here = session.who_am_i()
     Path(session.home.registry_path).write_text("broken")
-    assert hook_events.record_answer(session.home, here, session.event(tool_use_id="t")).startswith("FAILED")
+    assert hook_events.record_question_answered(session.home, here, session.event(tool_use_id="t")).startswith("FAILED")
     assert session.scratch("askq-t.marker") == ""
 
 
@@ -205,9 +211,9 @@ def test_heartbeat_when_it_looked_just_then_then_it_is_not_due(session: JoinedSe
 
 def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSession) -> None:
     tick = Path(session.home.state_folder, f"hb-{KEY}.tick")
-    heartbeat.record_heartbeat_check(session.home, KEY)
+    heartbeat.record_heartbeat_check_time(session.home, KEY)
     os.utime(tick, (1, 1))
-    heartbeat.record_heartbeat_check(session.home, KEY)
+    heartbeat.record_heartbeat_check_time(session.home, KEY)
     assert tick.stat().st_mtime > 1
 
 
@@ -229,7 +235,7 @@ def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_no
     session.slot.unlink()
     here, before = session.who_am_i(), session.agents()
     hook_events.record_question(session.home, here, session.event(tool_use_id="t"))
-    hook_events.record_answer(session.home, here, session.event(tool_use_id="t"))
+    hook_events.record_question_answered(session.home, here, session.event(tool_use_id="t"))
     hook_events.record_permission_dialog(session.home, here, session.event(tool_name="Bash"), "s")
     hook_events.record_heartbeat(session.home, here, KEY, resumes=True)
     assert session.agents() == before
@@ -287,7 +293,7 @@ def test_start_when_a_process_before_it_died_in_a_turn_then_no_turn_runs(session
 
 
 def joined_anew(session: Session) -> dict[str, Any]:
-    outcome = joining.join(session.home, session.environ, str(session.cwd), JoinRequest())
+    outcome = joining.register_session(session.home, session.environ, str(session.cwd), JoinRequest())
     assert isinstance(outcome, joining.JoinSuccess)
     entry: dict[str, Any] = session.agents()[outcome.handle]
     return entry

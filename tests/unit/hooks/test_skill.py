@@ -53,14 +53,14 @@ def place(_away_from_home: Path) -> tuple[CommHome, Path]:
 
 def test_skill_when_installed_then_stands_and_when_uninstalled_then_is_gone(place: tuple[CommHome, Path]) -> None:
     home, path = place
-    assert skills.install_path({"HOME": str(path.parents[3])}, "claude", "sot-comm") == str(path)
-    assert skills.install(home, str(path), "sot-comm") is SkillFileState.MISSING
+    assert skills.get_skill_install_path({"HOME": str(path.parents[3])}, "claude", "sot-comm") == str(path)
+    assert skills.install_skill(home, str(path), "sot-comm") is SkillFileState.MISSING
     assert path.read_text().startswith(TEXT)
     assert path.stat().st_mode & 0o777 == 0o644
-    assert skills.install(home, str(path), "sot-comm") is SkillFileState.OURS
-    assert skills.uninstall(home, str(path), "sot-comm") is SkillFileState.OURS
+    assert skills.install_skill(home, str(path), "sot-comm") is SkillFileState.OURS
+    assert skills.uninstall_skill(home, str(path), "sot-comm") is SkillFileState.OURS
     assert not path.parent.exists()
-    assert skills.uninstall(home, str(path), "sot-comm") is SkillFileState.MISSING
+    assert skills.uninstall_skill(home, str(path), "sot-comm") is SkillFileState.MISSING
 
 
 def test_skill_when_an_older_one_of_ours_lies_there_then_is_brought_up_to_date(
@@ -69,9 +69,9 @@ def test_skill_when_an_older_one_of_ours_lies_there_then_is_brought_up_to_date(
     home, path = place
     with monkeypatch.context() as older:
         older.setattr(skills, "render_skill_file", lambda _name: skills._append_content_hash(b"of an older release\n"))
-        skills.install(home, str(path), "sot-comm")
+        skills.install_skill(home, str(path), "sot-comm")
     assert skills.check_skill_file_state(home, str(path), "sot-comm") is SkillFileState.OTHER
-    assert skills.install(home, str(path), "sot-comm") is SkillFileState.OTHER
+    assert skills.install_skill(home, str(path), "sot-comm") is SkillFileState.OTHER
     assert path.read_text().startswith(TEXT)
 
 
@@ -94,16 +94,16 @@ def test_skill_when_a_person_keeps_their_own_then_is_neither_written_over_nor_re
         case _:
             path.write_text("")
     before = sorted((one.name, one.is_file() and one.read_bytes()) for one in path.parent.rglob("*"))
-    assert skills.install(home, str(path), "sot-comm") is SkillFileState.FOREIGN
-    assert skills.uninstall(home, str(path), "sot-comm") is SkillFileState.FOREIGN
+    assert skills.install_skill(home, str(path), "sot-comm") is SkillFileState.FOREIGN
+    assert skills.uninstall_skill(home, str(path), "sot-comm") is SkillFileState.FOREIGN
     assert sorted((one.name, one.is_file() and one.read_bytes()) for one in path.parent.rglob("*")) == before
 
 
 def test_skill_when_a_person_keeps_a_file_beside_it_then_that_stays(place: tuple[CommHome, Path]) -> None:
     home, path = place
-    skills.install(home, str(path), "sot-comm")
+    skills.install_skill(home, str(path), "sot-comm")
     (path.parent / "notes.md").write_text("mine")
-    skills.uninstall(home, str(path), "sot-comm")
+    skills.uninstall_skill(home, str(path), "sot-comm")
     assert [one.name for one in path.parent.iterdir()] == ["notes.md"]
 
 

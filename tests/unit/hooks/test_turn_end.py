@@ -41,7 +41,7 @@ def test_turn_when_the_inbox_is_shorter_than_it_was_then_what_waits_is_new(sessi
 
 def test_turn_when_nothing_remembers_then_a_torn_memory_counts_as_none(session: JoinedSession) -> None:
     session.mail("peer")
-    scratch.write(session.home, f"mail-{KEY}.tick", "")
+    scratch.write_file(session.home, f"mail-{KEY}.tick", "")
     assert session.held() == MAIL
 
 
@@ -83,8 +83,8 @@ def test_turn_when_the_agent_knows_no_bound_then_every_new_batch_holds_it(sessio
     ("said", "cap"), [("", 8), ("3", 3), ("0", 0), ("-1", -1), ("x", 8), ("9" * 5000, 8), (" 4 ", 4)]
 )
 def test_cap_when_said_then_it_is_read_as_the_agent_reads_it(said: str, cap: int) -> None:
-    assert turn_end.read_turn_extension_limit({turn_end.HOLD_LIMIT_VARIABLE: said}) == cap
-    assert turn_end.read_turn_extension_limit({}) == 8
+    assert turn_end.read_max_stop_hook_continuations({turn_end.HOLD_LIMIT_VARIABLE: said}) == cap
+    assert turn_end.read_max_stop_hook_continuations({}) == 8
 
 
 def test_count_of_holds_when_an_earlier_turn_was_broken_off_then_it_starts_anew(session: JoinedSession) -> None:
@@ -163,7 +163,7 @@ def test_hold_when_it_could_not_be_told_then_nothing_is_remembered_of_it(session
     session.mail("peer")
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript="", last_message="")
     hold = session.check(turn)
-    assert isinstance(hold, turn_end.TurnExtended)
+    assert isinstance(hold, turn_end.ContinueTurnDecision)
     assert session.scratch(f"mail-{KEY}.tick") is None
     turn_end.discard_turn_extension(session.home, hold)
     assert list(Path(session.home.state_folder).iterdir()) == []
@@ -282,7 +282,7 @@ def test_turn_when_another_row_took_the_handle_meanwhile_then_nothing_is_stamped
     session.book({"h": session.entry(workspace_id="ws-9", floor="user")})
     before = session.agents()
     outcome = turn_end.decide_whether_turn_may_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
-    assert outcome == turn_end.TurnEndAllowed()
+    assert outcome == turn_end.AllowTurnEndDecision()
     assert session.agents() == before
 
 
@@ -293,7 +293,7 @@ def test_turn_when_the_registry_cannot_be_written_then_it_ends_and_says_so(
     here = session.who_am_i()
     Path(session.home.registry_path).write_text("broken")
     outcome = turn_end.decide_whether_turn_may_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
-    assert outcome == turn_end.TurnEndAllowed((registry.NOT_WRITTEN,))
+    assert outcome == turn_end.AllowTurnEndDecision((registry.NOT_WRITTEN,))
 
 
 def test_scratch_when_two_write_at_once_then_neither_fails(session: JoinedSession) -> None:
@@ -305,5 +305,5 @@ def test_scratch_when_two_write_at_once_then_neither_fails(session: JoinedSessio
             super().mkdir(path)
 
     home = session.home._replace(disk=Racing())
-    assert scratch.write(home, "x.tick", "1")
-    assert scratch.read(home, "x.tick") == "1"
+    assert scratch.write_file(home, "x.tick", "1")
+    assert scratch.read_file(home, "x.tick") == "1"

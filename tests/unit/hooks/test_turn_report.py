@@ -194,9 +194,9 @@ def test_transcript_when_it_cannot_be_read_then_there_is_no_marker(tmp_path: Pat
 
 
 def test_notice_when_a_prompt_only_looks_close_then_it_is_a_prompt() -> None:
-    assert not stop_feedback.is_recorded_notice("please read the Stop hook feedback: it says")
-    assert not stop_feedback.is_recorded_notice("New sot-comm mail", [HELD])
-    assert stop_feedback.is_recorded_notice(f"x {HELD} y", [HELD])
+    assert not stop_feedback.is_stop_hook_feedback("please read the Stop hook feedback: it says")
+    assert not stop_feedback.is_stop_hook_feedback("New sot-comm mail", [HELD])
+    assert stop_feedback.is_stop_hook_feedback(f"x {HELD} y", [HELD])
 
 
 def test_marker_when_its_text_is_as_long_as_a_shown_line_then_it_is_whole_and_a_longer_one_cut() -> None:

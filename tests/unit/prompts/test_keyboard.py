@@ -41,8 +41,8 @@ class Terminal:
         self.rows, self.folder, self.id = rows, folder, ""
 
     async def start(self, *command, shows="❯"):
-        self.id = (await self.rows.create(NewTerminalSpec("api", str(self.folder), command=command))).id
-        await until(lambda: self.rows.find(self.id).phase is TerminalPhase.READY)
+        self.id = (await self.rows.create_terminal(NewTerminalSpec("api", str(self.folder), command=command))).id
+        await until(lambda: self.rows.find_terminal(self.id).phase is TerminalPhase.READY)
         await self.shows(shows)
 
     async def start_agent(self):

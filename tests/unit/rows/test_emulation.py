@@ -19,7 +19,7 @@ def fed(emulation: QueuedEmulator, now: float = 0.0) -> bytes:
     """Feed everything that waits."""
     answers = b""
     while emulation.has_queued_output:
-        answers += emulation.feed(now)
+        answers += emulation.process_queued_output_batch(now)
     return answers
 
 
@@ -28,9 +28,9 @@ def test_output_when_it_waits_then_the_lag_says_how_much_and_a_turn_takes_a_boun
     emulation.enqueue_output(b"x" * (BATCH_BYTES + 100))
     emulation.enqueue_output(b"y" * 50)
     assert emulation.lag == BATCH_BYTES + 150
-    emulation.feed(0)
+    emulation.process_queued_output_batch(0)
     assert emulation.lag == 150
-    emulation.feed(0)
+    emulation.process_queued_output_batch(0)
     assert emulation.lag == 0
     assert not emulation.has_queued_output
 
@@ -40,7 +40,7 @@ def test_output_when_more_waits_than_the_bound_then_no_more_is_read() -> None:
     while emulation.has_queue_space:
         emulation.enqueue_output(b"x" * 65536)
     assert LAG_LIMIT <= emulation.lag < LAG_LIMIT + 65536
-    emulation.feed(0)
+    emulation.process_queued_output_batch(0)
     assert emulation.has_queue_space is (emulation.lag < LAG_LIMIT)
 
 
@@ -51,7 +51,7 @@ def test_size_when_it_changes_amid_output_then_each_part_is_drawn_in_its_own() -
     emulation.resize(20, 3)
     emulation.enqueue_output(b"\x1b[3;80Hy")
     fed(emulation)
-    screen = emulation.screen(0)
+    screen = emulation.get_screen_snapshot(0)
     assert (screen.columns, screen.lines) == (20, 3)
     assert text(screen)[2] == " " * 19 + "y"
     assert "x" not in "".join(text(screen))
@@ -61,18 +61,20 @@ def test_rows_when_a_reader_has_seen_some_then_only_the_changed_ones_are_new() -
     emulation = QueuedEmulator(20, 5)
     emulation.enqueue_output(b"one\r\ntwo\r\nthree")
     fed(emulation)
-    first = emulation.screen(0)
-    assert [place for place, _ in emulation.rows_changed_since(first, -1)] == [0, 1, 2, 3, 4]
-    assert emulation.rows_changed_since(first, first.revision) == []
+    first = emulation.get_screen_snapshot(0)
+    assert [place for place, _ in emulation.list_rows_changed_since(first, -1)] == [0, 1, 2, 3, 4]
+    assert emulation.list_rows_changed_since(first, first.revision) == []
     emulation.enqueue_output(b"\x1b[2;1HTWO")
     fed(emulation)
-    second = emulation.screen(0)
+    second = emulation.get_screen_snapshot(0)
     emulation.enqueue_output(b"\x1b[5;1HFIVE")
     fed(emulation)
-    third = emulation.screen(0)
-    assert [place for place, _ in emulation.rows_changed_since(third, first.revision)] == [1, 4]
-    assert [place for place, _ in emulation.rows_changed_since(third, second.revision)] == [4]
-    assert len(emulation.rows_changed_since(third, third.revision + 5)) == 5, "a revision that never was knows nothing"
+    third = emulation.get_screen_snapshot(0)
+    assert [place for place, _ in emulation.list_rows_changed_since(third, first.revision)] == [1, 4]
+    assert [place for place, _ in emulation.list_rows_changed_since(third, second.revision)] == [4]
+    assert len(emulation.list_rows_changed_since(third, third.revision + 5)) == 5, (
+        "a revision that never was knows nothing"
+    )
 
 
 def test_query_when_it_is_fed_then_the_answer_comes_with_it() -> None:
@@ -94,18 +96,18 @@ def test_model_when_it_fails_then_it_begins_anew_and_the_revisions_go_on() -> No
     emulation = QueuedEmulator(20, 3, Broken)
     emulation.enqueue_output(b"before")
     fed(emulation)
-    seen = emulation.screen(0)
+    seen = emulation.get_screen_snapshot(0)
     emulation.resize(30, 4)
     emulation.enqueue_output(b"BOOM")
     emulation.enqueue_output(b"after")
     fed(emulation)
-    screen = emulation.screen(0)
+    screen = emulation.get_screen_snapshot(0)
     assert (emulation.error_count, emulation.last_error) == (1, "IndexError: a hole in the model")
     assert (screen.columns, screen.lines) == (30, 4)
     assert text(screen) == ["after", "", "", ""]
     assert screen.revision > seen.revision
-    assert emulation.revision() == screen.revision
-    assert len(emulation.rows_changed_since(screen, seen.revision)) == 4
+    assert emulation.screen_revision() == screen.revision
+    assert len(emulation.list_rows_changed_since(screen, seen.revision)) == 4
     assert emulation.lag == 0
 
 
@@ -125,5 +127,5 @@ def test_modes_when_a_program_asks_then_they_say_how_input_is_sent() -> None:
     emulation = QueuedEmulator(80, 24)
     emulation.enqueue_output(b"\x1b[?1h\x1b[?2004h\x1b[?1002h\x1b[?1006h\x1b[?1049h\x1b[20h")
     fed(emulation)
-    modes = extract_input_modes(emulation.screen(0))
+    modes = extract_input_modes(emulation.get_screen_snapshot(0))
     assert modes == (True, True, True, 1002, 1006, True)

@@ -13,7 +13,7 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.base.processes import UNKNOWN
 from sot_tui.engine.rows import orphans, run_folder
 from sot_tui.engine.rows.orphans import stop_orphan_and_record_exit, stop_orphaned_agent
-from sot_tui.engine.rows.run_folder import RunFolderWriter, RunRecord
+from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
 from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
@@ -32,11 +32,11 @@ class Told(SystemProcessInfo):
     def boot_id(self) -> str:
         return self._boot
 
-    def start_time(self, pid: int) -> str | None:  # noqa: ARG002  (there is one process here)
+    def read_process_start_time(self, pid: int) -> str | None:  # noqa: ARG002  (there is one process here)
         return self._start
 
-    def status(self, pid: int):
-        return super().status(pid) if pid <= 1 << 22 else UNKNOWN  # no real process has a higher pid
+    def read_process_status(self, pid: int):
+        return super().read_process_status(pid) if pid <= 1 << 22 else UNKNOWN  # no real process has a higher pid
 
 
 @pytest.fixture
@@ -56,7 +56,7 @@ def recorded(folder: Path, pid: int, boot: str, start: str) -> str:
     """Return a row whose last run has such an agent, and no end."""
     kept = RunFolderWriter(Disk(), str(folder), RUN)
     assert kept.open() is None
-    kept.write_record(RunRecord(RUN, ("sh",), "/", 1.0, agent=pid, agent_start=start, boot=boot))
+    kept.write_record(AgentRunRecord(RUN, ("sh",), "/", 1.0, agent=pid, agent_start=start, boot=boot))
     kept.mark_as_current_run()
     kept.close()
     return str(folder)
@@ -134,7 +134,7 @@ def test_end_when_the_agent_cannot_be_known_then_only_a_proof_of_its_end_counts(
     """Not proved dead is alive."""
     row = recorded(tmp_path, process.pid, "b1", "7")
     said = stop_orphan_and_record_exit(Disk(), JumpingClock(), Told(boot, start), row, "for the test")
-    record = run_folder.read_record(Disk(), row, RUN)
+    record = run_folder.read_run_record(Disk(), row, RUN)
     assert record is not None
     assert process.poll() is None
     if over:

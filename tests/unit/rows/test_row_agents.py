@@ -13,9 +13,9 @@ from sot_tui.agents.doors import own_server
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.row import Row, new_run_id
+from sot_tui.engine.rows.row import Row, generate_run_id
 
-HERE = launch.EnginePaths("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
+HERE = launch.EngineLocations("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
 ROW = Row("ws-api-1", "api", "api", "/src/api", 1, agent="claude", agent_name="api-box")
 
 
@@ -174,7 +174,7 @@ def test_account_when_a_claude_row_has_one_then_its_folder_is_named() -> None:
 
 
 def test_run_id_when_made_later_then_sorts_later_and_is_a_uuid_of_version_7() -> None:
-    one, two = new_run_id(1_780_000_000.0, bytes(10)), new_run_id(1_780_000_000.001, b"\xff" * 10)
+    one, two = generate_run_id(1_780_000_000.0, bytes(10)), generate_run_id(1_780_000_000.001, b"\xff" * 10)
     assert one[:13].replace("-", "") == f"{1_780_000_000_000:012x}"
     assert one < two
     assert (two[14], two[19]) == ("7", "b")

@@ -21,7 +21,7 @@ from sot_tui.engine.rows import launch, store
 from sot_tui.engine.rows.row import Row
 from sot_tui.session import start_defaults
 
-HERE = launch.EnginePaths("/h/.sot-comm", "box", "", "/opt/sot/bin")
+HERE = launch.EngineLocations("/h/.sot-comm", "box", "", "/opt/sot/bin")
 HOME = CommHome("/nowhere")
 ID, OTHER = "11111111-2222-4333-8444-555555555555", "99999999-2222-4333-8444-555555555555"
 TRANSCRIPTS = {
@@ -143,7 +143,7 @@ def test_agent_file_when_it_sets_a_mode_and_a_prompt_then_a_resume_keeps_the_con
     ],
 )
 def test_mode_when_on_screen_then_only_the_footer_counts(agent, lines, mode):
-    assert permission_modes.read_mode_from_screen(catalog.BUILT_IN[agent], lines) == mode
+    assert permission_modes.read_permission_mode_from_screen(catalog.BUILT_IN[agent], lines) == mode
 
 
 @pytest.mark.parametrize(
@@ -196,13 +196,13 @@ def test_stored_command_when_it_starts_an_agent_then_it_is_loaded_as_that_agent(
 )
 def test_arguments_when_not_from_the_user_then_nothing_in_them_may_be_a_prompt(agent, given, is_refused):
     table = catalog.BUILT_IN[agent]
-    assert bool(arguments.find_argument_error(table, given.split(), from_user=False)) == is_refused
-    assert arguments.find_argument_error(table, given.split(), from_user=True) is None
+    assert bool(arguments.find_agent_start_argument_error(table, given.split(), from_user=False)) == is_refused
+    assert arguments.find_agent_start_argument_error(table, given.split(), from_user=True) is None
 
 
 @pytest.mark.parametrize("word", ["a\0b", "\udcff", "x" * 40_000], ids=["nul", "not UTF-8", "long"])
 def test_arguments_when_they_cannot_be_stored_then_are_refused(word):
-    assert arguments.find_argument_error(catalog.DEFAULT, [word], from_user=True)
+    assert arguments.find_agent_start_argument_error(catalog.DEFAULT, [word], from_user=True)
 
 
 def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in_the_history(environ):
@@ -211,19 +211,25 @@ def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in
     conversations.store_reported_conversation_id(HOME, folder, "claude", ID)
     launch.prepare_launch(HOME, row_of("claude"), environ, HERE, resumes=False)
     conversations.store_reported_conversation_id(HOME, folder, "claude", OTHER)
-    assert conversations.read_last_extra_arguments(HOME, os.path.dirname(folder), "claude", ID) == ("--model", "opus")
-    assert conversations.read_last_extra_arguments(HOME, os.path.dirname(folder), "claude", OTHER) == ()
+    assert conversations.read_last_used_extra_arguments(HOME, os.path.dirname(folder), "claude", ID) == (
+        "--model",
+        "opus",
+    )
+    assert conversations.read_last_used_extra_arguments(HOME, os.path.dirname(folder), "claude", OTHER) == ()
 
 
 def test_defaults_when_a_worktree_is_asked_then_they_are_its_projects_and_a_damaged_file_is_kept(environ, tmp_path):
     write(tmp_path / "tree/.git", f"gitdir: {tmp_path}/api/.git/worktrees/tree\n")
-    start_defaults.save_defaults(HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"])
-    start_defaults.save_defaults(HOME, environ, f"{tmp_path}/tree", "codex", None)
-    assert start_defaults.read_defaults(HOME, environ, f"{tmp_path}/tree") == ("codex", {"claude": ("--model", "a")})
-    assert start_defaults.read_defaults(HOME, environ, f"{tmp_path}/web") == ("", {})
+    start_defaults.save_start_defaults(HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"])
+    start_defaults.save_start_defaults(HOME, environ, f"{tmp_path}/tree", "codex", None)
+    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/tree") == (
+        "codex",
+        {"claude": ("--model", "a")},
+    )
+    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == ("", {})
     path = write(Path(paths.tui_state_folder(environ), "start-defaults.json"), "{")
     with pytest.raises(SotError, match="damaged"):
-        start_defaults.save_defaults(HOME, environ, "/api", "claude", [])
+        start_defaults.save_start_defaults(HOME, environ, "/api", "claude", [])
     assert path.read_text() == "{"
 
 

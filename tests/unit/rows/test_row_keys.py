@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.engine.rows.keys import BUTTONS, NAMED_KEYS, TEXT_LIMIT, encode_key, encode_mouse, encode_paste
-from sot_tui.engine.rows.terminal_values import InputModes, KeyPress, MouseInput
+from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput, TerminalInputModes
 
-PLAIN = InputModes()
-APPLICATION = InputModes(application_cursor=True)
+PLAIN = TerminalInputModes()
+APPLICATION = TerminalInputModes(application_cursor=True)
 
 
 @pytest.mark.parametrize(
@@ -34,7 +34,7 @@ APPLICATION = InputModes(application_cursor=True)
         (KeyPress("x", ctrl=True, alt=True), PLAIN, b"\x1b\x18"),
         (KeyPress("space"), PLAIN, b" "),
         (KeyPress("enter"), PLAIN, b"\r"),
-        (KeyPress("enter"), InputModes(newline=True), b"\r\n"),
+        (KeyPress("enter"), TerminalInputModes(newline=True), b"\r\n"),
         (KeyPress("enter", shift=True), PLAIN, b"\x1b\r"),
         (KeyPress("enter", alt=True), PLAIN, b"\x1b\r"),
         (KeyPress("enter", alt=True, shift=True), PLAIN, b"\x1b\r"),
@@ -69,7 +69,9 @@ APPLICATION = InputModes(application_cursor=True)
         (KeyPress("x" * (TEXT_LIMIT + 1)), PLAIN, None),
     ],
 )
-def test_key_when_pressed_then_it_sends_what_xterm_sends(key: KeyPress, modes: InputModes, sent: bytes | None) -> None:
+def test_key_when_pressed_then_it_sends_what_xterm_sends(
+    key: KeyPress, modes: TerminalInputModes, sent: bytes | None
+) -> None:
     assert encode_key(key, modes) == sent
 
 
@@ -77,13 +79,13 @@ def test_key_when_pressed_then_it_sends_what_xterm_sends(key: KeyPress, modes: I
 def test_key_when_it_is_any_text_then_it_never_sends_a_control_but_its_own(
     name: str, ctrl: bool, alt: bool, shift: bool, application: bool
 ) -> None:
-    sent = encode_key(KeyPress(name, ctrl, alt, shift), InputModes(application_cursor=application))
+    sent = encode_key(KeyPress(name, ctrl, alt, shift), TerminalInputModes(application_cursor=application))
     if sent is not None and not ctrl and name not in NAMED_KEYS:
         assert sent == (b"\x1b" if alt else b"") + name.encode()
         assert name.isprintable()
 
 
-CLICKS, DRAGS, MOVES, PRESSES = (InputModes(mouse=mode, mouse_format=1006) for mode in (1000, 1002, 1003, 9))
+CLICKS, DRAGS, MOVES, PRESSES = (TerminalInputModes(mouse=mode, mouse_format=1006) for mode in (1000, 1002, 1003, 9))
 
 
 @pytest.mark.parametrize(
@@ -102,25 +104,27 @@ CLICKS, DRAGS, MOVES, PRESSES = (InputModes(mouse=mode, mouse_format=1006) for m
         (MouseInput("move", 4, 2, "none"), MOVES, b"\x1b[<35;5;3M"),
         (MouseInput("press", 4, 2, ctrl=True), PRESSES, b"\x1b[<0;5;3M"),
         (MouseInput("release", 4, 2), PRESSES, b""),
-        (MouseInput("press", 4, 2), InputModes(mouse=1000), b"\x1b[M \x25\x23"),
-        (MouseInput("release", 4, 2), InputModes(mouse=1000), b"\x1b[M#\x25\x23"),
-        (MouseInput("press", 222, 0), InputModes(mouse=1000), b"\x1b[M \xff!"),
-        (MouseInput("press", 223, 0), InputModes(mouse=1000), b""),
-        (MouseInput("press", 223, 0), InputModes(mouse=1000, mouse_format=1005), "\x1b[M \u0100!".encode()),
-        (MouseInput("press", 2015, 0), InputModes(mouse=1000, mouse_format=1005), b""),
-        (MouseInput("press", 4, 2), InputModes(mouse=1000, mouse_format=1015), b"\x1b[32;5;3M"),
+        (MouseInput("press", 4, 2), TerminalInputModes(mouse=1000), b"\x1b[M \x25\x23"),
+        (MouseInput("release", 4, 2), TerminalInputModes(mouse=1000), b"\x1b[M#\x25\x23"),
+        (MouseInput("press", 222, 0), TerminalInputModes(mouse=1000), b"\x1b[M \xff!"),
+        (MouseInput("press", 223, 0), TerminalInputModes(mouse=1000), b""),
+        (MouseInput("press", 223, 0), TerminalInputModes(mouse=1000, mouse_format=1005), "\x1b[M \u0100!".encode()),
+        (MouseInput("press", 2015, 0), TerminalInputModes(mouse=1000, mouse_format=1005), b""),
+        (MouseInput("press", 4, 2), TerminalInputModes(mouse=1000, mouse_format=1015), b"\x1b[32;5;3M"),
         (MouseInput("press", 4, 2), PLAIN, b""),
         (MouseInput("press", 4, 2, "up"), PLAIN, b""),
-        (MouseInput("press", 4, 2, "up"), InputModes(alternate=True), b"\x1b[A" * 3),
-        (MouseInput("press", 4, 2, "down"), InputModes(alternate=True, application_cursor=True), b"\x1bOB" * 3),
-        (MouseInput("press", 4, 2, "left"), InputModes(alternate=True), b""),
+        (MouseInput("press", 4, 2, "up"), TerminalInputModes(alternate=True), b"\x1b[A" * 3),
+        (MouseInput("press", 4, 2, "down"), TerminalInputModes(alternate=True, application_cursor=True), b"\x1bOB" * 3),
+        (MouseInput("press", 4, 2, "left"), TerminalInputModes(alternate=True), b""),
     ],
 )
-def test_mouse_when_used_then_it_sends_what_was_asked_for(mouse: MouseInput, modes: InputModes, sent: bytes) -> None:
+def test_mouse_when_used_then_it_sends_what_was_asked_for(
+    mouse: MouseInput, modes: TerminalInputModes, sent: bytes
+) -> None:
     assert encode_mouse(mouse, modes) == sent
 
 
-BRACKETED = InputModes(bracketed_paste=True)
+BRACKETED = TerminalInputModes(bracketed_paste=True)
 
 
 @pytest.mark.parametrize(
@@ -136,7 +140,7 @@ BRACKETED = InputModes(bracketed_paste=True)
         ("e\u0301 👩‍💻 \ud800", PLAIN, "e\u0301 👩‍💻 ?".encode()),
     ],
 )
-def test_paste_when_it_comes_then_it_is_text_alone(text: str, modes: InputModes, sent: bytes) -> None:
+def test_paste_when_it_comes_then_it_is_text_alone(text: str, modes: TerminalInputModes, sent: bytes) -> None:
     assert encode_paste(text, modes) == sent
 
 
@@ -160,5 +164,5 @@ def test_paste_when_it_is_any_text_then_it_holds_one_end_and_no_key(text: str) -
 def test_mouse_when_it_is_anywhere_then_it_sends_one_report_or_none(
     button: str, what: str, column: int, line: int, mode: int, form: int
 ) -> None:
-    sent = encode_mouse(MouseInput(what, column, line, button), InputModes(mouse=mode, mouse_format=form))
+    sent = encode_mouse(MouseInput(what, column, line, button), TerminalInputModes(mouse=mode, mouse_format=form))
     assert sent.count(b"\x1b") <= 1

@@ -13,12 +13,12 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import run_folder
-from sot_tui.engine.rows.run_folder import RunFolderWriter, RunRecord, TerminalAlreadyRunning
+from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter, TerminalAlreadyRunning
 from tests.faults.disks import Failing, steps_of
 from tests.seams import JumpingClock
 
 RUNS = [f"0190aaaa-0000-7000-8000-{number:012x}" for number in range(10)]
-SAID = RunRecord(RUNS[0], ("claude", "--continue"), "/srv/MyRepo", 100.5)
+SAID = AgentRunRecord(RUNS[0], ("claude", "--continue"), "/srv/MyRepo", 100.5)
 
 
 @pytest.fixture
@@ -47,10 +47,10 @@ def events(path: Path) -> list[list[object]]:
 def test_record_when_written_then_it_is_read_back_whole(row: str) -> None:
     one = made(row, RUNS[0])
     assert run_folder.read_current_run_id(Disk(), row) == RUNS[0]
-    assert run_folder.read_record(Disk(), row, RUNS[0]) == SAID
+    assert run_folder.read_run_record(Disk(), row, RUNS[0]) == SAID
     ended = SAID._replace(ended=200.25, signal=9, reason="the row was destroyed")
     one.write_record(ended)
-    assert run_folder.read_record(Disk(), row, RUNS[0]) == ended
+    assert run_folder.read_run_record(Disk(), row, RUNS[0]) == ended
     assert ended.exit_description == "it was ended by signal 9 (the row was destroyed)"
     assert SAID._replace(ended=1.0, exit=3).exit_description == "it exited with 3"
     assert not SAID.exit_description
@@ -58,7 +58,7 @@ def test_record_when_written_then_it_is_read_back_whole(row: str) -> None:
 
 def test_record_when_there_is_none_then_it_is_absent_and_not_unreadable(row: str) -> None:
     assert run_folder.read_current_run_id(Disk(), row) == ""
-    assert run_folder.read_record(Disk(), row, RUNS[0]) is None
+    assert run_folder.read_run_record(Disk(), row, RUNS[0]) is None
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ def test_record_when_it_is_damaged_then_it_is_unreadable_and_not_absent(row: str
     made(row, RUNS[0])
     Path(run_folder.run_folder_path(row, RUNS[0]), "run.json").write_text(text)
     with pytest.raises(UnreadableError):
-        run_folder.read_record(Disk(), row, RUNS[0])
+        run_folder.read_run_record(Disk(), row, RUNS[0])
 
 
 def test_pointer_when_it_names_no_run_then_it_is_unreadable(row: str) -> None:
@@ -109,7 +109,7 @@ def test_files_when_made_then_only_their_owner_may_open_them(row: str) -> None:
 def test_end_when_any_step_fails_then_the_record_is_the_old_or_the_new_one(tmp_path: Path, error: int) -> None:
     """Whatever step fails, the record says that the run goes on, or how it ended: nothing between."""
 
-    def written(disk: Disk, name: str) -> tuple[str, RunRecord]:
+    def written(disk: Disk, name: str) -> tuple[str, AgentRunRecord]:
         row = str(tmp_path / name)
         os.mkdir(row)
         one = made(row, RUNS[0])
@@ -124,7 +124,7 @@ def test_end_when_any_step_fails_then_the_record_is_the_old_or_the_new_one(tmp_p
         try:
             written(Failing(step, error), f"ws-{step}")
         except OSError:
-            found = run_folder.read_record(Disk(), row, RUNS[0])
+            found = run_folder.read_run_record(Disk(), row, RUNS[0])
             assert found is not None
             assert found.ended in {None, 5.0}
         assert not os.path.exists(f"{run_folder.run_folder_path(row, RUNS[0])}/run.json.draft") or step == count

@@ -16,7 +16,7 @@ from sot_tui.screens.event_reader import EventLogReader
 from tests.screens.fleets import NOW, agents, counted, entry, fleet
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import EngineClient, ReadEvents
+    from sot_tui.engine.client import EngineClient, ReadEventLog
     from sot_tui.fleet.values import Fleet
 
 
@@ -130,7 +130,7 @@ class Logs:
     def __init__(self) -> None:
         self.lines: tuple[EventLogEntry, ...] = ()
 
-    async def run_command(self, command: ReadEvents) -> EventLogPage:
+    async def run_command(self, command: ReadEventLog) -> EventLogPage:
         return EventLogPage(tuple(one for one in self.lines if one.number > command.after), "f")
 
 

@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.style import Style
 from textual.color import Color
 
-from sot_tui.screens.terminal.cells import OverlaySpan, UnderlineStyleFilter, render_row, sanitize_cell
+from sot_tui.screens.terminal.cells import StyledColumnRange, UnderlineStyleFilter, render_row, sanitize_cell
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 from tests.unit.wake.test_terminal_recordings import FOLDER, INDEX
@@ -137,7 +137,7 @@ def test_cell_when_its_text_is_any_then_it_takes_its_columns_and_acts_on_nothing
 def test_row_when_its_cells_are_hostile_then_the_line_is_as_wide_as_it_was_said(
     row: list[Cell], start: int, columns: int
 ) -> None:
-    strip = render_row(row[start:], columns, None, [OverlaySpan(2, 4, Style(reverse=True))])
+    strip = render_row(row[start:], columns, None, [StyledColumnRange(2, 4, Style(reverse=True))])
     assert sum(cell_len(segment.text) for segment in strip) == columns
     assert not set(bytes_of(strip).replace("\x1b[", "")) & {chr(code) for code in (*range(0x20), *range(0x7F, 0xA0))}
 
@@ -153,7 +153,7 @@ def test_wide_sign_when_the_edge_cuts_it_then_no_half_of_it_is_drawn() -> None:
 
 def test_span_when_it_begins_in_a_wide_sign_then_the_whole_sign_is_marked() -> None:
     row = (Cell("漢"), Cell(""), Cell("b"))
-    strip = render_row(row, 3, None, [OverlaySpan(1, 2, Style(reverse=True))])
+    strip = render_row(row, 3, None, [StyledColumnRange(1, 2, Style(reverse=True))])
     assert [(segment.text, bool(segment.style and segment.style.reverse)) for segment in strip] == [
         ("漢", True), ("b", False),
     ]  # fmt: skip

@@ -10,9 +10,9 @@ from textual import events
 
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.rows import keys
-from sot_tui.engine.rows.terminal_values import InputModes
+from sot_tui.engine.rows.terminal_values import TerminalInputModes
 from sot_tui.screens.terminal import key_values
-from sot_tui.screens.terminal_driver import KeyParser, _cursor_report_to_key
+from sot_tui.screens.terminal_driver import KeyParser, _reinterpret_cursor_report_as_f3_key
 
 if TYPE_CHECKING:
     from textual.message import Message
@@ -34,7 +34,7 @@ def parsed(data: str) -> list[Message]:
     found = [*parser.feed(data)]
     if parser._timeout_time is not None:
         parser._timeout_time = 0.0
-    return [_cursor_report_to_key(message) for message in (*found, *parser.tick())]
+    return [_reinterpret_cursor_report_as_f3_key(message) for message in (*found, *parser.tick())]
 
 
 def got(data: str) -> list[KeyPress | None]:
@@ -45,7 +45,7 @@ def got(data: str) -> list[KeyPress | None]:
 @pytest.mark.parametrize("cursor", [False, True])
 @given(key=KEYS)
 def test_key_when_a_terminal_sends_it_then_the_agent_gets_the_same_bytes(cursor: bool, key: KeyPress) -> None:
-    modes = InputModes(application_cursor=cursor)
+    modes = TerminalInputModes(application_cursor=cursor)
     data = keys.encode_key(key, modes)
     assert data is not None
     if data in {b"\x1b[", b"\x1bO", b"\x1b\x1b", b"\x1b\x1b[Z"}:
@@ -106,4 +106,4 @@ def test_cursor_position_when_it_is_no_key_then_it_stays_what_it_is() -> None:
 def test_bytes_when_they_are_any_then_nothing_is_raised(data: str) -> None:
     for key in got(data):
         if key is not None:
-            assert keys.encode_key(key, InputModes()) is not None
+            assert keys.encode_key(key, TerminalInputModes()) is not None

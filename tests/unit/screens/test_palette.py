@@ -16,7 +16,7 @@ def test_palette_when_more_is_made_than_is_kept_then_all_that_was_made_before_is
     """A program that prints every sign in every colour must not fill the memory of who watches it."""
     palette = CellPalette()
     red = apply_sgr(PLAIN, "31;44")
-    colored = palette.get_and_cache_style_after_sgr(palette.plain, "31;44", red)
+    colored = palette.cache_sgr_style_transition(palette.plain, "31;44", red)
     made = [colored[chr(0x4E00 + number)] for number in range(MOST - 1)]
     assert made[0][1:] == red
     assert (palette.cells_created, len(colored), len(palette.plain.transitions)) == (MOST, MOST - 1, 1)
@@ -30,7 +30,7 @@ def test_palette_when_more_is_made_than_is_kept_then_all_that_was_made_before_is
     )
     assert (len(palette._filled), len(palette._erased)) == (1, 0)
     assert colored["b"][1:] == red  # whoever uses a style goes on with it
-    assert palette.get_and_cache_style_after_sgr(palette.plain, "31;44", red)["b"] == colored["b"]
+    assert palette.cache_sgr_style_transition(palette.plain, "31;44", red)["b"] == colored["b"]
 
 
 def test_palette_when_few_are_made_then_each_is_made_once() -> None:
@@ -39,9 +39,9 @@ def test_palette_when_few_are_made_then_each_is_made_once() -> None:
     assert [palette.plain[sign].data for sign in "bcd"] == ["b", "c", "d"]
     assert palette.plain["a"] is first
     assert palette.cells_created == 4
-    assert palette.get_and_cache_style_after_sgr(
+    assert palette.cache_sgr_style_transition(
         palette.plain, "1", apply_sgr(PLAIN, "1")
-    ) is palette.get_and_cache_style_after_sgr(palette.plain, "1", apply_sgr(PLAIN, "1"))
+    ) is palette.cache_sgr_style_transition(palette.plain, "1", apply_sgr(PLAIN, "1"))
     assert palette.cells_created == 6
 
 

@@ -125,7 +125,7 @@ def test_text_when_folded_then_breaks_at_blanks_where_there_are_some(text: str, 
 
 def test_words_when_given_a_string_then_refuse_it() -> None:
     with pytest.raises(TypeError):
-        show.SafeText().update("[/]")
+        show.SanitizedTextWidget().update("[/]")
 
 
 @pytest.mark.parametrize(("since", "text"), [(None, "–"), (100.0, "0s"), (88.0, "12s"), (-7100.0, "2h"), (200.0, "0s")])

@@ -15,7 +15,7 @@ from sot_tui.base.process_backends import procfs
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.session import ancestry
-from sot_tui.session.ancestry import AncestorChain, AncestorProcess, CapsuleCheckResult
+from sot_tui.session.ancestry import AncestorChain, AncestorProcess, TerminalAncestryCheckResult
 
 
 class Entry(NamedTuple):
@@ -71,7 +71,7 @@ def test_walk_when_longer_than_64_ancestors_then_it_is_refused(deep: int) -> Non
     table = {number: Entry(number + 1 if number <= deep else 0) for number in range(1, deep + 2)}
     walk = walked(table, 1)
     assert walk.complete is (deep == 64)
-    assert (ancestry.analyze_ancestry(walk, "").verdict is CapsuleCheckResult.OK) is (deep == 64)
+    assert (ancestry.analyze_ancestry(walk, "").verdict is TerminalAncestryCheckResult.OK) is (deep == 64)
 
 
 @linux_only
@@ -97,10 +97,10 @@ def test_walk_when_an_ancestor_cannot_be_read_then_it_is_refused(what: str, tabl
 @linux_only
 def test_walk_when_the_parent_has_just_ended_then_it_goes_on_at_the_new_one() -> None:
     class Reparented(SystemProcessInfo):
-        def status(self, pid):
+        def read_process_status(self, pid):
             if pid == 5:
                 write_process(9, Entry(1, started=30))
-            return super().status(pid)
+            return super().read_process_status(pid)
 
     walk = walked({9: Entry(5, started=30), 1: Entry(0, b"init\0", 1)}, procs=Reparented())
     assert walk == AncestorChain((AncestorProcess(("init",)),), complete=True)
@@ -123,7 +123,7 @@ def test_parent_when_asked_for_then_its_program_is_named() -> None:
     assert ran.stdout == "sotd\n"
 
 
-def judged(*chain: tuple[str, ...], row: str = "") -> ancestry.AncestryAnalysis:
+def judged(*chain: tuple[str, ...], row: str = "") -> ancestry.AncestorAgentsReport:
     return ancestry.analyze_ancestry(AncestorChain(tuple(AncestorProcess(args) for args in chain), complete=True), row)
 
 
@@ -151,23 +151,25 @@ def test_node_when_it_is_the_child_of_another_node_host_then_both_count() -> Non
 
 def test_capsule_when_its_folder_stands_after_the_dashes_then_it_is_another() -> None:
     chain = ("sot-capsule", "--", "/s/workspaces/ws-1")
-    assert judged(chain, row="ws-1").verdict is CapsuleCheckResult.OTHER_CAPSULE
-    assert judged(chain).verdict is CapsuleCheckResult.OK
+    assert judged(chain, row="ws-1").verdict is TerminalAncestryCheckResult.OTHER_CAPSULE
+    assert judged(chain).verdict is TerminalAncestryCheckResult.OK
 
 
 def test_arguments_when_unknown_then_they_equal_nothing() -> None:
     """SUB-10, ROW-05: with unreadable arguments, an agent counts as one layer and node causes a refusal."""
     native, host = AncestorProcess(("codex",), args_complete=False), AncestorProcess(("node", "codex"))
     assert ancestry.analyze_ancestry(AncestorChain((native, host), complete=True), "").agents == ("codex", "codex")
-    assert ancestry.analyze_ancestry(AncestorChain((native,), complete=True), "").verdict is CapsuleCheckResult.OK
+    assert (
+        ancestry.analyze_ancestry(AncestorChain((native,), complete=True), "").verdict is TerminalAncestryCheckResult.OK
+    )
     assert (
         ancestry.analyze_ancestry(
             AncestorChain((AncestorProcess(("node",), args_complete=False),), complete=True), ""
         ).verdict
-        is CapsuleCheckResult.UNREAD
+        is TerminalAncestryCheckResult.UNREAD
     )
     capsule = AncestorChain((AncestorProcess(("sot-capsule",), args_complete=False),), complete=True)
-    assert ancestry.analyze_ancestry(capsule, "ws-1").verdict is CapsuleCheckResult.OTHER_CAPSULE
+    assert ancestry.analyze_ancestry(capsule, "ws-1").verdict is TerminalAncestryCheckResult.OTHER_CAPSULE
 
 
 @linux_only
@@ -176,7 +178,7 @@ def test_walk_when_a_whole_command_line_is_the_end_mark_then_it_ends_as_at_the_t
     above = {5: Entry(3, b"claude\0"), 3: Entry(2, b"!end\0"), 2: Entry(1, b"codex\0")}
     walk = walked({9: Entry(5), **above})
     assert walk == AncestorChain((AncestorProcess(("claude",)),), complete=True)
-    assert ancestry.analyze_ancestry(walk, "ws-1").verdict is CapsuleCheckResult.TOP
+    assert ancestry.analyze_ancestry(walk, "ws-1").verdict is TerminalAncestryCheckResult.TOP
     more = walked({9: Entry(5), **above, 3: Entry(2, b"!end\0x\0"), 1: Entry(0)})
     assert ancestry.analyze_ancestry(more, "").agents == ("claude", "codex")
 

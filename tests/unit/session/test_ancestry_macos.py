@@ -12,7 +12,7 @@ from sot_tui.base.process_backends.interface import ProcessStatus
 from sot_tui.base.processes import UNKNOWN
 from sot_tui.comm.home import CommHome
 from sot_tui.session import ancestry, identity, joining, start as session_start
-from sot_tui.session.ancestry import AncestryAnalysis, CapsuleCheckResult
+from sot_tui.session.ancestry import AncestorAgentsReport, TerminalAncestryCheckResult
 from tests.golden.tables import rows
 from tests.sessions import Machine, Session
 
@@ -39,16 +39,16 @@ class Mac(Machine):
     def pid(self) -> int:
         return self._pid
 
-    def start_time(self, pid: int) -> str | None:
+    def read_process_start_time(self, pid: int) -> str | None:
         return "1767323045" if pid == self._pid else None
 
-    def status(self, pid):
+    def read_process_status(self, pid):
         if pid not in self._table:
             return None
         parent, args = self._table[pid]
         return ProcessStatus(parent, args[0].strip("()"))
 
-    def arguments(self, pid):
+    def read_process_arguments(self, pid):
         args = self._table[pid][1]
         return UNKNOWN if args[0].startswith("(") else args
 
@@ -57,7 +57,7 @@ def walked(pid, table=TABLE):
     return ancestry.read_ancestors(CommHome("/none", procs=Mac(pid, table)), pid)
 
 
-def judged(pid: int, row: str = "", table=TABLE) -> AncestryAnalysis:
+def judged(pid: int, row: str = "", table=TABLE) -> AncestorAgentsReport:
     return ancestry.analyze_ancestry(walked(pid, table), row)
 
 
@@ -70,12 +70,12 @@ def chain_table(chain, ends="top"):
 
 
 OK, UNREAD, OTHER, TOP = (
-    CapsuleCheckResult.OK,
-    CapsuleCheckResult.UNREAD,
-    CapsuleCheckResult.OTHER_CAPSULE,
-    CapsuleCheckResult.TOP,
+    TerminalAncestryCheckResult.OK,
+    TerminalAncestryCheckResult.UNREAD,
+    TerminalAncestryCheckResult.OTHER_CAPSULE,
+    TerminalAncestryCheckResult.TOP,
 )
-CASES: dict[str, tuple[int, str, tuple[str, ...], CapsuleCheckResult]] = {
+CASES: dict[str, tuple[int, str, tuple[str, ...], TerminalAncestryCheckResult]] = {
     "one agent": (732, "", ("claude",), OK),
     "no agent, and an editor on its notes": (760, "", (), OK),
     "an application whose path has a space above": (657, "", (), OK),
@@ -104,7 +104,7 @@ CASES: dict[str, tuple[int, str, tuple[str, ...], CapsuleCheckResult]] = {
 
 @pytest.mark.parametrize(("pid", "row", "agents", "verdict"), CASES.values(), ids=CASES)
 def test_listing_when_it_holds_a_case_of_the_contract_then_it_is_judged_as_on_linux(
-    pid: int, row: str, agents: tuple[str, ...], verdict: CapsuleCheckResult
+    pid: int, row: str, agents: tuple[str, ...], verdict: TerminalAncestryCheckResult
 ) -> None:
     """SUB-09: if macOS hides a process's arguments, only its name is known.
 
@@ -112,7 +112,7 @@ def test_listing_when_it_holds_a_case_of_the_contract_then_it_is_judged_as_on_li
     """
     walk = walked(pid)
     assert len(walk.chain) <= ancestry.MAX_ANCESTORS
-    assert ancestry.analyze_ancestry(walk, row) == AncestryAnalysis(agents, verdict)
+    assert ancestry.analyze_ancestry(walk, row) == AncestorAgentsReport(agents, verdict)
 
 
 @pytest.mark.parametrize("row", rows("agent-layers"), ids=lambda row: row["what"])
@@ -134,7 +134,7 @@ def test_arguments_when_they_differ_only_in_blanks_then_host_and_child_are_two_a
 def test_path_when_it_holds_a_space_then_its_agent_and_its_capsule_are_seen() -> None:
     """LIM-01: `ps` would lose the boundaries between arguments, but we read them exactly."""
     table = chain_table([["/My Tools/claude"], ["/My Tools/sot-capsule", f"/a -- b/workspaces/{GAMMA}", "--", "x"]])
-    assert judged(100, GAMMA, table) == AncestryAnalysis(("claude",), OK)
+    assert judged(100, GAMMA, table) == AncestorAgentsReport(("claude",), OK)
 
 
 @pytest.mark.parametrize(
@@ -214,8 +214,8 @@ def test_verbs_when_the_listing_proves_a_row_then_it_joins_reads_and_leaves_as_i
     assert session.who_am_i().name == "alpha-Box-A"
     stray = on_mac(comm_home.parent, 732)
     stray.claims("alpha-Box-A\nrepo=alpha\nroot={root}\n")
-    assert identity.send_refusal_reason(stray.who_am_i()) is not None
-    assert isinstance(joining.leave(session.home, session.who_am_i()), joining.LeaveSuccess)
+    assert identity.explain_why_cannot_send(stray.who_am_i()) is not None
+    assert isinstance(joining.unregister_session(session.home, session.who_am_i()), joining.LeaveSuccess)
 
 
 def test_parent_when_the_listing_names_a_daemon_then_it_may_send_a_rows_event(comm_home: Path) -> None:

@@ -13,7 +13,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError
 from sot_tui.comm import names
 from sot_tui.session import identity
-from sot_tui.session.identity import HandleOwnership, PinnedIdentity
+from sot_tui.session.identity import FixedSelfFileAndProject, HandleOwnerKind
 from tests.sessions import Session
 
 if TYPE_CHECKING:
@@ -103,7 +103,7 @@ def test_project_when_its_path_is_no_utf8_then_text_stands_for_it(session: Sessi
 
 def test_project_when_it_is_the_top_folder_then_it_has_a_name(session: Session) -> None:
     assert project(session, Path("/"))[0] == "/"
-    assert identity.make_project("/").repo == "/"
+    assert identity.build_project_for_folder("/").repo == "/"
 
 
 # -- the self file ----------------------------------------------------------------------------------------------------
@@ -152,7 +152,7 @@ def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_rea
     session: Session,
 ) -> None:
     """REG-23: the raw host name serves only to derive handles and to find a valid legacy slot."""
-    older = Path(session.home.identity_folder) / "Box-A__nopane.txt"
+    older = Path(session.home.session_identity_files_folder) / "Box-A__nopane.txt"
     session.claims("h\nrepo=alpha\nroot={root}\n", older).book({"h": None})
     here = session.who_am_i()
     assert (here.name, here.self_file.path, here.self_file.legacy_path) == ("h", str(session.slot), str(older))
@@ -163,7 +163,7 @@ def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_rea
 
 
 def test_self_file_when_read_from_an_older_slot_then_a_join_moves_it(session: Session) -> None:
-    older = Path(session.home.identity_folder) / "Box-A__nopane.txt"
+    older = Path(session.home.session_identity_files_folder) / "Box-A__nopane.txt"
     session.claims("h\nrepo=alpha\nroot={root}\n", older).book({"h": None})
     assert session.joined().handle == "h"
     assert session.slot.exists()
@@ -203,10 +203,10 @@ def test_self_file_when_pinned_by_a_relative_path_then_it_lies_below_the_working
 
 def test_self_file_when_written_then_it_is_private_and_leaves_nothing_beside_it(session: Session) -> None:
     session.who_am_i()
-    identity.write_self_file(session.home, str(session.slot), "h", identity.make_project("/p/alpha"))
+    identity.write_self_file(session.home, str(session.slot), "h", identity.build_project_for_folder("/p/alpha"))
     assert session.slot.read_text() == "h\nrepo=alpha\nroot=/p/alpha\n"
     assert stat.S_IMODE(session.slot.stat().st_mode) == 0o600
-    assert os.listdir(session.home.identity_folder) == [session.slot.name]
+    assert os.listdir(session.home.session_identity_files_folder) == [session.slot.name]
 
 
 def test_self_file_when_a_dead_process_left_a_temp_file_of_the_same_name_then_it_is_no_hindrance(
@@ -216,7 +216,7 @@ def test_self_file_when_a_dead_process_left_a_temp_file_of_the_same_name_then_it
     taken = session.home.procs.next_temp_file_number() + 1
     left = Path(f"{session.slot}.tmp.{session.home.procs.pid()}.{taken}")
     left.write_text("x")
-    identity.write_self_file(session.home, str(session.slot), "h", identity.make_project("/p/alpha"))
+    identity.write_self_file(session.home, str(session.slot), "h", identity.build_project_for_folder("/p/alpha"))
     assert session.slot.read_text().startswith("h\n")
     assert not left.exists()
 
@@ -232,9 +232,9 @@ def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alon
     session.claims("old\n").who_am_i()
     home = session.home._replace(disk=Failing())
     with pytest.raises(OSError, match="No space left"):
-        identity.write_self_file(home, str(session.slot), "h", identity.make_project("/p/alpha"))
+        identity.write_self_file(home, str(session.slot), "h", identity.build_project_for_folder("/p/alpha"))
     assert session.slot.read_text() == "old\n"
-    assert os.listdir(session.home.identity_folder) == [session.slot.name]
+    assert os.listdir(session.home.session_identity_files_folder) == [session.slot.name]
 
 
 # -- the handle and the rows ------------------------------------------------------------------------------------------
@@ -243,13 +243,13 @@ def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alon
 def test_binding_when_asked_then_one_of_four_answers(session: Session) -> None:
     session.book({"h": session.entry(workspace_id="ws-1"), "free": None, "odd": session.entry(workspace_id=7), "x": 3})
     book = session.claims("x\nrepo=alpha\nroot={root}\n").who_am_i().registry_snapshot
-    assert identity.classify_handle_ownership(book, "h", "ws-1") == (HandleOwnership.OWNER, "ws-1")
-    assert identity.classify_handle_ownership(book, "h", "ws-2") == (HandleOwnership.OTHER, "ws-1")
-    assert identity.classify_handle_ownership(book, "h", "") == (HandleOwnership.OTHER, "ws-1")
+    assert identity.classify_handle_ownership(book, "h", "ws-1") == (HandleOwnerKind.OWNER, "ws-1")
+    assert identity.classify_handle_ownership(book, "h", "ws-2") == (HandleOwnerKind.OTHER, "ws-1")
+    assert identity.classify_handle_ownership(book, "h", "") == (HandleOwnerKind.OTHER, "ws-1")
     for handle in ("free", "odd", "x", "nobody"):
-        assert identity.classify_handle_ownership(book, handle, "") == (HandleOwnership.UNBOUND, "")
+        assert identity.classify_handle_ownership(book, handle, "") == (HandleOwnerKind.UNBOUND, "")
     unread = session.registry("broken").who_am_i().registry_snapshot
-    assert identity.classify_handle_ownership(unread, "h", "ws-1") == (HandleOwnership.UNREADABLE, "")
+    assert identity.classify_handle_ownership(unread, "h", "ws-1") == (HandleOwnerKind.UNREADABLE, "")
 
 
 def test_handle_when_its_own_row_holds_it_then_it_holds(session: Session) -> None:
@@ -262,7 +262,7 @@ def test_handle_when_the_registry_is_unreadable_then_it_is_kept_unverified(sessi
     session.claims("h\nrepo=alpha\nroot={root}\n").registry("")
     here = session.who_am_i()
     assert here.name == "h"
-    assert "is unverified; nothing was sent" in (identity.send_refusal_reason(here) or "")
+    assert "is unverified; nothing was sent" in (identity.explain_why_cannot_send(here) or "")
 
 
 def test_process_when_refused_then_nothing_is_made(session: Session) -> None:
@@ -273,8 +273,9 @@ def test_process_when_refused_then_nothing_is_made(session: Session) -> None:
 
 def test_pin_when_the_program_states_its_own_identity_then_variables_do_not_count(session: Session) -> None:
     session.environ.update(SOT_COMM_SELF_FILE="/nowhere/box-a__ws-1.txt", SOT_WORKSPACE_ID="ws-1")
-    pin = PinnedIdentity(
-        f"{session.home.identity_folder}/operator-my__box.txt", identity.make_project(session.home.path)
+    pin = FixedSelfFileAndProject(
+        f"{session.home.session_identity_files_folder}/operator-my__box.txt",
+        identity.build_project_for_folder(session.home.path),
     )
     outcome = session.joined("operator-box-a", pin=pin)
     assert outcome.handle == "operator-box-a"
@@ -296,7 +297,7 @@ def test_working_folder_when_it_is_gone_then_it_is_refused(session: Session, mon
     monkeypatch.chdir(gone)
     gone.rmdir()
     with pytest.raises(RefusedError, match="the working folder is gone"):
-        identity.working_folder()
+        identity.get_working_folder()
 
 
 # -- joining ----------------------------------------------------------------------------------------------------------

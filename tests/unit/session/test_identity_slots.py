@@ -9,19 +9,19 @@ import pytest
 from sot_tui import cli
 from sot_tui.comm.home import CommHome
 from sot_tui.session import self_files
-from sot_tui.session.self_files import SlugMatch
+from sot_tui.session.self_files import SlugProjectMatchKind
 
 SLOTS = {
-    "box__ws-alpha-1.txt": ("alpha", "/w/alpha", SlugMatch.AGREES),
-    "box__ws-My-Repo-12.txt": ("My Repo", "/w/My Repo", SlugMatch.DIFFERS),
-    "box__ws-my-repo-12.txt": ("My Repo", "/w/My Repo", SlugMatch.AGREES),
-    "box__ws-alpha-2-9.txt": ("alpha", "/w/alpha", SlugMatch.SUFFIXED),
-    "box__ws-work-alpha-3.txt": ("alpha", "/home/work/alpha", SlugMatch.BY_PATH),
-    "box__ws-beta-4.txt": ("alpha", "/w/alpha", SlugMatch.DIFFERS),
-    "box__ws-alphabet-5.txt": ("alpha", "/w/alpha", SlugMatch.DIFFERS),
-    "box__ws-old-6.txt": ("", "", SlugMatch.NO_REPO),
-    "box__nopane.txt": ("alpha", "/w/alpha", SlugMatch.NOT_KEYED),
-    "mine.txt": ("alpha", "/w/alpha", SlugMatch.NOT_KEYED),
+    "box__ws-alpha-1.txt": ("alpha", "/w/alpha", SlugProjectMatchKind.AGREES),
+    "box__ws-My-Repo-12.txt": ("My Repo", "/w/My Repo", SlugProjectMatchKind.DIFFERS),
+    "box__ws-my-repo-12.txt": ("My Repo", "/w/My Repo", SlugProjectMatchKind.AGREES),
+    "box__ws-alpha-2-9.txt": ("alpha", "/w/alpha", SlugProjectMatchKind.SUFFIXED),
+    "box__ws-work-alpha-3.txt": ("alpha", "/home/work/alpha", SlugProjectMatchKind.BY_PATH),
+    "box__ws-beta-4.txt": ("alpha", "/w/alpha", SlugProjectMatchKind.DIFFERS),
+    "box__ws-alphabet-5.txt": ("alpha", "/w/alpha", SlugProjectMatchKind.DIFFERS),
+    "box__ws-old-6.txt": ("", "", SlugProjectMatchKind.NO_REPO),
+    "box__nopane.txt": ("alpha", "/w/alpha", SlugProjectMatchKind.NOT_KEYED),
+    "mine.txt": ("alpha", "/w/alpha", SlugProjectMatchKind.NOT_KEYED),
 }
 """Files with what they say, and what the audit finds."""
 
@@ -48,11 +48,11 @@ def test_audit_when_slots_name_a_different_project_then_they_are_reported_with_e
     """VRB-06: the audit lists slots that belong to another project and exits with 1."""
     assert cli.main(["self-audit"]) == 1
     shown = capfd.readouterr().out.splitlines()
-    wrong = [file for file, (_, _, finding) in SLOTS.items() if finding is SlugMatch.DIFFERS]
+    wrong = [file for file, (_, _, finding) in SLOTS.items() if finding is SlugProjectMatchKind.DIFFERS]
     assert sorted(line.split("@h-")[1].split()[0] for line in shown[:-1]) == sorted(wrong)
     assert all(line.startswith("DIFFERS") for line in shown[:-1])
     for file in wrong:
-        Path(home.identity_folder, file).unlink()
+        Path(home.session_identity_files_folder, file).unlink()
     assert cli.main(["self-audit"]) == 0
     assert capfd.readouterr().out.count("\n") == 1
 

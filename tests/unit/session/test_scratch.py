@@ -42,23 +42,23 @@ def home(comm_home: Path) -> CommHome:
     ],
 )
 def test_key_when_an_agent_says_any_id_then_it_is_one_part_of_a_file_s_name(text: str, key: str) -> None:
-    assert scratch.file_safe_key(text) == key
+    assert scratch.make_id_safe_for_file_name(text) == key
 
 
 def test_draft_when_settled_then_it_stands_in_its_place_alone(home: CommHome) -> None:
-    made = scratch.stage_file(home, "a", "one")
+    made = scratch.write_staged_temp_file(home, "a", "one")
     assert made is not None
-    assert scratch.read(home, "a") == ""
-    scratch.commit_staged_file(home, made)
-    assert scratch.read(home, "a") == "one"
+    assert scratch.read_file(home, "a") == ""
+    scratch.rename_staged_file_into_place(home, made)
+    assert scratch.read_file(home, "a") == "one"
     assert os.listdir(home.state_folder) == ["a"]
 
 
 def test_draft_when_the_disk_takes_it_not_then_nothing_of_it_stays(home: CommHome) -> None:
     full = home._replace(disk=Full())
-    assert scratch.stage_file(full, "a", "one") is None
+    assert scratch.write_staged_temp_file(full, "a", "one") is None
     assert os.listdir(home.state_folder) == []
-    made = scratch.stage_file(home, "a", "one")
+    made = scratch.write_staged_temp_file(home, "a", "one")
     assert made is not None
-    scratch.commit_staged_file(full, made)
+    scratch.rename_staged_file_into_place(full, made)
     assert os.listdir(home.state_folder) == []

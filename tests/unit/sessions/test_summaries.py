@@ -62,9 +62,14 @@ def test_recorded_log_when_it_grows_in_any_pieces_then_each_step_is_told(tmp_pat
         with path.open("ab") as file:
             file.write(data[start : start + 211])
         summary = follower.read_summary(str(path), log.FORMAT)
-        activities.add(summary.activity)
+        activities.add(summary.current_activity_text)
     assert summary == summarise_records(data, log.FORMAT)
-    assert (summary.first_prompt, summary.turn, summary.answer, summary.activity) == ("ASKED", "done", "ANSWERED", "")
+    assert (summary.first_prompt, summary.turn, summary.answer, summary.current_activity_text) == (
+        "ASKED",
+        "done",
+        "ANSWERED",
+        "",
+    )
     assert activities & {"Writing notes.md", "Editing notes.md"}
     assert any(words.startswith("Running echo") for words in activities)
 
@@ -77,14 +82,18 @@ def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_append
         file.seek(100 << 20)
         file.write(b"\n" + lines(prompt("And anonymous calls?"), answer("They share a bucket.")))
     summary = follower.read_summary(str(path), claude_log.FORMAT)
-    assert (summary.title, summary.answer) == ("Limit by key", "They share a bucket.")
+    assert (summary.name_or_first_prompt, summary.answer) == ("Limit by key", "They share a bucket.")
     assert disk.count < READ_BYTES
     disk.count = 0
     assert (follower.read_summary(str(path), claude_log.FORMAT), disk.count) == (summary, 0)
     with path.open("ab") as file:
         file.write(lines(prompt("Test it"), call("pytest -q")))
     summary = follower.read_summary(str(path), claude_log.FORMAT)
-    assert (summary.title, summary.activity, summary.answer) == ("Limit by key", "Running pytest -q", "")
+    assert (summary.name_or_first_prompt, summary.current_activity_text, summary.answer) == (
+        "Limit by key",
+        "Running pytest -q",
+        "",
+    )
     assert disk.count < 2000
 
 
@@ -92,7 +101,7 @@ def test_log_when_long_records_surround_prompt_and_answer_then_both_are_found(tm
     path, filler = tmp_path / "log", {"type": "attachment", "content": "x" * 400_000}
     path.write_bytes(lines(filler, prompt("Limit by key"), *[filler] * 5, answer("Done."), filler))
     summary = TranscriptFollower(Disk()).read_summary(str(path), claude_log.FORMAT)
-    assert (summary.title, summary.turn, summary.answer) == ("Limit by key", "done", "Done.")
+    assert (summary.name_or_first_prompt, summary.turn, summary.answer) == ("Limit by key", "done", "Done.")
 
 
 def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):
@@ -100,7 +109,7 @@ def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):
     path.write_bytes(lines(prompt("old"), answer("Old.")))
     follower.read_summary(str(path), claude_log.FORMAT)
     path.write_bytes(lines(prompt("a newer conversation"), call("ls")))
-    assert follower.read_summary(str(path), claude_log.FORMAT).title == "a newer conversation"
+    assert follower.read_summary(str(path), claude_log.FORMAT).name_or_first_prompt == "a newer conversation"
 
 
 @pytest.mark.parametrize(
@@ -156,7 +165,7 @@ def copilot(kind, **data):
 )
 def test_other_agents_log_when_read_then_it_tells_the_turn(log, records, turn, words):
     summary = summarise_records(lines(*records), log.FORMAT)
-    assert (summary.turn, summary.activity or summary.error or summary.answer) == (turn, words)
+    assert (summary.turn, summary.current_activity_text or summary.error or summary.answer) == (turn, words)
 
 
 KEYS = st.sampled_from(
@@ -184,7 +193,7 @@ ANY_JSON = st.recursive(
 @given(st.sampled_from(LOGS), st.lists(st.dictionaries(KEYS, ANY_JSON), max_size=5), st.binary())
 def test_records_when_of_any_shape_then_the_words_are_valid_text(log, records, damage):
     summary = summarise_records(damage + b"\n" + lines(*records), log.FORMAT)
-    assert len(f"{summary.title}{summary.activity}{summary.answer}".encode()) < 2000
+    assert len(f"{summary.name_or_first_prompt}{summary.current_activity_text}{summary.answer}".encode()) < 2000
 
 
 @pytest.mark.parametrize(

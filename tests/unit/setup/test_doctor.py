@@ -12,8 +12,8 @@ import pytest
 from sot_tui.base.process_proof import ProcessRecord
 from sot_tui.comm.home import CommHome, ensure_comm_home, find_non_private_paths
 from sot_tui.comm.lock_files import LockFileState
-from sot_tui.comm.lock_inspection import LockSnapshot
-from sot_tui.comm.mounts import LockManagerRecord, Mount
+from sot_tui.comm.lock_inspection import RegistryLockSnapshot
+from sot_tui.comm.mounts import InboxLockManagerRecord, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.setup.checks import (
     daemon_checks,
@@ -24,14 +24,14 @@ from sot_tui.setup.checks import (
     notifier_checks,
     terminal_checks,
 )
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, FreeSpace, PathInfo, PathReadError
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, FreeSpace, PathReadError, PathStatResult
 from sot_tui.setup.checks.hook_checks import HookInstallStatus
-from sot_tui.setup.checks.machine_checks import ObservedTimestamp
-from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics, SenderWithDifferentSettings
+from sot_tui.setup.checks.machine_checks import TimestampFromOtherProcess
+from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics, NotifierWithDifferentSettings
 from sot_tui.setup.checks.terminal_checks import TerminalCapabilities
-from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsState
+from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
 from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
-from sot_tui.wire.topology import MachineConfig, NoRoute, Topology
+from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
 from tests.seams import Machine
 
 if TYPE_CHECKING:
@@ -49,8 +49,8 @@ def of(finding: DoctorFinding) -> tuple[FindingLevel, str]:
     return finding.level, finding.step
 
 
-def folder(mode: int, owner: int = 7) -> PathInfo:
-    return PathInfo(mode=stat.S_IFDIR | mode, owner=owner)
+def folder(mode: int, owner: int = 7) -> PathStatResult:
+    return PathStatResult(mode=stat.S_IFDIR | mode, owner=owner)
 
 
 # -- words of a command -----------------------------------------------------------------------------------------------
@@ -96,13 +96,13 @@ def test_word_when_a_sign_is_plain_then_it_stays_as_it_is_beside_those_that_are_
         pytest.param(folder(0o701), (FAULT, "chmod -R go-rwx /c"), id="open-to-one-bit"),
         pytest.param(folder(0o500), (FAULT, "chmod 700 /c"), id="not-writable"),
         pytest.param(folder(0o700, owner=8), (FAULT, "unset SOT_COMM_HOME"), id="of-another-account"),
-        pytest.param(PathInfo(mode=stat.S_IFREG | 0o600, owner=7), (FAULT, "mv /c /c.aside"), id="a-file"),
-        pytest.param(PathInfo(), (WARN, "sot-tui join"), id="nothing"),
-        pytest.param(PathInfo(broken_symlink="/c"), (FAULT, "rm /c"), id="a-dead-link"),
-        pytest.param(PathInfo(error="Permission denied"), (FAULT, "ls -ld /c"), id="not-to-be-looked-at"),
+        pytest.param(PathStatResult(mode=stat.S_IFREG | 0o600, owner=7), (FAULT, "mv /c /c.aside"), id="a-file"),
+        pytest.param(PathStatResult(), (WARN, "sot-tui join"), id="nothing"),
+        pytest.param(PathStatResult(broken_symlink="/c"), (FAULT, "rm /c"), id="a-dead-link"),
+        pytest.param(PathStatResult(error="Permission denied"), (FAULT, "ls -ld /c"), id="not-to-be-looked-at"),
     ],
 )
-def test_home_when_found_so_then_this(found: PathInfo, expected: tuple[FindingLevel, str]) -> None:
+def test_home_when_found_so_then_this(found: PathStatResult, expected: tuple[FindingLevel, str]) -> None:
     assert of(home_checks.assess_home_folder("/c", found, 7)) == expected
 
 
@@ -296,13 +296,13 @@ def test_version_when_none_is_named_then_that_is_said_and_not_another_one() -> N
     assert home_checks.assess_protocol_version(2).fact == f"the address book names v2, {update}"
 
 
-HELD = LockSnapshot(LockFileState.HELD, ME, 30.0, "dead: same boot, pid 10 is gone", True, "R", "S")
+HELD = RegistryLockSnapshot(LockFileState.HELD, ME, 30.0, "dead: same boot, pid 10 is gone", True, "R", "S")
 
 
 @pytest.mark.parametrize(
     ("look", "here", "expected"),
     [
-        pytest.param(LockSnapshot(LockFileState.FREE), False, (OK, ""), id="free"),
+        pytest.param(RegistryLockSnapshot(LockFileState.FREE), False, (OK, ""), id="free"),
         pytest.param(HELD, True, (FAULT, "sot-tui lock-clear"), id="dead"),
         pytest.param(HELD._replace(age_s=0.1), True, (FAULT, "sot-tui lock-clear"), id="dead-just-now"),
         pytest.param(HELD._replace(provable=False), True, (WARN, "ps -o pid,lstart,args -p 10"), id="alive-here"),
@@ -311,12 +311,20 @@ HELD = LockSnapshot(LockFileState.HELD, ME, 30.0, "dead: same boot, pid 10 is go
         pytest.param(
             HELD._replace(provable=False, age_s=2.0), True, (WARN, "ps -o pid,lstart,args -p 10"), id="just-past-one"
         ),
-        pytest.param(LockSnapshot(LockFileState.OLDER_VERSION, None, 9.0), False, (FAULT, "rmdir /c/l"), id="older"),
-        pytest.param(LockSnapshot(LockFileState.UNPARSABLE, None, 9.0), False, (FAULT, "rm /c/l"), id="unparsable"),
-        pytest.param(LockSnapshot(LockFileState.UNREADABLE, None, 0.0), False, (FAULT, "ls -ld /c/l"), id="unreadable"),
+        pytest.param(
+            RegistryLockSnapshot(LockFileState.OLDER_VERSION, None, 9.0), False, (FAULT, "rmdir /c/l"), id="older"
+        ),
+        pytest.param(
+            RegistryLockSnapshot(LockFileState.UNPARSABLE, None, 9.0), False, (FAULT, "rm /c/l"), id="unparsable"
+        ),
+        pytest.param(
+            RegistryLockSnapshot(LockFileState.UNREADABLE, None, 0.0), False, (FAULT, "ls -ld /c/l"), id="unreadable"
+        ),
     ],
 )
-def test_lock_when_held_so_then_this(look: LockSnapshot, here: bool, expected: tuple[FindingLevel, str]) -> None:
+def test_lock_when_held_so_then_this(
+    look: RegistryLockSnapshot, here: bool, expected: tuple[FindingLevel, str]
+) -> None:
     assert of(home_checks.assess_registry_lock("/c/l", look, here=here)) == expected
 
 
@@ -333,7 +341,7 @@ def test_holder_when_its_machine_is_named_then_that_decides_and_its_name_otherwi
     holder: ProcessRecord, here: bool
 ) -> None:
     assert home_checks.is_lock_holder_on_this_machine(HELD._replace(record=holder), ME) is here
-    assert not home_checks.is_lock_holder_on_this_machine(LockSnapshot(LockFileState.FREE), ME)
+    assert not home_checks.is_lock_holder_on_this_machine(RegistryLockSnapshot(LockFileState.FREE), ME)
 
 
 # -- mail -------------------------------------------------------------------------------------------------------------
@@ -344,36 +352,46 @@ OWN = "local m1"
 @pytest.mark.parametrize(
     ("own", "record", "hub", "expected"),
     [
-        pytest.param(OWN, LockManagerRecord(OWN, "m1"), True, (OK, ""), id="its-own"),
-        pytest.param(OWN, LockManagerRecord(OWN, "m1"), False, (OK, ""), id="a-guest-on-the-same-disk"),
+        pytest.param(OWN, InboxLockManagerRecord(OWN, "m1"), True, (OK, ""), id="its-own"),
+        pytest.param(OWN, InboxLockManagerRecord(OWN, "m1"), False, (OK, ""), id="a-guest-on-the-same-disk"),
         pytest.param(OWN, None, True, (WARN, "sot-tui"), id="none-yet"),
         pytest.param(OWN, None, False, (WARN, "cat /c/inbox-lock-manager"), id="none-yet-for-a-guest"),
         pytest.param(
-            OWN, LockManagerRecord("nfs4 s:/x", "m2"), False, (WARN, "cat /c/inbox-lock-manager"), id="a-guest"
+            OWN, InboxLockManagerRecord("nfs4 s:/x", "m2"), False, (WARN, "cat /c/inbox-lock-manager"), id="a-guest"
         ),
-        pytest.param(OWN, LockManagerRecord("nfs4 s:/x", "m1"), True, (WARN, "sot-tui"), id="before-a-remount"),
+        pytest.param(OWN, InboxLockManagerRecord("nfs4 s:/x", "m1"), True, (WARN, "sot-tui"), id="before-a-remount"),
         pytest.param(
-            OWN, LockManagerRecord("local m2", "m2"), True, (FAULT, "rm /c/inbox-lock-manager"), id="anothers"
+            OWN, InboxLockManagerRecord("local m2", "m2"), True, (FAULT, "rm /c/inbox-lock-manager"), id="anothers"
         ),
         pytest.param(
-            OWN, LockManagerRecord("local m2", ""), True, (FAULT, "rm /c/inbox-lock-manager"), id="an-unknown-writer"
+            OWN,
+            InboxLockManagerRecord("local m2", ""),
+            True,
+            (FAULT, "rm /c/inbox-lock-manager"),
+            id="an-unknown-writer",
         ),
         pytest.param(OWN, "Permission denied", True, (FAULT, "ls -l /c/inbox-lock-manager"), id="unreadable"),
         pytest.param("none", None, True, (FAULT, "sudo systemd-machine-id-setup"), id="no-machine-id"),
         pytest.param(
-            "none", LockManagerRecord("none", ""), True, (FAULT, "sudo systemd-machine-id-setup"), id="none-is-none"
+            "none",
+            InboxLockManagerRecord("none", ""),
+            True,
+            (FAULT, "sudo systemd-machine-id-setup"),
+            id="none-is-none",
         ),
     ],
 )
 def test_filing_when_recorded_so_then_this(
-    own: str, record: LockManagerRecord | str | None, hub: bool, expected: tuple[FindingLevel, str]
+    own: str, record: InboxLockManagerRecord | str | None, hub: bool, expected: tuple[FindingLevel, str]
 ) -> None:
     assert of(home_checks.assess_delivery_without_daemon(HOME, own, record, hub=hub, linux=True)) == expected
 
 
 def test_filing_when_the_system_is_not_linux_then_a_daemon_files() -> None:
     assert (
-        home_checks.assess_delivery_without_daemon(HOME, OWN, LockManagerRecord(OWN, "m1"), hub=True, linux=False).level
+        home_checks.assess_delivery_without_daemon(
+            HOME, OWN, InboxLockManagerRecord(OWN, "m1"), hub=True, linux=False
+        ).level
         is WARN
     )
 
@@ -471,9 +489,9 @@ def test_behind_link_when_the_folder_is_not_known_as_its_own_disk_then_no_offer_
 )
 def test_clock_when_the_newest_stamp_is_ahead_then_so_bad(ahead: float, level: FindingLevel) -> None:
     stamps = [
-        ObservedTimestamp("@old on far", NOW - 9),
-        ObservedTimestamp("@new on far", NOW + ahead),
-        ObservedTimestamp("the file server", NOW - 3),
+        TimestampFromOtherProcess("@old on far", NOW - 9),
+        TimestampFromOtherProcess("@new on far", NOW + ahead),
+        TimestampFromOtherProcess("the file server", NOW - 3),
     ]
     found = machine_checks.assess_clock(NOW, stamps)
     assert found.level is level
@@ -493,8 +511,8 @@ def test_names_when_they_make_no_sense_then_the_way_to_them() -> None:
         FAULT,
         "hostname",
     )
-    assert of(machine_checks.assess_operator_handle("anna", "", "/t")) == (OK, "")
-    assert of(machine_checks.assess_operator_handle("", "an na", "/t")) == (FAULT, "${EDITOR:-vi} /t")
+    assert of(machine_checks.assess_user_address("anna", "", "/t")) == (OK, "")
+    assert of(machine_checks.assess_user_address("", "an na", "/t")) == (FAULT, "${EDITOR:-vi} /t")
     assert of(machine_checks.report_invalid_env_variable("X is ...", "X")) == (FAULT, "unset X")
 
 
@@ -514,21 +532,21 @@ def test_settings_when_there_are_warnings_then_one_finding_each() -> None:
     ("mount", "found", "level"),
     [
         (EXT4, folder(0o700), OK),
-        (EXT4, PathInfo(), OK),
-        (None, PathInfo(), OK),
-        (EXT4._replace(fs_type="nfs4"), PathInfo(), WARN),
-        (EXT4, PathInfo(mode=stat.S_IFREG | 0o600), FAULT),
-        (EXT4, PathInfo(error="Permission denied"), FAULT),
-        (EXT4, PathInfo(broken_symlink="/"), FAULT),
+        (EXT4, PathStatResult(), OK),
+        (None, PathStatResult(), OK),
+        (EXT4._replace(fs_type="nfs4"), PathStatResult(), WARN),
+        (EXT4, PathStatResult(mode=stat.S_IFREG | 0o600), FAULT),
+        (EXT4, PathStatResult(error="Permission denied"), FAULT),
+        (EXT4, PathStatResult(broken_symlink="/"), FAULT),
     ],
 )
-def test_state_root_when_found_so_then_this(mount: Mount | None, found: PathInfo, level: FindingLevel) -> None:
-    assert machine_checks.assess_state_root("/s", mount, found).level is level
+def test_state_root_when_found_so_then_this(mount: Mount | None, found: PathStatResult, level: FindingLevel) -> None:
+    assert machine_checks.assess_state_folder("/s", mount, found).level is level
 
 
 def test_state_root_when_it_is_not_there_yet_then_says_that_it_is_made() -> None:
-    assert machine_checks.assess_state_root("/s", EXT4, folder(0o700)).fact == "/s"
-    assert machine_checks.assess_state_root("/s", EXT4, PathInfo()).fact == "/s (created when needed)"
+    assert machine_checks.assess_state_folder("/s", EXT4, folder(0o700)).fact == "/s"
+    assert machine_checks.assess_state_folder("/s", EXT4, PathStatResult()).fact == "/s (created when needed)"
 
 
 def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line() -> None:
@@ -544,51 +562,56 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
     ("found", "level", "words", "step"),
     [
         (
-            ScriptsInspectionResult(ScriptsState.INSTALLED, "/c/bin", "2.0"),
+            ScriptsInspectionResult(ScriptsInstallState.INSTALLED, "/c/bin", "2.0"),
             OK,
             f"all {len(SCRIPTS)} in /c/bin, of 2.0",
             "",
         ),
         (
-            ScriptsInspectionResult(ScriptsState.MISSING, "/c/bin"),
+            ScriptsInspectionResult(ScriptsInstallState.MISSING, "/c/bin"),
             WARN,
             "none in /c/bin, so agents in other terminals may fail to read their messages",
             "sot-tui install",
         ),
         (
-            ScriptsInspectionResult(ScriptsState.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c")),
+            ScriptsInspectionResult(ScriptsInstallState.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c")),
             WARN,
             "missing from /c/bin: a, b, c",
             "sot-tui install",
         ),
         (
-            ScriptsInspectionResult(ScriptsState.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c", "d")),
+            ScriptsInspectionResult(ScriptsInstallState.INCOMPLETE, "/c/bin", "2.0", ("a", "b", "c", "d")),
             WARN,
             "missing from /c/bin: a, b, c, …",
             "sot-tui install",
         ),
         (
-            ScriptsInspectionResult(ScriptsState.OTHER_VERSION, "/c/bin", "1.0", ("a",)),
+            ScriptsInspectionResult(ScriptsInstallState.OTHER_VERSION, "/c/bin", "1.0", ("a",)),
             WARN,
             "those in /c/bin are from another release: VERSION says '1.0'",
             "sot-tui install",
         ),
         (
-            ScriptsInspectionResult(ScriptsState.FOREIGN, "/c/bin", "", ("a",)),
+            ScriptsInspectionResult(ScriptsInstallState.FOREIGN, "/c/bin", "", ("a",)),
             WARN,
             "/c/bin has another program's scripts (a); there is no VERSION; --force replaces them",
             "sot-tui install --force",
         ),
-        (ScriptsInspectionResult(ScriptsState.UNREAD, "/c/bin", error="no"), FAULT, "/c/bin: no", "ls -la /c/bin"),
+        (
+            ScriptsInspectionResult(ScriptsInstallState.UNREAD, "/c/bin", error="no"),
+            FAULT,
+            "/c/bin: no",
+            "ls -la /c/bin",
+        ),
     ],
 )
 def test_scripts_when_they_stand_so_then_this(
     found: ScriptsInspectionResult, level: FindingLevel, words: str, step: str
 ) -> None:
-    assert machine_checks.assess_scripts(found) == DoctorFinding(level, "scripts", words, step)
+    assert machine_checks.assess_installed_scripts(found) == DoctorFinding(level, "scripts", words, step)
 
 
-BOXES = Topology(
+BOXES = MachineTopology(
     "hub", {"hub": MachineConfig(daemon=True), "lab": MachineConfig(daemon=True), "desk": MachineConfig(frontend=True)}
 )
 
@@ -600,25 +623,27 @@ BOXES = Topology(
         ("lab", BOXES, "a box of the hub hub"),
         ("desk", BOXES, "a frontend of the hub hub"),
         ("moon", BOXES, ""),
-        ("hub", NoRoute("no hub"), ""),
+        ("hub", NoRouteToMachine("no hub"), ""),
         ("hub", None, "on its own: no other machines are set up"),
     ],
 )
-def test_role_when_a_box_is_listed_or_not_then_in_words(host: str, found: Topology | NoRoute | None, told: str) -> None:
+def test_role_when_a_box_is_listed_or_not_then_in_words(
+    host: str, found: MachineTopology | NoRouteToMachine | None, told: str
+) -> None:
     assert daemon_checks.describe_topology_role(host, found) == told
 
 
 def test_topology_when_it_can_be_used_or_not_then_this() -> None:
     edit = "${EDITOR:-vi} /t"
-    assert daemon_checks.assess_topology("/t", "hub", NoRoute("no hub")) == (
+    assert daemon_checks.assess_hosts_file("/t", "hub", NoRouteToMachine("no hub")) == (
         DoctorFinding(FAULT, "topology", "no hub", edit),
     )
-    assert daemon_checks.assess_topology("/t", "moon", BOXES) == (
+    assert daemon_checks.assess_hosts_file("/t", "moon", BOXES) == (
         DoctorFinding(FAULT, "topology", "/t does not list this machine, moon", edit),
     )
     alone = "this machine is on its own: no other machines are set up"
-    assert daemon_checks.assess_topology("/t", "hub", None) == (DoctorFinding(OK, "topology", alone, quiet=True),)
-    assert daemon_checks.assess_topology("/t", "hub", BOXES._replace(warnings=("w",))) == (
+    assert daemon_checks.assess_hosts_file("/t", "hub", None) == (DoctorFinding(OK, "topology", alone, quiet=True),)
+    assert daemon_checks.assess_hosts_file("/t", "hub", BOXES._replace(warnings=("w",))) == (
         DoctorFinding(OK, "topology", "this machine is the hub"),
         DoctorFinding(WARN, "topology", "/t: w", edit),
     )
@@ -704,7 +729,7 @@ def test_notifier_when_pushes_stand_so_then_this(found: NotificationDiagnostics,
 
 KEEPS = "; it keeps the settings it started with"
 ANOTHER = "uses a different topic or token than this shell"
-BY_HAND = SenderWithDifferentSettings(7, "daemon", managed=False, sends=True, same=False, settings="")
+BY_HAND = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, same=False, settings="")
 
 
 @pytest.mark.parametrize(
@@ -747,9 +772,9 @@ BY_HAND = SenderWithDifferentSettings(7, "daemon", managed=False, sends=True, sa
     ],
 )
 def test_process_when_it_began_with_another_environment_then_what_differs_and_how_it_begins_anew(
-    found: SenderWithDifferentSettings, *, here: bool, level: FindingLevel, fact: str, step: str
+    found: NotifierWithDifferentSettings, *, here: bool, level: FindingLevel, fact: str, step: str
 ) -> None:
-    assert notifier_checks.assess_sender_settings_mismatch(found, here=here) == DoctorFinding(
+    assert notifier_checks.assess_notifier_settings_mismatch(found, here=here) == DoctorFinding(
         level, "pushes", fact, step
     )
 
@@ -770,12 +795,14 @@ HOOKS = HookInstallStatus("claude", "/h/.claude/settings.json", has_folder=True,
     ],
 )
 def test_hooks_when_they_stand_so_then_this(found: HookInstallStatus, expected: tuple[FindingLevel, str]) -> None:
-    assert of(hook_checks.assess_hooks(found)) == expected
+    assert of(hook_checks.assess_hook_installation(found)) == expected
 
 
 @pytest.mark.parametrize(("missing", "stand"), [(6, "not"), (5, "only 1 of 6"), (1, "only 5 of 6")])
 def test_hooks_when_some_are_missing_then_says_how_many_stand(missing: int, stand: str) -> None:
-    assert hook_checks.assess_hooks(HOOKS._replace(missing=missing)).fact.startswith(f"{stand} installed in ")
+    assert hook_checks.assess_hook_installation(HOOKS._replace(missing=missing)).fact.startswith(
+        f"{stand} installed in "
+    )
 
 
 # -- the terminal -----------------------------------------------------------------------------------------------------

@@ -102,18 +102,26 @@ def test_service_when_pushes_are_configured_then_where_the_secrets_lie_and_never
     for platform in ("linux", "darwin"):
         bare = services.build_service_file(environ(**more), SOTD, platform)
         assert "SECRET" not in bare.text
-        assert services.read_notification_state(home.disk, bare, bare.text) is services.ServiceNotificationState.NONE
+        assert (
+            services.read_service_notification_state(home.disk, bare, bare.text)
+            is services.ServiceNotificationState.NONE
+        )
         one = services.build_service_file(environ(**more, STEWARD_NTFY_URL_FILE="50% topic"), SOTD, platform)
         assert "SECRET" not in one.text
         assert str(tmp_path / "50% topic").replace("%", "%%" if platform == "linux" else "%") in one.text
-        assert services.read_notification_state(home.disk, one, one.text) is services.ServiceNotificationState.HAS
+        assert (
+            services.read_service_notification_state(home.disk, one, one.text) is services.ServiceNotificationState.HAS
+        )
         off = services.build_service_file(
             environ(STEWARD_NTFY_URL_FILE="50% topic", STEWARD_NTFY_DISABLED="true"), SOTD, platform
         )
-        assert services.read_notification_state(home.disk, off, off.text) is services.ServiceNotificationState.OFF
+        assert (
+            services.read_service_notification_state(home.disk, off, off.text) is services.ServiceNotificationState.OFF
+        )
         gone = services.build_service_file(environ(STEWARD_NTFY_URL_FILE="gone"), SOTD, platform)
         assert (
-            services.read_notification_state(home.disk, gone, gone.text) is services.ServiceNotificationState.UNREADABLE
+            services.read_service_notification_state(home.disk, gone, gone.text)
+            is services.ServiceNotificationState.UNREADABLE
         )
 
 
@@ -136,13 +144,13 @@ def test_sender_when_a_drop_in_names_one_then_it_counts(
     folder = Path(f"{one.path}.d")
     folder.mkdir(parents=True)
     (folder / "more.conf").write_text(f"[Service]\n{said}\n")
-    assert services.read_notification_state(home.disk, one, one.text) is found
+    assert services.read_service_notification_state(home.disk, one, one.text) is found
 
 
 @pytest.mark.parametrize("text", ["", "<plist>", "<plist><array/></plist>"])
 def test_sender_when_a_launch_agent_is_none_then_it_names_none(home: CommHome, text: str) -> None:
     one = services.build_service_file(environ(), SOTD, "darwin")
-    assert services.read_notification_state(home.disk, one, text) is services.ServiceNotificationState.NONE
+    assert services.read_service_notification_state(home.disk, one, text) is services.ServiceNotificationState.NONE
 
 
 def test_secrets_when_they_are_there_by_value_alone_then_said_with_what_to_do() -> None:
@@ -181,14 +189,14 @@ def test_install_when_nothing_stands_then_written_once_and_uninstall_leaves_noth
     home: CommHome, one: ServiceFile
 ) -> None:
     assert services.inspect_service_file(home.disk, one).state is ServiceFileState.MISSING
-    assert services.uninstall(home, one) is False
-    assert services.install(home, one) is True
+    assert services.uninstall_service_file(home, one) is False
+    assert services.install_service_file(home, one) is True
     assert services.inspect_service_file(home.disk, one).state is ServiceFileState.INSTALLED
     assert Path(one.path).stat().st_mode & 0o777 == 0o600
     inode = Path(one.path).stat().st_ino
-    assert services.install(home, one) is False
+    assert services.install_service_file(home, one) is False
     assert Path(one.path).stat().st_ino == inode
-    assert services.uninstall(home, one) is True
+    assert services.uninstall_service_file(home, one) is True
     assert list(Path(one.path).parent.iterdir()) == []
 
 
@@ -197,11 +205,11 @@ def test_install_when_an_install_of_another_environment_stands_then_put_in_its_p
 ) -> None:
     platform = "darwin" if one.manager is ServiceManager.LAUNCHD else "linux"
     older = services.build_service_file(environ(SHELL="/bin/sh"), "/elsewhere/sotd", platform)
-    services.install(home, older)
+    services.install_service_file(home, older)
     assert services.inspect_service_file(home.disk, one).state is ServiceFileState.OLDER
-    assert services.install(home, one) is True
-    services.install(home, older)
-    assert services.uninstall(home, one) is True
+    assert services.install_service_file(home, one) is True
+    services.install_service_file(home, older)
+    assert services.uninstall_service_file(home, one) is True
 
 
 @pytest.mark.parametrize("how", ["foreign", "changed"])
@@ -215,25 +223,25 @@ def test_file_when_another_hand_wrote_or_changed_it_then_neither_written_over_no
     stand = ServiceFileState.CHANGED if how == "changed" else ServiceFileState.FOREIGN
     assert services.inspect_service_file(home.disk, one).state is stand
     with pytest.raises(RefusedError, match=f"is {stand.value}; nothing was written; --force overwrites it"):
-        services.install(home, one)
+        services.install_service_file(home, one)
     with pytest.raises(RefusedError, match=f"is {stand.value}, so it was kept"):
-        services.uninstall(home, one)
+        services.uninstall_service_file(home, one)
     assert path.read_text() == text
-    assert services.install(home, one, force=True) is True
+    assert services.install_service_file(home, one, force=True) is True
     assert path.read_text() == one.text
 
 
 def test_uninstall_when_it_is_enabled_then_refused_with_the_command_that_stops_it(home: CommHome) -> None:
     one = services.build_service_file(environ(), SOTD, "linux")
-    services.install(home, one)
+    services.install_service_file(home, one)
     wants = Path(one.path).parent / "default.target.wants"
     wants.mkdir()
     (wants / "sotd.service").symlink_to(one.path)
     assert services.inspect_service_file(home.disk, one).enabled
     with pytest.raises(RefusedError, match=r"first run: systemctl --user disable --now sotd\.service"):
-        services.uninstall(home, one)
+        services.uninstall_service_file(home, one)
     (wants / "sotd.service").unlink()
-    assert services.uninstall(home, one)
+    assert services.uninstall_service_file(home, one)
 
 
 def test_file_when_it_cannot_be_read_or_written_then_said_and_not_taken_for_missing(
@@ -241,13 +249,13 @@ def test_file_when_it_cannot_be_read_or_written_then_said_and_not_taken_for_miss
 ) -> None:
     Path(one.path).mkdir(parents=True)
     with pytest.raises(UnreadableError, match="could not be read: Is a directory"):
-        services.install(home, one)
+        services.install_service_file(home, one)
     Path(one.path).rmdir()
     folder = Path(one.path).parent
     folder.rmdir()
     folder.write_text("in the way")
     with pytest.raises(UnreadableError, match="could not be "):
-        services.install(home, one)
+        services.install_service_file(home, one)
 
 
 @pytest.mark.parametrize(
@@ -286,7 +294,7 @@ def test_linger_when_asked_then_by_the_name_of_the_account(tmp_path: Path) -> No
 def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_next_step() -> None:
     def said(**more: Any) -> list[tuple[FindingLevel, str, str]]:
         found = daemon_checks.ServiceDiagnostics("/u/sotd.service", ServiceFileState.INSTALLED)._replace(**more)
-        return [(one.level, one.fact, one.step) for one in daemon_checks.assess_service(found)]
+        return [(one.level, one.fact, one.step) for one in daemon_checks.assess_daemon_service(found)]
 
     assert said() == [(FindingLevel.OK, "/u/sotd.service", "")]
     assert said(state=ServiceFileState.MISSING, lingers=False)[0][0] is FindingLevel.OK
@@ -339,11 +347,11 @@ def test_daemon_command_when_none_lies_beside_then_the_first_of_the_search_path_
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "executable", str(tmp_path / "beside" / "python"))
     monkeypatch.setenv("PATH", f"here::{tmp_path}/none:{tmp_path}/there")
-    assert services.find_daemon_command() == f"{tmp_path}/there/sotd"
+    assert services.find_sotd_executable() == f"{tmp_path}/there/sotd"
     (tmp_path / "there" / "sotd").chmod(0o644)
-    assert services.find_daemon_command() == ""
+    assert services.find_sotd_executable() == ""
     (tmp_path / "beside" / "sotd").symlink_to(tmp_path / "here" / "sotd")
-    assert services.find_daemon_command() == f"{tmp_path}/beside/sotd"
+    assert services.find_sotd_executable() == f"{tmp_path}/beside/sotd"
 
 
 def test_doctor_when_a_secret_cannot_stand_in_the_service_file_then_that_is_a_line_of_its_own() -> None:
@@ -351,4 +359,4 @@ def test_doctor_when_a_secret_cannot_stand_in_the_service_file_then_that_is_a_li
         "/u/sotd.service", ServiceFileState.INSTALLED, omitted_secrets="the token is not in it"
     )
     said = finding.DoctorFinding(FindingLevel.WARN, "service", "the token is not in it", "sot-tui service install")
-    assert daemon_checks.assess_service(found)[1:] == (said,)
+    assert daemon_checks.assess_daemon_service(found)[1:] == (said,)

@@ -131,7 +131,7 @@ def test_option_when_it_is_wrapped_then_it_is_one_answer():
 def test_question_when_it_has_boxes_to_tick_then_an_answer_is_known_not_to_end_it():
     asked = ("Which? (select all that apply)", "1. [ ] Red", "2. Skip", "⇆ tab  ↑↓ select  enter toggle  esc dismiss")
     offer = offered("before", *(f"  ┃  {line}" for line in asked))
-    assert (offer.option_keeps_dialog_open(0), offer.option_keeps_dialog_open(1)) == (True, False)
+    assert (offer.does_option_keep_dialog_open(0), offer.does_option_keep_dialog_open(1)) == (True, False)
 
 
 @pytest.mark.parametrize(
@@ -154,7 +154,7 @@ def test_question_when_it_has_boxes_to_tick_then_an_answer_is_known_not_to_end_i
 )
 def test_recorded_dialog_has_the_right_effects_and_refusal(file, effects, refusal):
     offer = choices.parse_dialog(end_of(f"{file}.cast").screen)
-    assert (offer.option_effects, offer.refusal_option_index) == (tuple(effects.split()), refusal)
+    assert (offer.option_effects, offer.deny_option_index) == (tuple(effects.split()), refusal)
 
 
 def test_reviewing_codex_hooks_grants_nothing_but_trusting_them_does():
@@ -167,19 +167,19 @@ def test_reviewing_codex_hooks_grants_nothing_but_trusting_them_does():
 def test_yes_with_unknown_conditions_needs_confirmation_and_a_remembered_no_is_not_the_refusal():
     options = ("❯ 1. Yes, and grant", "  2. Allow for this file", "  3. No, and don't ask again", "  4. No")
     offer = offered(RULE, "Allow it?", *options)
-    assert (offer.option_effects, offer.refusal_option_index) == (("lasting", "lasting", "deny", "deny"), 3)
+    assert (offer.option_effects, offer.deny_option_index) == (("lasting", "lasting", "deny", "deny"), 3)
 
 
 def test_codex_plan_menu_is_a_plan_whose_yes_changes_the_mode():
     options = ("› 1. Yes, implement this plan  Switch to Default", "  2. No, stay in Plan mode     Continue planning")
     offer = offered("• Proposed Plan", "  Implement this plan?", "", *options, "", "  enter select · esc back")
-    assert (offer.kind, offer.option_effects, offer.refusal_option_index) == ("plan", ("mode", "deny"), 1)
+    assert (offer.kind, offer.option_effects, offer.deny_option_index) == ("plan", ("mode", "deny"), 1)
 
 
 def test_multi_select_that_enter_would_submit_is_ticked_with_space():
     hints = " ↑/↓ select · space toggle · enter accept · ctrl+d decline · esc to cancel"
     offer = offered(RULE, " Which?", "", " ❯ • Red", "   • Blue", "", hints)
-    assert (offer.next_key_to_select_option(0), offer.option_keeps_dialog_open(0), offer.refusal_option_index) == (
+    assert (offer.next_key_to_select_option(0), offer.does_option_keep_dialog_open(0), offer.deny_option_index) == (
         ("space", True),
         True,
         None,

@@ -249,12 +249,12 @@ def test_snapshot_when_a_frame_is_not_complete_then_it_is_the_last_complete_one(
     terminal.feed(b"before\x1b[?2026h\x1b[2Jhalf", now=1.0)
     assert rows(terminal.snapshot(now=1.5)) == "before"
     assert terminal.is_in_synchronized_update(now=1.5)
-    revision = terminal.revision
+    revision = terminal.screen_revision
     terminal.feed(b" and whole", now=1.6)
-    assert terminal.revision == revision
+    assert terminal.screen_revision == revision
     terminal.feed(b"\x1b[?2026l", now=1.7)
     assert not terminal.is_in_synchronized_update(now=1.7)
-    assert terminal.revision > revision
+    assert terminal.screen_revision > revision
     assert rows(terminal.snapshot(now=1.7)) == "      half and whole"
 
 
@@ -301,7 +301,7 @@ def test_revision_when_the_same_is_drawn_again_then_it_stays() -> None:
     before = terminal.snapshot(now=0.0)
     terminal.feed(b"\x1b[2J\x1b[H\x1b[mone\x1b[31mtwo", now=0.0)
     assert terminal.snapshot(now=0.0) is before
-    assert terminal.revision == before.revision
+    assert terminal.screen_revision == before.revision
 
 
 @pytest.mark.parametrize(
@@ -314,9 +314,9 @@ def test_revision_when_the_same_is_drawn_again_then_it_stays() -> None:
 )
 def test_revision_when_anything_a_reader_sees_changes_then_it_grows(change: str) -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
-    before = terminal.revision
+    before = terminal.screen_revision
     terminal.feed(change.encode(), now=0.0)
-    assert terminal.revision > before
+    assert terminal.screen_revision > before
 
 
 # -- titles, status, answers ------------------------------------------------------------------------------------------
@@ -564,7 +564,7 @@ def wrapped(*steps: bytes | tuple[int, int], columns: int = 4, lines: int = 4) -
             terminal.feed(step, now=0.0)
         else:
             terminal.resize(*step)
-    return terminal.snapshot(now=0.0).wrapped, terminal.count_wrapped_cells_per_history_row(0, 99)
+    return terminal.snapshot(now=0.0).wrapped, terminal.list_history_row_wrap_widths(0, 99)
 
 
 def test_wrapped_when_text_goes_past_the_edge_then_its_row_goes_on_and_no_other() -> None:

@@ -7,16 +7,23 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.wake import policy, prompt, replay
-from sot_tui.wake.attempt import PressEnterStep, StopStep, TypeWakeLineStep, WaitStep, WakeAttempt, WakeAttemptGoal
+from sot_tui.wake.attempt import (
+    EndWakeAttemptStep,
+    PressEnterStep,
+    TypeNewMailNoticeStep,
+    WaitAndRecheckStep,
+    WakeAttempt,
+    WakeAttemptMode,
+)
 from sot_tui.wake.policy import (
+    AgentStateForWakeDecision,
     LastWakeRecord,
     ScheduledWakeAction,
     ScreenStillnessTracker,
     TerminalObservation,
-    TerminalWakeContext,
     WakeAction,
 )
-from sot_tui.wake.prompt import WAKE_LINE, InputBoxVerdict
+from sot_tui.wake.prompt import WAKE_LINE, InputBoxAvailability
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
@@ -72,7 +79,7 @@ def holding(text: str = WAKE_LINE) -> ScreenSnapshot:
 )
 def test_prompt_when_free_then_nothing_is_against_it(shown: ScreenSnapshot) -> None:
     """WAK-02: a prompt that shows only dim text, such as a suggestion, is free."""
-    assert prompt.read_claude_input_box_state(shown).verdict is InputBoxVerdict.FREE, (
+    assert prompt.read_claude_input_box_state(shown).verdict is InputBoxAvailability.FREE, (
         prompt.read_claude_input_box_state(shown).reason
     )
 
@@ -116,11 +123,11 @@ def test_prompt_when_it_is_not_clearly_free_then_it_is_refused_and_the_reason_sa
     """WAK-02: a draft blocks the wake regardless of the cursor's position."""
     shown, reason = REFUSED[case]
     found = prompt.read_claude_input_box_state(shown)
-    assert (found.verdict, found.reason) == (InputBoxVerdict.REFUSED, reason)
+    assert (found.verdict, found.reason) == (InputBoxAvailability.REFUSED, reason)
 
 
 def test_prompt_when_the_box_holds_just_the_line_then_it_says_so() -> None:
-    assert prompt.read_claude_input_box_state(holding()).verdict is InputBoxVerdict.HOLDS
+    assert prompt.read_claude_input_box_state(holding()).verdict is InputBoxAvailability.HOLDS
 
 
 # -- conditions and vetoes --------------------------------------------------------------------------------------------
@@ -129,9 +136,9 @@ STILL = policy.STILL_SECS
 
 
 def judged(
-    shown: ScreenSnapshot, *, row: TerminalWakeContext | None = None, still_s: float = STILL, **sight: Any
+    shown: ScreenSnapshot, *, row: AgentStateForWakeDecision | None = None, still_s: float = STILL, **sight: Any
 ) -> tuple[WakeAction, str]:
-    found = policy.decide_wake(TerminalObservation(shown, **sight), row or TerminalWakeContext(), still_s)
+    found = policy.decide_wake(TerminalObservation(shown, **sight), row or AgentStateForWakeDecision(), still_s)
     return found.action, found.reason
 
 
@@ -148,12 +155,12 @@ def test_judge_when_not_still_for_a_second_and_a_half_then_no(shown: ScreenSnaps
 
 
 ROWS = {
-    "codex": (TerminalWakeContext("codex"), "codex: never typed into"),
-    "a shell": (TerminalWakeContext("shell"), "shell: never typed into"),
-    "vim": (TerminalWakeContext(vim=True), policy.VIM),
-    "stop hook": (TerminalWakeContext(stop_age=59.9), policy.STOP_HOOK),
-    "stop hook just ahead of our clock": (TerminalWakeContext(stop_age=-1.0), policy.STOP_HOOK),
-    "floor with a heartbeat": (TerminalWakeContext(floor_age=19.9), "a turn is at work (fresh heartbeat)"),
+    "codex": (AgentStateForWakeDecision("codex"), "codex: never typed into"),
+    "a shell": (AgentStateForWakeDecision("shell"), "shell: never typed into"),
+    "vim": (AgentStateForWakeDecision(vim=True), policy.VIM),
+    "stop hook": (AgentStateForWakeDecision(stop_age=59.9), policy.STOP_HOOK),
+    "stop hook just ahead of our clock": (AgentStateForWakeDecision(stop_age=-1.0), policy.STOP_HOOK),
+    "floor with a heartbeat": (AgentStateForWakeDecision(floor_age=19.9), "a turn is at work (fresh heartbeat)"),
 }
 
 
@@ -164,9 +171,14 @@ def test_judge_when_the_row_forbids_it_then_no_and_why(case: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "row", [TerminalWakeContext(stop_age=60.0), TerminalWakeContext(stop_age=-1.1), TerminalWakeContext(floor_age=20.0)]
+    "row",
+    [
+        AgentStateForWakeDecision(stop_age=60.0),
+        AgentStateForWakeDecision(stop_age=-1.1),
+        AgentStateForWakeDecision(floor_age=20.0),
+    ],
 )
-def test_judge_when_a_mark_is_old_or_of_a_wrong_clock_then_it_holds_nothing(row: TerminalWakeContext) -> None:
+def test_judge_when_a_mark_is_old_or_of_a_wrong_clock_then_it_holds_nothing(row: AgentStateForWakeDecision) -> None:
     """WAK-13: `stop_at` stops blocking the wake after 60 seconds."""
     assert judged(free(), row=row) == (WakeAction.TYPE, "")
 
@@ -245,10 +257,13 @@ def test_judge_when_only_seldom_looks_saw_rest_then_nothing_is_typed_yet() -> No
     """Looks that lie seconds apart may miss a change: they weaken a veto and never make up for the hold."""
     shown, _, until = WORK["title"]
     assert (
-        policy.decide_wake(TerminalObservation(shown), TerminalWakeContext(), 1.0, until).reason
+        policy.decide_wake(TerminalObservation(shown), AgentStateForWakeDecision(), 1.0, until).reason
         == policy.SCREEN_CHANGING
     )
-    assert policy.decide_wake(TerminalObservation(shown), TerminalWakeContext(), 1.5, until).action is WakeAction.TYPE
+    assert (
+        policy.decide_wake(TerminalObservation(shown), AgentStateForWakeDecision(), 1.5, until).action
+        is WakeAction.TYPE
+    )
 
 
 def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_footer_is_not_watched() -> None:
@@ -284,25 +299,27 @@ def test_due_when_mail_and_memory_are_so_then_that_is_due(
     unread: int, newest: int, rung: LastWakeRecord | None, now: float, due: ScheduledWakeAction
 ) -> None:
     """WAK-08, WAK-09: each batch gets one notice and a reminder after ten minutes; a pending Enter comes first."""
-    assert policy.next_wake_action(unread, newest, rung, now) is due
+    assert policy.choose_next_wake_action(unread, newest, rung, now) is due
 
 
 # -- one attempt ----------------------------------------------------------------------------------------------------
 
 
-def _typed(goal: WakeAttemptGoal = WakeAttemptGoal.WAKE) -> WakeAttempt:
-    typist = WakeAttempt(goal, TerminalWakeContext(), 0.0)
-    assert typist.next_step(TerminalObservation(free()), 0.0) == WaitStep(policy.SCREEN_CHANGING)
-    assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), TypeWakeLineStep)
+def _typed(goal: WakeAttemptMode = WakeAttemptMode.WAKE) -> WakeAttempt:
+    typist = WakeAttempt(goal, AgentStateForWakeDecision(), 0.0)
+    assert typist.choose_next_step(TerminalObservation(free()), 0.0) == WaitAndRecheckStep(policy.SCREEN_CHANGING)
+    assert isinstance(typist.choose_next_step(TerminalObservation(free()), 1.5), TypeNewMailNoticeStep)
     return typist
 
 
 def test_typist_when_the_line_stands_alone_then_enter_and_the_end() -> None:
     typist = _typed()
     assert typist.enter_pending
-    assert typist.next_step(TerminalObservation(free()), 1.6) == WaitStep("the line is not in the box yet")
-    assert isinstance(typist.next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
-    assert typist.next_step(TerminalObservation(free()), 1.8) == StopStep("")
+    assert typist.choose_next_step(TerminalObservation(free()), 1.6) == WaitAndRecheckStep(
+        "the line is not in the box yet"
+    )
+    assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
+    assert typist.choose_next_step(TerminalObservation(free()), 1.8) == EndWakeAttemptStep("")
     assert not typist.enter_pending
 
 
@@ -320,8 +337,10 @@ def test_typist_when_the_line_stands_alone_then_enter_and_the_end() -> None:
 def test_typist_when_the_line_is_not_seen_alone_then_no_enter_and_it_is_owed(seen: TerminalObservation) -> None:
     """WAK-09: Enter is sent only when the prompt contains the notice and nothing else."""
     typist = _typed()
-    assert isinstance(typist.next_step(seen, 2.0), WaitStep)
-    assert isinstance(typist.next_step(seen._replace(user_idle_s=seen.user_idle_s and 2.0), 4.5), StopStep)
+    assert isinstance(typist.choose_next_step(seen, 2.0), WaitAndRecheckStep)
+    assert isinstance(
+        typist.choose_next_step(seen._replace(user_idle_s=seen.user_idle_s and 2.0), 4.5), EndWakeAttemptStep
+    )
     assert typist.enter_pending
 
 
@@ -330,44 +349,44 @@ def test_typist_when_the_screen_had_changed_at_the_key_then_nothing_was_typed_an
     typist.roll_back_unperformed_step()
     assert not typist.enter_pending
     moved = free(above="─" * 70 + " label " + "─" * 3)
-    assert typist.next_step(TerminalObservation(moved), 1.6) == WaitStep(policy.SCREEN_CHANGING)
-    assert isinstance(typist.next_step(TerminalObservation(moved), 3.1), TypeWakeLineStep)
+    assert typist.choose_next_step(TerminalObservation(moved), 1.6) == WaitAndRecheckStep(policy.SCREEN_CHANGING)
+    assert isinstance(typist.choose_next_step(TerminalObservation(moved), 3.1), TypeNewMailNoticeStep)
 
 
 def test_typist_when_enter_was_missed_then_it_is_owed_until_it_is_sent() -> None:
     typist = _typed()
-    assert isinstance(typist.next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
+    assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
     typist.roll_back_unperformed_step()
     assert typist.enter_pending
-    assert isinstance(typist.next_step(TerminalObservation(holding()), 1.8), PressEnterStep)
+    assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 1.8), PressEnterStep)
 
 
 def test_typist_when_enter_leaves_the_line_there_then_it_is_owed_again() -> None:
     typist = _typed()
-    assert isinstance(typist.next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
-    assert isinstance(typist.next_step(TerminalObservation(holding()), 3.1), WaitStep)
-    assert isinstance(typist.next_step(TerminalObservation(holding()), 3.2), StopStep)
+    assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
+    assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 3.1), WaitAndRecheckStep)
+    assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 3.2), EndWakeAttemptStep)
     assert typist.enter_pending
 
 
 def test_typist_when_only_enter_is_due_then_a_free_box_gets_nothing() -> None:
-    typist = WakeAttempt(WakeAttemptGoal.COMPLETE, TerminalWakeContext(), 0.0)
-    typist.next_step(TerminalObservation(free()), 0.0)
-    assert isinstance(typist.next_step(TerminalObservation(free()), 1.5), StopStep)
+    typist = WakeAttempt(WakeAttemptMode.COMPLETE, AgentStateForWakeDecision(), 0.0)
+    typist.choose_next_step(TerminalObservation(free()), 0.0)
+    assert isinstance(typist.choose_next_step(TerminalObservation(free()), 1.5), EndWakeAttemptStep)
     assert typist.found_free
-    held = WakeAttempt(WakeAttemptGoal.COMPLETE, TerminalWakeContext(), 0.0)
-    held.next_step(TerminalObservation(holding()), 0.0)
-    assert isinstance(held.next_step(TerminalObservation(holding()), 1.5), PressEnterStep)
+    held = WakeAttempt(WakeAttemptMode.COMPLETE, AgentStateForWakeDecision(), 0.0)
+    held.choose_next_step(TerminalObservation(holding()), 0.0)
+    assert isinstance(held.choose_next_step(TerminalObservation(holding()), 1.5), PressEnterStep)
 
 
 def test_typist_when_the_screen_never_rests_then_it_is_left_to_the_next_tick() -> None:
-    typist = WakeAttempt(WakeAttemptGoal.WAKE, TerminalWakeContext(), 0.0)
+    typist = WakeAttempt(WakeAttemptMode.WAKE, AgentStateForWakeDecision(), 0.0)
     steps = [
-        typist.next_step(TerminalObservation(free(above="─" * (40 + at) + " a " + "─" * (37 - at))), at * 0.5)
+        typist.choose_next_step(TerminalObservation(free(above="─" * (40 + at) + " a " + "─" * (37 - at))), at * 0.5)
         for at in range(10)
     ]
-    assert all(isinstance(step, WaitStep) for step in steps[:8])
-    assert isinstance(steps[8], StopStep)
+    assert all(isinstance(step, WaitAndRecheckStep) for step in steps[:8])
+    assert isinstance(steps[8], EndWakeAttemptStep)
     assert steps[8].reason == policy.SCREEN_CHANGING
 
 
@@ -383,7 +402,7 @@ def test_work_when_the_title_begins_with_a_sign_of_the_turning_dots_then_a_turn_
 ) -> None:
     shown = free(osc=f"\x1b]0;{sign} words\x07")
     found = policy.find_sign_of_running_turn(
-        TerminalObservation(shown), TerminalWakeContext(), prompt.read_claude_input_box_state(shown), 0.0
+        TerminalObservation(shown), AgentStateForWakeDecision(), prompt.read_claude_input_box_state(shown), 0.0
     )
     assert found == ("title" if works else "")
 
@@ -397,17 +416,17 @@ def drawn(*lines: str) -> ScreenSnapshot:
 @pytest.mark.parametrize(
     ("lines", "row", "reason"),
     [
-        (("$ ls",), TerminalWakeContext(), prompt.NO_BOX),
-        (("$ ls",), TerminalWakeContext(dialog=True), policy.DIALOG_OPEN),
+        (("$ ls",), AgentStateForWakeDecision(), prompt.NO_BOX),
+        (("$ ls",), AgentStateForWakeDecision(dialog=True), policy.DIALOG_OPEN),
         (
             (RULE, " Bash command", "", " Do you want to proceed?", " ❯ 1. Yes", "   2. No", "   Esc to cancel"),
-            TerminalWakeContext(),
+            AgentStateForWakeDecision(),
             policy.DIALOG_OPEN,
         ),
     ],
 )
 def test_judge_when_there_is_no_box_then_a_dialog_is_said_only_where_one_waits(
-    lines: tuple[str, ...], row: TerminalWakeContext, reason: str
+    lines: tuple[str, ...], row: AgentStateForWakeDecision, reason: str
 ) -> None:
     judged = policy.decide_wake(TerminalObservation(drawn(*lines)), row, 60.0)
     assert (judged.action, judged.reason) == (WakeAction.NO, reason)
@@ -419,19 +438,19 @@ def test_room_when_a_box_is_just_wide_enough_then_the_line_takes_no_row_more(wid
     assert prompt.count_wake_line_rows(width) == rows
 
 
-@pytest.mark.parametrize(("columns", "verdict"), [(18, InputBoxVerdict.FREE), (17, InputBoxVerdict.REFUSED)])
+@pytest.mark.parametrize(("columns", "verdict"), [(18, InputBoxAvailability.FREE), (17, InputBoxAvailability.REFUSED)])
 def test_prompt_when_the_line_just_fits_its_rows_then_it_is_free_and_in_a_narrower_box_not(
-    columns: int, verdict: InputBoxVerdict
+    columns: int, verdict: InputBoxAvailability
 ) -> None:
     rule = "─" * columns
     shown = screen("❯\u00a0", above=rule, under=rule, below=("  mode",), columns=columns)
     found = prompt.read_claude_input_box_state(shown)
-    assert (found.verdict, found.reason) == (verdict, "" if verdict is InputBoxVerdict.FREE else prompt.TOO_NARROW)
+    assert (found.verdict, found.reason) == (verdict, "" if verdict is InputBoxAvailability.FREE else prompt.TOO_NARROW)
 
 
-@pytest.mark.parametrize(("columns", "verdict"), [(32, InputBoxVerdict.HOLDS), (33, InputBoxVerdict.REFUSED)])
+@pytest.mark.parametrize(("columns", "verdict"), [(32, InputBoxAvailability.HOLDS), (33, InputBoxAvailability.REFUSED)])
 def test_prompt_when_the_next_word_had_room_in_the_row_above_then_somebody_began_a_new_line(
-    columns: int, verdict: InputBoxVerdict
+    columns: int, verdict: InputBoxAvailability
 ) -> None:
     """Behind `[sot-comm] you have` a box of 33 columns has room for `mail:`, one of 32 has not."""
     rule = "─" * columns
@@ -452,7 +471,7 @@ def test_prompt_when_the_cursor_is_at_the_screen_s_edge_then_no_box_is_there(row
         lines[-1] = RULE
     terminal.feed(("\r\n".join(lines) + f"\x1b[{row + 1};1H").encode(), 0.0)
     found = prompt.read_claude_input_box_state(terminal.snapshot(0.0))
-    assert found.verdict is InputBoxVerdict.REFUSED
+    assert found.verdict is InputBoxAvailability.REFUSED
     assert (found.reason == prompt.NO_BOX) is (row == 0)
 
 
@@ -468,18 +487,23 @@ def test_told_when_a_moment_is_printed_then_why_it_is_refused_or_else_not_typed_
 
 
 def test_typist_when_a_bound_of_time_is_just_reached_then_it_is_over() -> None:
-    moving = WakeAttempt(WakeAttemptGoal.WAKE, TerminalWakeContext(), 0.0)
+    moving = WakeAttempt(WakeAttemptMode.WAKE, AgentStateForWakeDecision(), 0.0)
     # A Wait and a Stop with one reason are equal, as tuples are: the kind is asked for by itself.
-    assert isinstance(moving.next_step(TerminalObservation(free(), lag=1), 3.999), WaitStep)
-    assert isinstance(moving.next_step(TerminalObservation(free(), lag=1), 4.0), StopStep)
+    assert isinstance(moving.choose_next_step(TerminalObservation(free(), lag=1), 3.999), WaitAndRecheckStep)
+    assert isinstance(moving.choose_next_step(TerminalObservation(free(), lag=1), 4.0), EndWakeAttemptStep)
     for seconds, over in ((2.999, False), (3.0, True)):
         typed = _typed()
-        assert isinstance(typed.next_step(TerminalObservation(free()), 1.5 + seconds), StopStep) is over
+        assert (
+            isinstance(typed.choose_next_step(TerminalObservation(free()), 1.5 + seconds), EndWakeAttemptStep) is over
+        )
         assert typed.enter_pending
     for seconds, over in ((1.499, False), (1.5, True)):
         sent = _typed()
-        assert isinstance(sent.next_step(TerminalObservation(holding()), 1.75), PressEnterStep)
-        assert isinstance(sent.next_step(TerminalObservation(holding()), 1.75 + seconds), StopStep) is over
+        assert isinstance(sent.choose_next_step(TerminalObservation(holding()), 1.75), PressEnterStep)
+        assert (
+            isinstance(sent.choose_next_step(TerminalObservation(holding()), 1.75 + seconds), EndWakeAttemptStep)
+            is over
+        )
         assert sent.enter_pending is over
 
 
@@ -488,5 +512,5 @@ def test_typist_when_a_person_s_key_came_with_the_line_or_after_it_then_no_enter
     user_idle_s: float | None, sends: bool
 ) -> None:
     typed = _typed()
-    step = typed.next_step(TerminalObservation(holding(), user_idle_s=user_idle_s), 1.75)
-    assert isinstance(step, PressEnterStep if sends else WaitStep)
+    step = typed.choose_next_step(TerminalObservation(holding(), user_idle_s=user_idle_s), 1.75)
+    assert isinstance(step, PressEnterStep if sends else WaitAndRecheckStep)

@@ -16,7 +16,7 @@ import pytest
 from sot_tui import cli
 from sot_tui.engine import screen_verb
 from sot_tui.wake.policy import WakeAction
-from sot_tui.wake.prompt import InputBoxVerdict
+from sot_tui.wake.prompt import InputBoxAvailability
 from sot_tui.wake.replay import RecordingPlayer, ReplaySnapshot
 
 FOLDER = Path(__file__).parents[2] / "data" / "recordings"
@@ -54,8 +54,8 @@ def _hold(moment: ReplaySnapshot, verdict: str) -> None:
     kind = verdict.partition(":")[2]
     assert (moment.waiting.kind.value if moment.waiting else "") == kind
     if verdict != "working":  # one frame inside a turn may well look free
-        expected = {"free": InputBoxVerdict.FREE, "holds-wake-line": InputBoxVerdict.HOLDS}.get(
-            verdict, InputBoxVerdict.REFUSED
+        expected = {"free": InputBoxAvailability.FREE, "holds-wake-line": InputBoxAvailability.HOLDS}.get(
+            verdict, InputBoxAvailability.REFUSED
         )
         assert moment.prompt.verdict is expected, moment.prompt.reason
 
@@ -116,7 +116,7 @@ def _acts_at_no_dialog_or_refused_prompt(entry: dict[str, Any]) -> None:
     for _, look in _looks(entry["file"]):
         if look.decision.action is not WakeAction.NO:
             assert look.waiting is None
-            assert look.prompt.verdict is not InputBoxVerdict.REFUSED
+            assert look.prompt.verdict is not InputBoxAvailability.REFUSED
 
 
 def _sees_only_the_dialogs_it_has(entry: dict[str, Any]) -> None:

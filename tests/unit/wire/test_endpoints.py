@@ -13,7 +13,7 @@ import pytest
 from sot_tui.comm.home import CommHome
 from sot_tui.wire import endpoints
 from sot_tui.wire.endpoints import EndpointLookupResult, SshEndpoint, UnixEndpoint
-from sot_tui.wire.topology import NoRoute
+from sot_tui.wire.topology import NoRouteToMachine
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -254,8 +254,8 @@ def test_path_when_as_long_as_a_socket_may_have_then_it_is_bound_and_one_more_is
 
 
 def test_way_to_a_box_when_there_is_a_list_of_boxes_then_as_it_says_else_why_there_is_none(home: CommHome) -> None:
-    assert isinstance(endpoints.read_route_to_machine(home, os.environ, "atlas", "lab"), NoRoute)
+    assert isinstance(endpoints.read_route_to_machine(home, os.environ, "atlas", "lab"), NoRouteToMachine)
     boxes()
     assert endpoints.read_route_to_machine(home, os.environ, "atlas", "LAB") == "ssh:lab"
     boxes("[")
-    assert isinstance(endpoints.read_route_to_machine(home, os.environ, "atlas", "lab"), NoRoute)
+    assert isinstance(endpoints.read_route_to_machine(home, os.environ, "atlas", "lab"), NoRouteToMachine)

@@ -6,9 +6,9 @@ import pytest
 
 from sot_tui.wire import links
 from sot_tui.wire.endpoints import SshEndpoint
-from sot_tui.wire.topology import MachineConfig, NoRoute, Topology
+from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
 
-BOXES = Topology(
+BOXES = MachineTopology(
     "hub",
     {
         "hub": MachineConfig(daemon=True, frontend=True),
@@ -31,7 +31,7 @@ def test_to_hub_when_each_box_asks_then_only_a_frontend_other_than_the_hub_holds
 
 def test_to_hub_when_the_list_cannot_be_used_or_is_not_there_then_none() -> None:
     assert links.find_hub_link_endpoint(None, "lab") is None
-    assert links.find_hub_link_endpoint(NoRoute("it names no hub"), "lab") is None
+    assert links.find_hub_link_endpoint(NoRouteToMachine("it names no hub"), "lab") is None
 
 
 @pytest.mark.parametrize(
@@ -48,12 +48,12 @@ def test_not_linked_when_some_are_then_the_other_frontends_in_the_order_of_the_l
 def test_not_linked_when_this_daemon_is_not_the_list_s_hub_then_nobody_should() -> None:
     assert links.find_unlinked_machines(BOXES, "lab", ()) == ()
     assert links.find_unlinked_machines(None, "hub", ()) == ()
-    assert links.find_unlinked_machines(NoRoute("it names no hub"), "hub", ()) == ()
+    assert links.find_unlinked_machines(NoRouteToMachine("it names no hub"), "hub", ()) == ()
 
 
 def test_combined_when_a_link_s_name_holds_control_bytes_then_none_of_them_is_in_the_sentence() -> None:
-    said = links.combine_link_responses("h", [links.LinkTimeout("lab\n\x1b[2J" + "x" * 1000)], 2.5, ())
-    assert isinstance(said, links.LinkRefusal)
+    said = links.combine_link_responses("h", [links.LinkDeliveryTimedOut("lab\n\x1b[2J" + "x" * 1000)], 2.5, ())
+    assert isinstance(said, links.LinkDeliveryRefused)
     assert said.sentence.isprintable()
     assert said.sentence.endswith("… did not answer within 2.5s; @h may still be filed")
 
@@ -72,7 +72,7 @@ def test_next_pause_when_a_link_was_lost_then_it_doubles_unless_the_link_had_las
 def test_answer_when_a_box_says_no_in_a_whole_frame_of_words_then_its_first_words_are_passed_on() -> None:
     """They end on a terminal, or in what an agent reads."""
     found = links.parse_link_response({"error": "no " * 300_000, "code": "file_failed"})
-    assert isinstance(found, links.LinkRefusal)
+    assert isinstance(found, links.LinkDeliveryRefused)
     assert found.sentence == ("no " * 300_000)[: links.MAX_MESSAGE_CHARS]
 
 

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base.config import MAX_FILE_BYTES
 from sot_tui.base.errors import RefusedError
 from sot_tui.wire import topology
-from sot_tui.wire.topology import MachineConfig, NoRoute, Topology
+from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
 
 GOOD = """\ufeff# the boxes
 hub = "atlas"
@@ -37,7 +37,7 @@ def written(text: str | bytes | None) -> dict[str, str]:
 
 
 def test_topology_when_it_is_the_accepted_subset_then_the_boxes_and_one_warning() -> None:
-    assert topology.read_topology(written(GOOD)) == Topology(
+    assert topology.read_topology(written(GOOD)) == MachineTopology(
         "atlas",
         {
             "atlas": MachineConfig(daemon=True),
@@ -90,7 +90,7 @@ def test_topology_when_sot_hosts_names_it_then_that_file_counts(tmp_path: Path) 
 def test_topology_when_one_rule_is_broken_then_the_whole_file_says_nothing(text: str | bytes, why: str) -> None:
     environ = written(text)
     found = topology.read_topology(environ)
-    assert isinstance(found, NoRoute)
+    assert isinstance(found, NoRouteToMachine)
     assert found.reason.startswith(environ["XDG_CONFIG_HOME"])
     assert why in found.reason
     assert not topology.is_hub(environ, "a")
@@ -100,7 +100,7 @@ def test_topology_when_the_file_is_too_large_then_no_part_of_it_counts() -> None
     """What stands behind the bound may break a rule, and one broken rule is a file that says nothing."""
     environ = written('hub = "a"\n' + HUB + "#" * MAX_FILE_BYTES + '\nhub = "b"\n')
     found = topology.read_topology(environ)
-    assert isinstance(found, NoRoute)
+    assert isinstance(found, NoRouteToMachine)
     assert found.reason.endswith("hosts.toml: File too large")
     assert not topology.is_hub(environ, "a")
 
@@ -108,7 +108,7 @@ def test_topology_when_the_file_is_too_large_then_no_part_of_it_counts() -> None
 def test_topology_when_it_cannot_be_read_then_it_names_no_hub() -> None:
     environ = written(None)
     Path(environ["XDG_CONFIG_HOME"], "sot", "hosts.toml").mkdir()
-    assert isinstance(topology.read_topology(environ), NoRoute)
+    assert isinstance(topology.read_topology(environ), NoRouteToMachine)
     assert not topology.is_hub(environ, "a")
 
 
@@ -118,12 +118,12 @@ def test_topology_when_it_cannot_be_read_then_it_names_no_hub() -> None:
         ("atlas", ""),
         ("desk", "ssh:atlas"),
         ("lab", "unix:/run/user/7/sot-relay.sock"),
-        ("far", NoRoute("`far` is not a listed host")),
+        ("far", NoRouteToMachine("`far` is not a listed host")),
     ],
 )
 def test_way_to_hub_when_each_kind_of_box_asks_then_its_own(host: str, way: object) -> None:
     found = topology.read_topology(written(GOOD))
-    assert isinstance(found, Topology)
+    assert isinstance(found, MachineTopology)
     assert topology.find_route_to_hub(found, host, "/run/user/7") == way
     assert topology.is_hub(written(GOOD), host) is (host == "atlas")
 
@@ -136,21 +136,23 @@ def test_way_to_hub_when_each_kind_of_box_asks_then_its_own(host: str, way: obje
         ("desk", "atlas", "ssh:atlas"),
         ("desk", "lab", "ssh:atlas/lab"),
         ("lab", "atlas", "unix:/run/sot-relay.sock"),
-        ("lab", "desk", NoRoute("`lab` has a way to its hub alone")),
-        ("lab", "moon", NoRoute("`moon` is not a listed host")),
-        ("moon", "lab", NoRoute("`moon` is not a listed host")),
-        ("atlas", "quiet", NoRoute("no daemon runs on `quiet`")),
+        ("lab", "desk", NoRouteToMachine("`lab` has a way to its hub alone")),
+        ("lab", "moon", NoRouteToMachine("`moon` is not a listed host")),
+        ("moon", "lab", NoRouteToMachine("`moon` is not a listed host")),
+        ("atlas", "quiet", NoRouteToMachine("no daemon runs on `quiet`")),
     ],
 )
-def test_way_to_when_each_pair_of_boxes_then_as_the_plan_has_it(host: str, name: str, way: str | NoRoute) -> None:
+def test_way_to_when_each_pair_of_boxes_then_as_the_plan_has_it(
+    host: str, name: str, way: str | NoRouteToMachine
+) -> None:
     found = topology.read_topology(written(GOOD + "[host.quiet]\n".replace("[monitor]", "")))
-    assert isinstance(found, Topology)
+    assert isinstance(found, MachineTopology)
     assert topology.find_route_to_machine(found, host, name, "/run") == way
 
 
 def test_plan_when_a_box_asks_then_each_box_that_it_reaches_and_an_unlisted_one_is_refused() -> None:
     found = topology.read_topology(written(GOOD))
-    assert isinstance(found, Topology)
+    assert isinstance(found, MachineTopology)
     assert topology.format_routes(found, "atlas", "/run", "unix:/own") == (
         "self atlas",
         "hub atlas",
@@ -171,6 +173,6 @@ def test_plan_when_a_box_asks_then_each_box_that_it_reaches_and_an_unlisted_one_
 @pytest.mark.parametrize("text", ["hub = '{}'\n", "hub = 'a'\n[host.'{}']\ndaemon = true\n", "'{}' = 1\n"])
 def test_topology_when_a_name_is_endless_then_it_is_quoted_in_part(text: str) -> None:
     found = topology.read_topology(written(text.format("x" * 5000)))
-    assert isinstance(found, NoRoute)
+    assert isinstance(found, NoRouteToMachine)
     assert f"'{'x' * 80}…'" in found.reason
     assert "x" * 81 not in found.reason

@@ -106,14 +106,14 @@ def test_ask_when_the_daemon_refuses_then_its_words_and_its_code(peer: ScriptedD
     peer.answers["ping"] = {"error": "no box knows that handle: x", "code": "not_here"}
     found = ask(peer)
     assert isinstance(found, DaemonResponse)
-    assert (found.error, found.error_code) == ("no box knows that handle: x", "not_here")
+    assert (found.error_message, found.error_code) == ("no box knows that handle: x", "not_here")
 
 
 @pytest.mark.parametrize(
     ("said", "shown"), [({"a": 1}, '{"a":1}'), ("", '""'), (False, "false"), (None, ""), ("x", "x")]
 )
 def test_error_when_it_is_of_another_kind_then_it_is_still_one(said: object, shown: str) -> None:
-    assert DaemonResponse({"error": said, "code": 7}).error == shown
+    assert DaemonResponse({"error": said, "code": 7}).error_message == shown
     assert not DaemonResponse({"error": said, "code": 7}).error_code
 
 

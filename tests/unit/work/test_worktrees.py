@@ -11,7 +11,7 @@ import pytest
 from sot_tui.comm import registry
 from sot_tui.work import worktrees
 from sot_tui.work.worktrees import (
-    UncommittedCounts,
+    UncommittedFileCounts,
     Worktree,
     WorktreeOrigin,
     WorktreeState,
@@ -29,7 +29,7 @@ FREE = WorktreeState(
     "x",
     WorktreeOrigin("main", "a" * 40),
     "main",
-    UncommittedCounts(),
+    UncommittedFileCounts(),
     0,
     2,
     "",
@@ -68,7 +68,7 @@ def test_worktree_when_named_then_lies_beside_its_repository_on_its_branch() -> 
     ],
 )
 def test_shortname_when_place_or_branch_is_another_then_it_has_none(path: str, branch: str, name: str) -> None:
-    assert worktrees.worktree_shortname("/srv/My", Worktree(path, branch)) == name
+    assert worktrees.get_standard_worktree_name("/srv/My", Worktree(path, branch)) == name
 
 
 def test_listing_when_read_then_says_of_each_what_git_said() -> None:
@@ -89,8 +89,8 @@ def test_listing_when_read_then_says_of_each_what_git_said() -> None:
 
 def test_status_when_counted_then_each_path_counts_once_and_an_old_name_never() -> None:
     text = b" M a\0R  new\0?? old\0!! built/\0?? b\0UU c\0A  d\0"
-    assert count_uncommitted_files(text) == UncommittedCounts(changed=4, untracked=1, ignored=1)
-    assert count_uncommitted_files(b"") == UncommittedCounts()
+    assert count_uncommitted_files(text) == UncommittedFileCounts(changed=4, untracked=1, ignored=1)
+    assert count_uncommitted_files(b"") == UncommittedFileCounts()
 
 
 @pytest.mark.parametrize(
@@ -121,11 +121,11 @@ def test_worktree_when_nothing_would_be_lost_then_it_may_go() -> None:
         ({"ahead": None}, "its status could not be read: git did not say"),
         ({"live": ("h",)}, "@h is running there"),
         ({"operation": "a rebase"}, "a rebase is in progress there"),
-        ({"changes": UncommittedCounts(changed=1)}, "1 file is not committed"),
-        ({"changes": UncommittedCounts(untracked=2)}, "2 files are not committed"),
+        ({"changes": UncommittedFileCounts(changed=1)}, "1 file is not committed"),
+        ({"changes": UncommittedFileCounts(untracked=2)}, "2 files are not committed"),
         ({"ahead": 1}, "1 commit is not in main"),
         ({"ahead": 2}, "2 commits are not in main"),
-        ({"changes": UncommittedCounts(ignored=1)}, "1 ignored path would be deleted; --ignored allows that"),
+        ({"changes": UncommittedFileCounts(ignored=1)}, "1 ignored path would be deleted; --ignored allows that"),
     ],
 )
 @pytest.mark.parametrize("named", [True, False])
@@ -141,7 +141,9 @@ def test_worktree_when_nothing_was_done_in_it_yet_then_it_goes_only_by_name() ->
 
 def test_worktree_when_only_ignored_files_are_left_then_a_word_lets_them_go() -> None:
     assert (
-        find_removal_blocker(FREE._replace(changes=UncommittedCounts(ignored=3)), "/p/repo", named=False, ignored=True)
+        find_removal_blocker(
+            FREE._replace(changes=UncommittedFileCounts(ignored=3)), "/p/repo", named=False, ignored=True
+        )
         == ""
     )
 

@@ -28,7 +28,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "assistant":
             return _apply_assistant_record(summary, record)
         case "system" if record.get("subtype") == "turn_duration":
-            return summary.finish_turn(parse_record_timestamp(record))
+            return summary.with_turn_finished(parse_record_timestamp(record))
         case "custom-title":
             return summary.with_conversation_name(get_nested_text(record, "customTitle"))
         case "ai-title" if not summary.name:
@@ -48,29 +48,29 @@ def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> 
         summary = summary.with_tool_result(call_id, now)
     parts = events.extract_message_texts(content)
     if any(part.startswith("[Request interrupted") for part in parts):
-        return summary.interrupt_turn(now)
+        return summary.with_turn_interrupted(now)
     if results or not parts or record.get("isMeta") or parts[0].startswith(_NO_TURN):
         return summary
-    return summary.begin_turn(now).with_prompt(events.event_from_prompt(parts)[1])
+    return summary.with_turn_started(now).with_first_prompt(events.event_from_prompt(parts)[1])
 
 
 def _apply_assistant_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     content, now = get_nested_value(record, "message", "content"), parse_record_timestamp(record)
     message = "\n".join(events.extract_message_texts(content))
     if record.get("isApiErrorMessage"):
-        return summary.fail_turn(get_nested_text(message), now)._replace(
+        return summary.with_turn_failed(get_nested_text(message), now)._replace(
             limit_resets=parse_timestamp(get_nested_value(record, "quotaLimits", "resetsAt"))
         )
     if get_nested_value(record, "message", "model") == "<synthetic>":
         return summary
-    summary = summary.with_message(message, now)
+    summary = summary.with_assistant_message(message, now)
     for block in list_or_empty(content):
         if get_nested_value(block, "type") == "tool_use":
             summary = summary.with_tool_call(
                 get_nested_text(block, "id"), get_nested_text(block, "name"), get_nested_value(block, "input"), now
             )
     return (
-        summary.finish_turn(now)
+        summary.with_turn_finished(now)
         if message and get_nested_value(record, "message", "stop_reason") == "end_turn"
         else summary
     )
@@ -80,5 +80,5 @@ FORMAT = TranscriptSummaryRules(
     _add_record_to_summary,
     rb'\{"type": ?"(?!user"|assistant"|system"|custom-title"|ai-title")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?(?:true|false, ?"attachment")',
-    lambda summary: summary.has_last_turn_outcome,  # Claude Code repeats the title near the end
+    lambda summary: summary.shows_how_last_turn_ended,  # Claude Code repeats the title near the end
 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.agents import codex
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object, parse_timestamp
-from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, to_percent
+from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, compute_capped_percent
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import (
@@ -24,9 +24,9 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     if record.get("type") == "turn_context" or kind == "token_count":
         return summary._replace(usage=_update_usage(summary.usage, record))
     if kind == "task_started":
-        return summary.begin_turn(now)
+        return summary.with_turn_started(now)
     if kind == "turn_aborted":
-        return summary.interrupt_turn(now)
+        return summary.with_turn_interrupted(now)
     if kind == "task_complete":
         return _apply_turn_end(summary, payload, now)
     return _apply_response_item(summary, kind, payload, now)
@@ -34,11 +34,11 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 
 def _apply_turn_end(summary: ConversationSummary, payload: object, now: float) -> ConversationSummary:
     if error := get_nested_text(payload, "error", "message"):
-        return summary.fail_turn(wording.extract_error_message(error), now)
+        return summary.with_turn_failed(wording.extract_error_message(error), now)
     return (
         summary.ensure_turn_started(now)
-        .with_message(get_nested_text(payload, "last_agent_message"), now)
-        .finish_turn(now)
+        .with_assistant_message(get_nested_text(payload, "last_agent_message"), now)
+        .with_turn_finished(now)
     )
 
 
@@ -49,11 +49,13 @@ def _apply_response_item(summary: ConversationSummary, kind: str, item: object, 
         arguments = parse_json_object(str(get_nested_value(item, "arguments")).encode("utf-8", "replace")) or item
         return summary.with_tool_call(get_nested_text(item, "call_id"), get_nested_text(item, "name"), arguments, now)
     if get_nested_value(item, "role") == "user":
-        return summary.with_prompt(
+        return summary.with_first_prompt(
             events.event_from_prompt(events.extract_message_texts(get_nested_value(item, "content")))[1]
         )
     if get_nested_value(item, "role") == "assistant" and not summary.error:
-        return summary.with_message("\n".join(events.extract_message_texts(get_nested_value(item, "content"))), now)
+        return summary.with_assistant_message(
+            "\n".join(events.extract_message_texts(get_nested_value(item, "content"))), now
+        )
     return summary
 
 
@@ -66,7 +68,7 @@ def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
     if record.get("type") == "turn_context":
         return usage._replace(model=get_nested_text(payload, "model"), at=now if usage.context is None else usage.at)
     info, limits = get_nested_value(payload, "info"), get_nested_value(payload, "rate_limits")
-    context = to_percent(
+    context = compute_capped_percent(
         get_nested_value(info, "last_token_usage", "total_tokens"), get_nested_value(info, "model_context_window")
     )
     if context is not None:
@@ -79,7 +81,7 @@ def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
             now,
         )
         for window in (get_nested_value(limits, "primary"), get_nested_value(limits, "secondary"))
-        if (used := to_percent(get_nested_value(window, "used_percent"))) is not None
+        if (used := compute_capped_percent(get_nested_value(window, "used_percent"))) is not None
     )
     if windows and get_nested_text(limits, "limit_id") in {"", codex.TABLE.key}:
         return usage._replace(windows=windows, at=usage.at or now)
@@ -90,5 +92,5 @@ FORMAT = TranscriptSummaryRules(
     _add_record_to_summary,
     rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|event_msg"|turn_context")'
     rb'|event_msg", ?"payload": ?\{"type": ?"item_)',
-    lambda summary: summary.has_last_turn_outcome and bool(summary.usage.model and summary.usage.windows),
+    lambda summary: summary.shows_how_last_turn_ended and bool(summary.usage.model and summary.usage.windows),
 )

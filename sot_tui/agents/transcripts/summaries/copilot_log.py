@@ -26,21 +26,21 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "session.start" | "session.resume":
             return summary._replace(turn="", since=now, calls=())
         case "user.message":
-            return summary.begin_turn(now).with_prompt(get_nested_text(data, "content"))
+            return summary.with_turn_started(now).with_first_prompt(get_nested_text(data, "content"))
         case "assistant.turn_start":
             return summary.ensure_turn_started(now)
         case "assistant.message":
-            summary = summary.with_message(get_nested_text(data, "content"), now)
+            summary = summary.with_assistant_message(get_nested_text(data, "content"), now)
             # Copilot's "turn" is one model call. Only a message without tool calls ends a turn in our sense.
-            return summary if get_nested_value(data, "toolRequests") else summary.finish_turn(now)
+            return summary if get_nested_value(data, "toolRequests") else summary.with_turn_finished(now)
         case "abort":
-            return summary.interrupt_turn(now)
+            return summary.with_turn_interrupted(now)
         case "permission.completed" if (
             get_nested_value(data, "result", "interrupt") is True
         ):  # no `abort` follows a hook's refusal
-            return summary.interrupt_turn(now)
+            return summary.with_turn_interrupted(now)
         case "session.error":
-            return summary.fail_turn(get_nested_text(data, "message"), now)
+            return summary.with_turn_failed(get_nested_text(data, "message"), now)
         case kind:
             return _apply_tool_event(summary, kind, data, now)
 

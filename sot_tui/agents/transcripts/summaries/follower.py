@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 _ANCHOR_BYTES, _SMALL_BYTES = 256, 1 << 16
 
 
-class _ReadPosition(NamedTuple):
+class _TranscriptReadState(NamedTuple):
     version: tuple[int, int, int] = (0, 0, 0)
     """The file's inode, size and modification time."""
     offset: int = 0
@@ -33,8 +33,8 @@ class TranscriptFollower:
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
-        self._current: dict[str, _ReadPosition] = {}
-        self._previous: dict[str, _ReadPosition] = {}
+        self._current: dict[str, _TranscriptReadState] = {}
+        self._previous: dict[str, _TranscriptReadState] = {}
 
     def evict_logs_unused_in_last_scan(self) -> None:
         """Drop the cached summaries that were not requested since the last call. Call at the start of each scan."""
@@ -42,9 +42,9 @@ class TranscriptFollower:
 
     def read_summary(self, path: str, log: TranscriptSummaryRules) -> ConversationSummary | None:
         """Return the summary of a log, or None if there is no such file or it cannot be read."""
-        position = self._current.get(path) or self._previous.get(path) or _ReadPosition()
+        position = self._current.get(path) or self._previous.get(path) or _TranscriptReadState()
         try:
-            stat = self._disk.target_stat(path)
+            stat = self._disk.stat_following_links(path)
             version = (stat.st_ino, stat.st_size, stat.st_mtime_ns)
             if version != position.version:
                 descriptor = self._disk.open(path, os.O_RDONLY)
@@ -58,8 +58,8 @@ class TranscriptFollower:
         return position.summary
 
     def _read_new_records(
-        self, descriptor: int, old: _ReadPosition, version: tuple[int, int, int], log: TranscriptSummaryRules
-    ) -> _ReadPosition:
+        self, descriptor: int, old: _TranscriptReadState, version: tuple[int, int, int], log: TranscriptSummaryRules
+    ) -> _TranscriptReadState:
         inode, size, _ = version
         offset, summary = old.offset, old.summary
         has_grown = inode == old.version[0] and size > old.version[1]
@@ -77,9 +77,9 @@ class TranscriptFollower:
             start = max(offset, size - lengths.pop(0))
             data = self._read_complete_lines(descriptor, start, size)
             # A log only grows during turns, so after skipped bytes the known turn state is out of date.
-            newer = summarise_records(data, log, summary if start == offset else summary.begin_turn(0.0))
+            newer = summarise_records(data, log, summary if start == offset else summary.with_turn_started(0.0))
             if start == offset or not lengths or log.is_complete(newer):
-                return _ReadPosition(
+                return _TranscriptReadState(
                     version, start + len(data), self._read_bytes_before_offset(descriptor, start + len(data)), newer
                 )
 

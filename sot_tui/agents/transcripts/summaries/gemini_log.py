@@ -24,20 +24,20 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         parse_record_timestamp(record),
     )
     if kind == "user" and message and not message.startswith(("<session_context>", "/")):
-        return summary.begin_turn(now).with_prompt(message)
+        return summary.with_turn_started(now).with_first_prompt(message)
     if kind == "gemini":
         return _apply_assistant_message(summary, message, list_or_empty(record.get("toolCalls")), now)
     if kind == "error" and summary.turn:
-        return summary.fail_turn(wording.extract_error_message(get_nested_text(message)), now)
+        return summary.with_turn_failed(wording.extract_error_message(get_nested_text(message)), now)
     if kind == "info" and message.startswith("Request cancelled"):
-        return summary.interrupt_turn(now)
+        return summary.with_turn_interrupted(now)
     return summary.with_conversation_name(get_nested_text(record, "$set", "summary"))
 
 
 def _apply_assistant_message(
     summary: ConversationSummary, message: str, calls: list[Any], now: float
 ) -> ConversationSummary:
-    summary = summary.ensure_turn_started(now).with_message(message, now)
+    summary = summary.ensure_turn_started(now).with_assistant_message(message, now)
     for call in calls:
         summary = summary.with_tool_call(
             get_nested_text(call, "id"),
@@ -48,8 +48,8 @@ def _apply_assistant_message(
         if get_nested_text(call, "status") in {"success", "error", "cancelled"}:
             summary = summary.with_tool_result(get_nested_text(call, "id"), now)
     if calls and all(get_nested_text(call, "status") == "cancelled" for call in calls):
-        return summary.interrupt_turn(parse_record_timestamp(calls[-1]) or now)
-    return summary if calls else summary.finish_turn(now)
+        return summary.with_turn_interrupted(parse_record_timestamp(calls[-1]) or now)
+    return summary if calls else summary.with_turn_finished(now)
 
 
 FORMAT = TranscriptSummaryRules(_add_record_to_summary, rb'\{"\$set": ?\{"lastUpdated":"[^"]*"\}')

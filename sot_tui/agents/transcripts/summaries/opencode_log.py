@@ -27,16 +27,16 @@ def summarise_session(database: Connection, session: str, title: str) -> Convers
     for kind, created, data in reversed(database.execute(_NEWEST, (READ_BYTES, session)).fetchall()):
         message, now = parse_json_object(str(data).encode()), parse_timestamp(created, 1000)
         if kind == "user":
-            summary = summary.begin_turn(now).with_prompt(get_nested_text(message, "text"))
+            summary = summary.with_turn_started(now).with_first_prompt(get_nested_text(message, "text"))
         elif kind == "assistant":
             summary = _apply_assistant_message(summary.ensure_turn_started(now), message.get("content"), now)
         elif get_nested_text(message, "outcome") == "failed":
-            summary = summary.fail_turn(get_nested_text(message, "error", "message"), now)
+            summary = summary.with_turn_failed(get_nested_text(message, "error", "message"), now)
         else:
             summary = (
-                summary.finish_turn(now)
+                summary.with_turn_finished(now)
                 if get_nested_text(message, "outcome") == "succeeded"
-                else summary.interrupt_turn(now)
+                else summary.with_turn_interrupted(now)
             )
     return summary
 
@@ -45,7 +45,7 @@ def _apply_assistant_message(summary: ConversationSummary, content: object, now:
     texts = events.extract_message_texts(
         [block for block in list_or_empty(content) if get_nested_value(block, "type") == "text"]
     )
-    summary = summary.with_message("\n".join(texts), now)
+    summary = summary.with_assistant_message("\n".join(texts), now)
     for block in list_or_empty(content):
         if get_nested_value(block, "type") == "tool" and get_nested_text(block, "state", "status") not in {
             "completed",

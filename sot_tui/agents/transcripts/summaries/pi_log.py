@@ -21,7 +21,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     message, now = record.get("message"), parse_record_timestamp(record)
     match get_nested_text(message, "role"):
         case "user":
-            return summary.begin_turn(now).with_prompt(
+            return summary.with_turn_started(now).with_first_prompt(
                 "\n".join(events.extract_message_texts(get_nested_value(message, "content")))
             )
         case "assistant":
@@ -39,16 +39,18 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 def _apply_assistant_message(summary: ConversationSummary, message: object, now: float) -> ConversationSummary:
     content, stop = get_nested_value(message, "content"), get_nested_text(message, "stopReason")
     if stop == "error":
-        return summary.fail_turn(wording.extract_error_message(get_nested_text(message, "errorMessage")), now)
+        return summary.with_turn_failed(wording.extract_error_message(get_nested_text(message, "errorMessage")), now)
     if stop == "aborted":
-        return summary.interrupt_turn(now)
-    summary = summary.ensure_turn_started(now).with_message("\n".join(events.extract_message_texts(content)), now)
+        return summary.with_turn_interrupted(now)
+    summary = summary.ensure_turn_started(now).with_assistant_message(
+        "\n".join(events.extract_message_texts(content)), now
+    )
     for block in list_or_empty(content):
         if get_nested_value(block, "type") == "toolCall":
             summary = summary.with_tool_call(
                 get_nested_text(block, "id"), get_nested_text(block, "name"), get_nested_value(block, "arguments"), now
             )
-    return summary if stop == "toolUse" else summary.finish_turn(now)
+    return summary if stop == "toolUse" else summary.with_turn_finished(now)
 
 
 FORMAT = TranscriptSummaryRules(_add_record_to_summary)

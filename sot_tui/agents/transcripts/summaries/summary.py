@@ -50,29 +50,29 @@ class ConversationSummary(NamedTuple):
     turn_started: float = 0.0
 
     @property
-    def title(self) -> str:
+    def name_or_first_prompt(self) -> str:
         """The conversation's name, or else the start of its first prompt."""
         return self.name or self.first_prompt
 
     @property
-    def activity(self) -> str:
+    def current_activity_text(self) -> str:
         """A description of the running turn's current step; empty between turns."""
         return "" if self.turn != WORKING else self.calls[-1].activity if self.calls else self.last_step
 
     @property
-    def has_last_turn_outcome(self) -> bool:
+    def shows_how_last_turn_ended(self) -> bool:
         """Whether the last turn is known to have failed, been interrupted, or finished with an answer."""
         return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
 
-    def apply_to_session(self, session: Session, started_at: float) -> Session:
+    def add_summary_fields_to_session(self, session: Session, started_at: float) -> Session:
         """Return `session` with the conversation's title, current activity and last answer filled in.
 
         A turn from before the agent's process started (`started_at`) is not shown as running or as just finished.
         """
         is_current = self.since >= int(started_at) or not self.since
         return session._replace(
-            title=session.title or self.title,
-            activity=self.activity if is_current and session.report.state != IDLE else "",
+            title=session.title or self.name_or_first_prompt,
+            activity=self.current_activity_text if is_current and session.report.state != IDLE else "",
             answer=self.answer if self.turn == DONE else "",
             finished=self.since if self.turn == DONE and is_current else 0.0,
             turn_started=self.turn_started if is_current else 0.0,
@@ -81,7 +81,7 @@ class ConversationSummary(NamedTuple):
     def with_conversation_name(self, name: str) -> ConversationSummary:
         return self._replace(name=wording.to_one_line(name, wording.TITLE_CHARS) or self.name)
 
-    def begin_turn(self, now: float) -> ConversationSummary:
+    def with_turn_started(self, now: float) -> ConversationSummary:
         """Start a new turn, clearing the previous turn's calls, answer and error."""
         return self._replace(
             turn=WORKING, since=now, turn_started=now, calls=(), last_step="", answer="", error="", limit_resets=0.0
@@ -92,15 +92,15 @@ class ConversationSummary(NamedTuple):
 
         Only part of a log is read, so the record that started the turn may have been missed.
         """
-        return self if self.turn == WORKING else self.begin_turn(now)
+        return self if self.turn == WORKING else self.with_turn_started(now)
 
-    def with_prompt(self, prompt: str) -> ConversationSummary:
+    def with_first_prompt(self, prompt: str) -> ConversationSummary:
         """Store a prompt as the fallback title if it is the conversation's first. Slash commands are ignored."""
         if self.first_prompt or prompt.startswith(("/", "<")):
             return self
         return self._replace(first_prompt=wording.markdown_to_one_line(prompt, wording.TITLE_CHARS))
 
-    def with_message(self, markdown: str, now: float) -> ConversationSummary:
+    def with_assistant_message(self, markdown: str, now: float) -> ConversationSummary:
         """Record a message from the agent as its latest answer."""
         message = wording.markdown_to_one_line(markdown)
         return self.ensure_turn_started(now)._replace(answer=message, last_step=message) if message else self
@@ -120,7 +120,7 @@ class ConversationSummary(NamedTuple):
 
     def with_tool_result(self, call_id: str, now: float) -> ConversationSummary:
         """Remove a finished tool call. A result that arrives after its turn has ended does not start a new turn."""
-        summary = self if self.turn else self.begin_turn(now)
+        summary = self if self.turn else self.with_turn_started(now)
         return summary._replace(calls=tuple(call for call in summary.calls if call.id != call_id))
 
     def to_status_report(self, *, hides_approvals: bool) -> StatusReport:
@@ -137,14 +137,14 @@ class ConversationSummary(NamedTuple):
         state = self.turn if self.turn in {WORKING, ERROR} else IDLE
         return StatusReport(state, self.error, FILE, self.since, INTERRUPTED if self.turn == INTERRUPTED else "")
 
-    def finish_turn(self, now: float) -> ConversationSummary:
+    def with_turn_finished(self, now: float) -> ConversationSummary:
         """End the turn normally. Has no effect if the turn has already ended."""
         return self._replace(turn=DONE, since=now, calls=()) if self.turn in {"", WORKING} else self
 
-    def interrupt_turn(self, now: float) -> ConversationSummary:
+    def with_turn_interrupted(self, now: float) -> ConversationSummary:
         return self._replace(turn=INTERRUPTED, since=now, calls=(), answer="", error="")
 
-    def fail_turn(self, error: str, now: float) -> ConversationSummary:
+    def with_turn_failed(self, error: str, now: float) -> ConversationSummary:
         return self._replace(turn=ERROR, since=now, calls=(), answer="", error=error)
 
 

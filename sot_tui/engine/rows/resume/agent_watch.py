@@ -28,7 +28,7 @@ _CTRL_Z = re.compile(rb"\x1a|\x1b\[122(?::\d*)*;(?:5|69|133|197)(?::\d)?u|\x1b\[
 """The plain key, and its forms in the kitty keyboard protocol and with modifyOtherKeys."""
 
 
-class SuspendGuard:
+class SuspendedAgentResumer:
     """Resumes an agent that suspends itself on Ctrl+Z, since there is no shell in which to type `fg`.
 
     A job started from a shell in the terminal is left alone, because `fg` works there.
@@ -81,7 +81,7 @@ class PermissionModeRecorder:
                 lines.insert(0, line)
             if len(lines) == permission_modes.FOOTER_LINES:
                 break
-        mode = permission_modes.read_mode_from_screen(table, lines)
+        mode = permission_modes.read_permission_mode_from_screen(table, lines)
         with suppress(OSError):  # retried at the next poll
             if mode and (table.key, mode) != self._stored:
                 permission_modes.store_permission_mode(self._disk, self._row_folder, table, mode)

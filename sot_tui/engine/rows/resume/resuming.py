@@ -20,7 +20,7 @@ _UNFLUSHED_SECS = 60.0
 """How many seconds at the end of a recording a power failure may lose."""
 
 
-def find_terminal_conversation(
+def find_latest_conversation_id(
     home: CommHome, row: Row, table: AgentDefinition, agent_env: dict[str, str], row_folder: str
 ) -> str:
     """Return the id of an agent terminal's newest conversation, or "" if it has none. Raises OSError.
@@ -29,8 +29,11 @@ def find_terminal_conversation(
     """
     folder = table.config_folder(agent_env)
     stored_id = conversations.read_conversation_id(home, row_folder, row.agent)
-    moved_folder = conversations.read_config_folder(home, row_folder, row.agent) or folder
-    if table.farewell and (newest := _conversation_of_last_run(home, row, table, agent_env, row_folder)) is not None:
+    moved_folder = conversations.read_stored_agent_config_folder(home, row_folder, row.agent) or folder
+    if (
+        table.farewell
+        and (newest := _find_last_run_conversation_id(home, row, table, agent_env, row_folder)) is not None
+    ):
         return newest if table.resume else ""
     if stored_id is None:
         return conversations.find_conversation_for_legacy_row(table, folder, row.root, row.created)
@@ -55,13 +58,13 @@ def last_permission_mode(
     return permission_modes.find_last_permission_mode(home.disk, table, transcripts, row_folder)
 
 
-def _conversation_of_last_run(
+def _find_last_run_conversation_id(
     home: CommHome, row: Row, table: AgentDefinition, agent_env: Mapping[str, str], row_folder: str
 ) -> str | None:
     record = screen = None
     with suppress(UnreadableError):  # fall back to the stored conversation id
         if run := run_folder.read_current_run_id(home.disk, row_folder):
-            record = run_folder.read_record(home.disk, row_folder, run)
+            record = run_folder.read_run_record(home.disk, row_folder, run)
             screen = last_screen.read_last_screen(home.disk, run_folder.run_folder_path(row_folder, run))
     if record is None:
         return None
