@@ -214,13 +214,11 @@ MUTATIONS = (
           "return ScheduledWakeAction.COMPLETE if now >= last_wake.not_before else ScheduledWakeAction.NOTHING",
             "return ScheduledWakeAction.COMPLETE", "test_due"),
     _typist("Enter without a look",
-            "if prompt_state.verdict is InputBoxAvailability.HOLDS and is_settled and is_undisturbed "
-            "and not prompt_state.vim:",
-            "if True:"),
-    _typist("Enter on half a screen",
-            "prompt_state.verdict is InputBoxAvailability.HOLDS and is_settled and is_undisturbed",
-            "prompt_state.verdict is InputBoxAvailability.HOLDS and is_undisturbed"),
-    _typist("Enter while a person writes", "is_settled and is_undisturbed and not", "is_settled and not"),
+            "prompt_state.verdict is InputBoxAvailability.HOLDS\n            and is_settled\n"
+            "            and is_undisturbed\n            and not prompt_state.vim",
+            "True"),
+    _typist("Enter on half a screen", "and is_settled\n", "\n"),
+    _typist("Enter while a person writes", "and is_undisturbed\n", "\n"),
     _typist("the line where Enter alone is due", "case WakeAction.TYPE if self._goal is WakeAttemptMode.COMPLETE:",
             "case WakeAction.TYPE if False:"),
     _typist("a missed line is owed", "self._stage, self._typed_at, self.enter_pending = _WakeStage.LOOKS, None, False",

@@ -184,7 +184,7 @@ class AgentDefinition(NamedTuple):
     doors: str = "can be answered if started from sot-tui; is not notified of messages"
     """How the agent can be answered and messaged once hooks are installed, as shown by `doctor`."""
     closed_doors: str = "can be answered if started from sot-tui; is not notified of messages"
-    """Like `channels_summary`, without hooks."""
+    """How the agent can be answered and messaged while its hooks are not installed, as shown by `doctor`."""
     without_hooks: str = "it may show no state"
     """What the user loses in other terminals if the hooks are not installed, as shown by `doctor`."""
     trial: Argv = ()

@@ -43,7 +43,7 @@ class EngineCore:
     def __init__(self, home: CommHome, environ: Mapping[str, str], initial_fleet: Fleet) -> None:
         self.home, self.environ = home, environ
         self.fleet = initial_fleet
-        """The newest fleet; `update` and `apply_event` replace it."""
+        """The newest fleet; `update_fleet` and `apply_event` replace it."""
         self.event_buffer, self.log_pending = EventLogBuffer(), asyncio.Event()
         self.rescan_requested = asyncio.Event()
         """Set to read the comm home now rather than at the next tick."""
@@ -119,9 +119,9 @@ class EngineCore:
             self._log_reclaimed_locks(cleared, description)
 
     def log_unreported_lock_reclaims(self) -> None:
-        """Log each time that this process, outside `write_registry`, cleared a dead process's registry lock.
+        """Log each time that this process, outside `run_registry_write`, cleared a dead process's registry lock.
 
-        Does nothing while a `write_registry` call is running, because that call writes such log lines itself.
+        Does nothing while a `run_registry_write` call is running, because that call writes such log lines itself.
         """
         if not self._writing:
             self._log_reclaimed_locks(registry_lock.pop_holders_of_removed_stale_locks(), "a write of our own")

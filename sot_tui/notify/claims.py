@@ -58,7 +58,8 @@ class PushedTurnRegistry:
     def reserve_turn_unless_duplicate(self, key: FinishedTurnKey) -> int | None:
         """Record that a finished turn is being pushed. Return None if it was already recorded.
 
-        Otherwise return a number that the caller can pass to `release` to undo this call if the push fails.
+        Otherwise return a number that the caller can pass to `release_turn_for_retry` to undo this call if the push
+        fails.
         """
         with self._lock:
             now = self._clock.monotonic()

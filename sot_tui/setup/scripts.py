@@ -136,7 +136,7 @@ def write_scripts_to_private_folder(home: CommHome, folder: str) -> None:
 
 
 def inspect_scripts(home: CommHome, release: str) -> ScriptsInspectionResult:
-    """Compare the scripts in `bin/` with the ones that `install` would write. Nothing is written."""
+    """Compare the scripts in `bin/` with the ones that `install_scripts` would write. Nothing is written."""
     folder = f"{home.path}/bin"
     try:
         contents = {name: _read_file_start(home, f"{folder}/{name}") for name in sorted(SCRIPTS)}

@@ -81,9 +81,9 @@ class ServiceFileState(Enum):
 
     MISSING = "not installed"
     INSTALLED = "installed"
-    """Identical to the file that `install` would write now."""
+    """Identical to the file that `sot-tui service install` would write now."""
     OLDER = "out of date: it was installed from another path or environment"
-    """Written by `install`, which would now write something different."""
+    """Written by `sot-tui service install`, which would now write something different."""
     CHANGED = "installed, but edited by hand"
     FOREIGN = "not a file that sot-tui wrote"
 
@@ -94,7 +94,7 @@ class ServiceFile(NamedTuple):
     manager: ServiceManager
     path: str
     text: str
-    """The contents that `install` writes."""
+    """The contents that `sot-tui service install` writes."""
 
 
 class ServiceNotificationState(Enum):

@@ -30,7 +30,7 @@ _MAX_RECORD_BYTES = 4096
 
 
 class HeldDaemonLock(NamedTuple):
-    """The daemon lock, held by this process until `release` or exit."""
+    """The daemon lock, held by this process until `release_daemon_lock` or exit."""
 
     descriptor: int
     proof: int | None = None

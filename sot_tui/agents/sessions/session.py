@@ -123,7 +123,7 @@ class CachedFileReader:
         return value
 
     def get_cached_mtime(self, path: str) -> float:
-        """Return the modification time that a file had when `read` last read it from its start, or 0.
+        """Return the modification time that a file had when `read_and_parse` last read it from its start, or 0.
 
         Only reads since the last call of `evict_files_unused_in_last_scan` count.
         """

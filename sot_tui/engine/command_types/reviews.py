@@ -53,7 +53,7 @@ class ReadDiff(Command[DiffResult], name="read_diff", access=READS):
     folder: str
     range: DiffRange = DiffRange.SINCE_BASE
     seen: ReviewedVersion = ReviewedVersion()
-    """The earlier version for the range `since_seen`."""
+    """The earlier version for the range `SINCE_SEEN`."""
     quick: bool = False
     """In a large repository, read only the files that are already known to have changed."""
     known_version: str = ""

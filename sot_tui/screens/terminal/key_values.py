@@ -1,4 +1,4 @@
-"""Pure functions that convert terminal escape sequences and Textual key names to `Key` values for an agent.
+"""Pure functions that convert terminal escape sequences and Textual key names to `KeyPress` values for an agent.
 
 Textual's key names lose information: it reports Alt+Enter as Enter, and Alt+F as Ctrl+Right. An agent must get the key
 that was pressed, so sequences are parsed again here with xterm's tables. Unknown ones, such as those of the newer

@@ -64,7 +64,10 @@ class TerminalSearchMatch(NamedTuple):
 
 
 class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
-    """Draws a terminal. `attach` shows a live one, and `show_static_screen` the last screen of one that has ended."""
+    """Draws a terminal.
+
+    `attach_viewer` shows a live one, and `show_static_screen` the last screen of one that has ended.
+    """
 
     ALLOW_SELECT = False
     BINDINGS: ClassVar[list[BindingType]] = [*actions.make_key_bindings_for_context(actions.KeyContext.LISTS)]
