@@ -306,7 +306,7 @@ def _parse_handler_subcommand(handler: Any) -> str:
 
 
 def _matches_our_hook_arguments(arguments: str) -> bool:
-    """Return whether the arguments after `hook` are just an event name and options that some sot-tui version writes."""
+    """Return whether a hook entry's arguments are ones that sot-tui installs: an event name, and maybe `--agent`."""
     arguments = arguments.removesuffix(_NOTIFY_SUFFIX)
     event, option, agent = (*arguments.split(" "), "", "")[:3]
     is_event_name = event.replace("-", "").isalpha() and event.isascii()

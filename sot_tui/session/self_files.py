@@ -118,7 +118,7 @@ def _owner_record_path(environ: Mapping[str, str], handle: str) -> str:
     return f"{paths.tui_state_folder(environ)}/owners/{handle}.root"
 
 
-def audit_self_files(home: CommHome) -> list[SelfFileProjectCheckResult]:
+def check_identity_file_projects(home: CommHome) -> list[SelfFileProjectCheckResult]:
     """Check that each identity (self) file names the right project, in name order. Raises OSError on a read error."""
     try:
         files = sorted(home.disk.listdir(home.session_identity_files_folder))

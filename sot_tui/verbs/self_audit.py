@@ -6,7 +6,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session.self_files import SlugProjectMatchKind, audit_self_files
+from sot_tui.session.self_files import SlugProjectMatchKind, check_identity_file_projects
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, write_stdout
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ def main(argv: list[str]) -> int:
         error = args.error or f"unknown argument '{args.positionals[0]}'"
         print_stderr(f"comm-self-audit.sh: {error} (see --help)")
         return ExitCode.USAGE
-    slots = audit_self_files(get_current_comm_home())
+    slots = check_identity_file_projects(get_current_comm_home())
     count = {finding: sum(slot.finding is finding for slot in slots) for finding in SlugProjectMatchKind}
     if args.has_option("--json"):
         print_json(

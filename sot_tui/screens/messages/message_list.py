@@ -288,10 +288,10 @@ class MessageListScreen(BaseScreen[None]):
 
     def mark_message_opened(self, message: InboxMessage) -> None:
         if not message.opened and message.mark:
-            self._store_opened_flag(message)
+            self._record_that_message_was_opened(message)
 
     @work(group="mark", exit_on_error=False)
-    async def _store_opened_flag(self, message: InboxMessage) -> None:
+    async def _record_that_message_was_opened(self, message: InboxMessage) -> None:
         self.window_state.show_command_result(await self.window_state.client.run_command(MarkMessageOpened(message)))
         opened = replace(message, opened=True)
         self.replace_cached_message(opened)

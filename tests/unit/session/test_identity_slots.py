@@ -38,7 +38,7 @@ def home(comm_home: Path) -> CommHome:
 
 def test_slot_when_audited_then_its_key_is_compared_with_the_repo_it_carries(home: CommHome) -> None:
     """VRB-06: a slot's key must match its `repo=` line, allowing for a suffix or a path qualifier."""
-    found = {slot.handle.removeprefix("h-"): slot.finding for slot in self_files.audit_self_files(home)}
+    found = {slot.handle.removeprefix("h-"): slot.finding for slot in self_files.check_identity_file_projects(home)}
     assert found == {file: finding for file, (_, _, finding) in SLOTS.items()}
 
 

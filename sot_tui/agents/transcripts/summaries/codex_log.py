@@ -36,7 +36,7 @@ def _apply_turn_end(summary: ConversationSummary, payload: object, now: float) -
     if error := get_nested_text(payload, "error", "message"):
         return summary.with_turn_failed(wording.extract_error_message(error), now)
     return (
-        summary.ensure_turn_started(now)
+        summary.with_turn_started_if_idle(now)
         .with_assistant_message(get_nested_text(payload, "last_agent_message"), now)
         .with_turn_finished(now)
     )

@@ -28,7 +28,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "user.message":
             return summary.with_turn_started(now).with_first_prompt(get_nested_text(data, "content"))
         case "assistant.turn_start":
-            return summary.ensure_turn_started(now)
+            return summary.with_turn_started_if_idle(now)
         case "assistant.message":
             summary = summary.with_assistant_message(get_nested_text(data, "content"), now)
             # Copilot's "turn" is one model call. Only a message without tool calls ends a turn in our sense.

@@ -37,7 +37,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 def _apply_assistant_message(
     summary: ConversationSummary, message: str, calls: list[Any], now: float
 ) -> ConversationSummary:
-    summary = summary.ensure_turn_started(now).with_assistant_message(message, now)
+    summary = summary.with_turn_started_if_idle(now).with_assistant_message(message, now)
     for call in calls:
         summary = summary.with_tool_call(
             get_nested_text(call, "id"),

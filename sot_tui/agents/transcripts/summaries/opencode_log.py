@@ -29,7 +29,7 @@ def summarise_session(database: Connection, session: str, title: str) -> Convers
         if kind == "user":
             summary = summary.with_turn_started(now).with_first_prompt(get_nested_text(message, "text"))
         elif kind == "assistant":
-            summary = _apply_assistant_message(summary.ensure_turn_started(now), message.get("content"), now)
+            summary = _apply_assistant_message(summary.with_turn_started_if_idle(now), message.get("content"), now)
         elif get_nested_text(message, "outcome") == "failed":
             summary = summary.with_turn_failed(get_nested_text(message, "error", "message"), now)
         else:

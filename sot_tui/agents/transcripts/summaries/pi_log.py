@@ -42,7 +42,7 @@ def _apply_assistant_message(summary: ConversationSummary, message: object, now:
         return summary.with_turn_failed(wording.extract_error_message(get_nested_text(message, "errorMessage")), now)
     if stop == "aborted":
         return summary.with_turn_interrupted(now)
-    summary = summary.ensure_turn_started(now).with_assistant_message(
+    summary = summary.with_turn_started_if_idle(now).with_assistant_message(
         "\n".join(events.extract_message_texts(content)), now
     )
     for block in list_or_empty(content):

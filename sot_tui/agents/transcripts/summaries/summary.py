@@ -87,7 +87,7 @@ class ConversationSummary(NamedTuple):
             turn=WORKING, since=now, turn_started=now, calls=(), last_step="", answer="", error="", limit_resets=0.0
         )
 
-    def ensure_turn_started(self, now: float) -> ConversationSummary:
+    def with_turn_started_if_idle(self, now: float) -> ConversationSummary:
         """Return the summary with a turn started, unless one is already running.
 
         Only part of a log is read, so the record that started the turn may have been missed.
@@ -103,7 +103,7 @@ class ConversationSummary(NamedTuple):
     def with_assistant_message(self, markdown: str, now: float) -> ConversationSummary:
         """Record a message from the agent as its latest answer."""
         message = wording.markdown_to_one_line(markdown)
-        return self.ensure_turn_started(now)._replace(answer=message, last_step=message) if message else self
+        return self.with_turn_started_if_idle(now)._replace(answer=message, last_step=message) if message else self
 
     def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Return the summary with a new tool call added to the calls that have no result yet."""
@@ -115,7 +115,7 @@ class ConversationSummary(NamedTuple):
 
     def with_pending_tool_call(self, call: PendingToolCall) -> ConversationSummary:
         """Add a tool call that has no result yet, replacing any call with the same id."""
-        summary = self.ensure_turn_started(call.since).with_tool_result(call.id, call.since)
+        summary = self.with_turn_started_if_idle(call.since).with_tool_result(call.id, call.since)
         return summary._replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="")
 
     def with_tool_result(self, call_id: str, now: float) -> ConversationSummary:
