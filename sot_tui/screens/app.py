@@ -297,7 +297,7 @@ class SotApp(App[None]):
         super().copy_to_clipboard(text)
         clipboard.copy_to_mac_clipboard(self, text)
 
-    def on_live_terminal_copied(self, event: AutoConnectingTerminalView.Copied) -> None:
+    def on_auto_connecting_terminal_view_copied(self, event: AutoConnectingTerminalView.Copied) -> None:
         """Put text that a program in an agent's terminal has copied on the user's clipboard.
 
         A message tells the user, because the clipboard must never change unnoticed.
