@@ -101,7 +101,7 @@ class TerminalEmulator(SequenceInterpreter):
         return self._frame_started_at is not None and now - self._frame_started_at < _SYNCHRONIZED_S
 
     def snapshot(self, now: float) -> ScreenSnapshot:
-        """Return the current screen, or the previous one while the program is in the middle of a synchronized update."""
+        """Return the current screen, or the previous one while a synchronized update is being drawn."""
         self._expire_synchronized_frame(now)
         if self._is_dirty and self._frame_started_at is None:
             self._update_snapshot()

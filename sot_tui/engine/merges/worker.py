@@ -66,7 +66,7 @@ class MergeWorkerConnection:
         )
 
     def disconnect(self, *_: object) -> None:
-        """Disconnect from the engine, so that the worker reacts as it does when the engine exits."""
+        """Disconnect from the engine. That stops the merge, unless it is already updating its target branch."""
         with suppress(OSError):
             self._connection.shutdown(socket.SHUT_RDWR)
 

@@ -234,7 +234,7 @@ def _may_have_open_pull_request(status: PullRequestStatus, checkout: Checkout) -
 def _get_cache_entry_for_repository(
     cached: CachedRepositoryPullRequests, address: GitHubRepository
 ) -> CachedRepositoryPullRequests:
-    """Return the cached pull requests of the GitHub repository `address`: none if the cache is of another repository."""
+    """Return the cached pull requests of the GitHub repository `address`; none if the cache is for a different one."""
     is_same = not cached.address.host or cached.address.is_same_as(address)
     return cached._replace(address=address) if is_same else CachedRepositoryPullRequests(address)
 
