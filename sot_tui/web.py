@@ -150,9 +150,9 @@ class _BrowserAuthenticator:
 
 
 def _is_from_another_os_user(request: web.Request) -> bool:
-    """Return whether another OS user sent the request.
+    """Return whether another OS user sent the HTTP request.
 
-    The token alone cannot rule that out, because any user can read it in the browser's command line.
+    Checking the login token is not enough, because any user can read it in the browser's command line.
     """
     caller, listener = request.get_extra_info("peername"), request.get_extra_info("sockname")
     return not caller or peers.is_loopback_peer_other_user(caller, listener)

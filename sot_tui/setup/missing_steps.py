@@ -29,10 +29,11 @@ def find_accounts_without_hooks(home: CommHome, environ: Mapping[str, str], *, n
 
 
 def annotate_with_missing_setup_step(home: CommHome, environ: Mapping[str, str], session: Session) -> Session:
-    """Return `session` with `missing_step` set if the user must run setup, or restart it, to answer it from here.
+    """Return `session`, with `missing_step` set to what the user must do before the dashboard can answer it.
 
-    This applies only to a Claude Code session that runs outside the dashboard and is waiting for an answer. Any other
-    session is returned unchanged, without reading a file. For other agents, installing hooks would not be enough.
+    The step is either to run setup or to restart the session. This applies only to a Claude Code session that runs
+    outside the dashboard and is waiting for an answer. Any other session is returned unchanged, without reading a file.
+    For other agents, installing hooks would not be enough.
     """
     if session.agent != claude.TABLE.key or not session.report.is_blocked or session.row or session.elsewhere:
         return session

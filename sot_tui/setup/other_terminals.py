@@ -229,7 +229,10 @@ def _list_user_files_to_keep(home: CommHome, target: InstallTarget, *, remove: b
 
 
 def _install_into_account(home: CommHome, change: AccountSetupChange, *, notify: bool) -> str:
-    """Install the planned components. Return the path of the settings backup, or "" if none was made."""
+    """Install sot-tui's hooks and other planned files into an agent account's config folder.
+
+    Returns the path of the settings backup, or "" if none was made.
+    """
     target, parts = change
 
     def add_hooks_and_status_line(current: dict[str, Any]) -> dict[str, Any]:

@@ -107,7 +107,7 @@ class ScriptsInstallState(Enum):
 
 
 class ScriptsInspectionResult(NamedTuple):
-    """The result of inspecting the scripts in `bin/`."""
+    """How the `comm-*.sh` scripts in `bin/` compare with the ones that this version would install."""
 
     state: ScriptsInstallState
     folder: str

@@ -46,7 +46,7 @@ The exit code is 1 if the answer was not used, for example because the ID is unk
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Submit the answer. Exit codes: 0, 1 (answer not used), 2 (usage)."""
+    """Run `sot-tui answer`: answer a question or an agent's request. Exit codes: 0, 1 (answer not used), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     text, words = args.values_by_option_name.get("--text", ""), " ".join(args.positionals[1:])
     if args.error or not args.positionals or not (text + words).strip() or (words and args.values_by_option_name):

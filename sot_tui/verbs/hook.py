@@ -99,7 +99,10 @@ class _HookInvocation(NamedTuple):
 
 
 def main(argv: list[str]) -> int:
-    """Handle an event. Bad arguments exit with 1, because 2 would block the agent."""
+    """Run `sot-tui hook`: handle one event from an agent.
+
+    Bad arguments exit with 1, because the usual 2 would block the agent.
+    """
     if argv == ["serve"]:
         return _run_tool_hook_server()
     if _are_hooks_disabled() and _NOTIFY not in argv:
@@ -243,9 +246,10 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
 
 
 def _retry_failed_terminal_registration(home: CommHome, event: str) -> bool:
-    """If this agent terminal failed to register its address at startup, try once more. Always returns False.
+    """Try once more to register this agent terminal's messaging address, if that failed at startup.
 
-    Skipped for events that run alongside the start hook, and for `interrupt`, which has only three seconds.
+    Does nothing for events that run alongside the start hook, or for `interrupt`, which has only three seconds. Always
+    returns False.
     """
     row = os.environ.get("SOT_WORKSPACE_ID", "")
     if (

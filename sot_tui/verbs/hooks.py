@@ -108,7 +108,7 @@ def _run_subcommand_for_account(
     *,
     notify: bool,
 ) -> ExitCode:
-    """Run the subcommand for one account. An error is printed, and does not stop the other accounts."""
+    """Run a `sot-tui hooks` subcommand for one agent account. An error is printed, and does not stop the others."""
     try:
         return subcommand(home, target, notify)
     except SotError as error:

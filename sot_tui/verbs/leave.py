@@ -21,7 +21,7 @@ Usage: sot-tui leave [--name ADDRESS]
 
 
 def main(argv: list[str]) -> int:
-    """Remove the registry entry. Exit codes: 0, 1 (nothing removed), 2 (usage)."""
+    """Run `sot-tui leave`: remove a session from the registry. Exit codes: 0, 1 (nothing removed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     values, operands, error = args.values_by_option_name, args.positionals, args.error
     if error or operands or (values and not user_input.parse_handle(values["--name"])):

@@ -21,7 +21,10 @@ Usage: sot-tui lock-clear
 
 
 def main(argv: list[str]) -> int:
-    """Clear the lock. Exit codes: 0 (cleared or already free), 1 (not cleared)."""
+    """Run `sot-tui lock-clear`: clear the registry lock if its holder is dead.
+
+    Exit codes: 0 (cleared or already free), 1 (not cleared).
+    """
     args = options.parse_args(argv, USAGE)
     if args.error_including_stray_arguments:
         return report_usage_error(USAGE, f"comm-registry-lock-clear.sh: {args.error_including_stray_arguments}")

@@ -46,7 +46,10 @@ _KIND_LABELS = {
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Print the requests. Exit codes: 0, 1 (could not be read), 2 (usage)."""
+    """Run `sot-tui needs`: print the requests that are waiting for the user.
+
+    Exit codes: 0, 1 (could not be read), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     if args.error_including_stray_arguments:
         return report_usage_error(USAGE, f"sot-tui needs: {args.error_including_stray_arguments}")

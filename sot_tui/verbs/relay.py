@@ -1,4 +1,4 @@
-"""`sot-tui relay send`: send a message by way of your main machine machine (RT2-01), or a notice to every dashboard.
+"""`sot-tui relay send`: send a message by way of the main machine (RT2-01), or a notice to every dashboard.
 
 A message to an agent in this machine's registry is delivered locally, as with `send`; both commands reach local and
 remote agents. A notice is not mail: it is published once to the connected clients and is not stored (RES-10).
@@ -60,7 +60,8 @@ def text_after(argv: list[str]) -> int:
 def _publish_notice_through_hub(is_send: bool, text: str) -> ExitCode:
     """Publish a notice to every dashboard through the daemon on the main machine (hub).
 
-    A missing daemon is reported in preference to an empty message, to match the protocol's shell scripts.
+    If there is no daemon and the message is also empty, only the missing daemon is reported. The protocol's shell
+    scripts do the same.
     """
     home = get_current_comm_home()
     host = names.get_configured_host_name(os.environ, home.procs)

@@ -134,9 +134,9 @@ def _update_terminal_status(home: CommHome, handle: str, verb: StatusSubcommand,
 def _write_status_to_registry(
     home: CommHome, handle: str, row: str | None, verb: StatusSubcommand, text: str | None
 ) -> ExitCode:
-    """Write a session's status under the registry lock.
+    """Write an agent session's status to the registry, under the registry lock.
 
-    `row` is the agent terminal that the caller was verified to run in, or None if a daemon is reporting.
+    `row` is the id of the agent terminal that this command runs in, or None if a daemon reports for the agent.
     """
     origin = os.environ.get("COMM_STATUS_ORIGIN", "")
     result = entry_updates.apply_status_updates(

@@ -79,7 +79,10 @@ class CursorMovements(Screen):
         self.cursor.x = min(self.cursor.x + (count or 1), self.columns - 1)
 
     def cursor_back(self, count: int | None = None) -> None:
-        """Move the cursor left. If it sits just past the last column, waiting to wrap, count from there."""
+        """Move the cursor left by `count` columns, stopping at the first column.
+
+        A cursor that is waiting to wrap counts as being one column past the last.
+        """
         self.cursor.x = max(0, self.cursor.x - (count or 1))
 
     def backspace(self) -> None:

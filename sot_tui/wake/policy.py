@@ -257,7 +257,7 @@ class LastWakeRecord(NamedTuple):
 
 
 class ScheduledWakeAction(Enum):
-    """What the daemon should do next to wake an agent for its unread mail."""
+    """What the daemon should do next to tell an idle agent about its unread mail."""
 
     NOTHING = "nothing"
     FORGET = "forget"

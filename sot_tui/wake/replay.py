@@ -86,7 +86,10 @@ class RecordingPlayer:
         self._stillness = self._stillness.observe_screen(self._terminal.snapshot(at), at)
 
     def snapshot_at(self, at: float) -> ReplaySnapshot:
-        """Return the screen at time `at` of the recording, with its prompt state, open dialog and wake decision."""
+        """Return the screen at time `at` of the recording, and what was detected on it.
+
+        That is the state of the input box, any open dialog, and whether a new-mail notice could be typed.
+        """
         screen = self._terminal.snapshot(at)
         self._stillness = self._stillness.observe_screen(screen, at)
         report, waiting = (

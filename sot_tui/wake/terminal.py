@@ -26,7 +26,7 @@ _SYNCHRONIZED_S = 1.0
 
 
 class ScreenSnapshot(NamedTuple):
-    """An immutable snapshot of a terminal's last complete screen."""
+    """An immutable copy of a terminal's screen. It never shows a half-drawn synchronized update."""
 
     columns: int
     lines: int

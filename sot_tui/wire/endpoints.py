@@ -44,7 +44,7 @@ class SshEndpoint(NamedTuple):
 
 
 class EndpointLookupResult(NamedTuple):
-    """The result of looking up a daemon's endpoint."""
+    """The address (endpoint) that was found for a daemon, if any, and the warnings from looking it up."""
 
     endpoint: str
     """Empty if none was found."""

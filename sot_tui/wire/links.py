@@ -127,7 +127,7 @@ def find_unlinked_machines(
 
 
 def next_reconnect_delay(previous_delay: float, lasted_s: float) -> float:
-    """Return the backoff in seconds before reconnecting a link.
+    """Return the seconds to wait before reconnecting to the main machine (hub).
 
     `previous_delay` is 0 on the first attempt. `lasted_s` is how long the last connection was up, or 0 if it failed.
     """

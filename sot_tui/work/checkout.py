@@ -72,7 +72,10 @@ def locate_checkout(folder: str, reader: GitReader) -> Checkout:
 
 
 def add_base_and_notes(located: Checkout, reader: GitReader) -> Checkout:
-    """Complete the result of `locate_checkout`. Raises UnreadableError if git fails."""
+    """Add the base branch, and notes such as "rebase under way", to a checkout from `locate_checkout`.
+
+    Raises UnreadableError if git fails.
+    """
     top, git_folder, common, branch, head, *_ = located
     try:
         names = os.listdir(git_folder)

@@ -42,10 +42,10 @@ def read_worktree_state_for_removal(
 
 
 def find_stacked_worktree_blocker(repo: Repository, tree: Worktree, target: str) -> str:
-    """Return a reason to keep the merged worktree `tree` if another worktree is based on it, or "".
+    """Return why the merged worktree `tree` must be kept for another worktree that is based on it, or "".
 
-    After a removal, the other worktree would inherit the base branch of `tree`. That is correct only if `tree` was
-    merged into that base, so "" is also returned if `target` is that base.
+    `target` is the branch that `tree` was merged into. If that is also the base branch of `tree`, the other worktree
+    can safely inherit that base, so the result is "".
     """
     try:
         if worktree_state.find_base_branch(repo, tree).name == target:
@@ -60,7 +60,7 @@ def find_stacked_worktree_blocker(repo: Repository, tree: Worktree, target: str)
 
 
 def find_hidden_reason_to_keep_worktree(path: str, ending: Collection[str] = ()) -> str:
-    """Return a reason not to remove a worktree that `git status` would miss, or "".
+    """Return why a worktree must be kept even if `git status` shows it as clean, or "".
 
     The reasons are files hidden from git's status, submodules, and a process running in the folder. Processes in the
     agent terminals listed in `ending` are ignored.

@@ -51,7 +51,7 @@ def format_age(at: float, now: float) -> str:
 
 
 def list_git_status_notes_for_display(status: GitStatus) -> list[str]:
-    """Return a checkout's git status notes for display, with `NO_BASE` replaced by "no branch to merge into"."""
+    """Return the notes on a checkout's git state, such as "rebase under way", worded for the user."""
     return ["no branch to merge into" if note == NO_BASE else note for note in status.notes]
 
 

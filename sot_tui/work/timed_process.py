@@ -76,7 +76,7 @@ class BackgroundGitRead:
         """How long the command took."""
 
     def __enter__(self) -> Self:
-        """Start the command."""
+        """Start the git command in a background thread."""
         try:
             self._thread.start()
         except RuntimeError:  # the system cannot start another thread
@@ -84,7 +84,7 @@ class BackgroundGitRead:
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
-        """Wait for the command, unless the user has pressed Ctrl+C."""
+        """Wait for the background git command to finish, unless the user has pressed Ctrl+C."""
         if self._thread.is_alive() and (error_type is None or issubclass(error_type, Exception)):
             self._thread.join()
 

@@ -80,7 +80,10 @@ def _read_journal_entry_file(path: str) -> WorktreeJournalEntry | None:
 
 @contextmanager
 def lock_journal(repo: Repository, shortname: str) -> Iterator[WorktreeJournal]:
-    """Lock the worktree name `shortname` for creation or removal. Any OSError is raised as RefusedError."""
+    """Lock and yield the journal that records the creation or removal of the worktree `shortname`.
+
+    Raises RefusedError if another process holds the lock, or on any OSError.
+    """
     journal = WorktreeJournal(repo, shortname)
     try:
         os.makedirs(os.path.dirname(journal.path), exist_ok=True)

@@ -66,7 +66,7 @@ def read_worktree_state(
 
 
 def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:
-    """Return the name that sot-tui gave a worktree at creation, if its branch has since been renamed; else ""."""
+    """Return the name that sot-tui gave a worktree at creation, or "" unless its branch was renamed since."""
     name = worktrees.worktree_name_from_path(state.tree.path, repo.project_path)
     branch = worktrees.branch_name_for_worktree(name)
     if not state.origin or not state.tree.branch or not worktrees.is_valid_worktree_name(name):

@@ -36,7 +36,7 @@ def check_start_options(home: CommHome, table: AgentDefinition, environ: Mapping
 
 
 def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list[DoctorFinding]:
-    """Warn about running sessions whose plugin is not connected."""
+    """Warn about running Claude Code sessions in which sot-tui's plugin is not connected to the engine."""
     step = "restart that agent; if it runs in another terminal, first run sot-tui setup"
     return [
         DoctorFinding(FindingLevel.WARN, "prompts", problem, step)

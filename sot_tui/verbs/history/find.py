@@ -35,7 +35,10 @@ _BATCH_SIZE = 100
 
 
 def main(argv: list[str]) -> int:
-    """Run the search. Exit codes: 0 (even with no results), 1 (index not written), 2 (usage)."""
+    """Run `sot-tui find`: search past conversations.
+
+    Exit codes: 0 (even with no results), 1 (the search index could not be written), 2 (usage).
+    """
     gc.enable()  # this runs longer than other verbs
     gc.set_threshold(100_000)
     args, archive = options.parse_args(argv, USAGE), TranscriptArchive(get_current_comm_home(), os.environ)

@@ -30,7 +30,7 @@ you pass --no-steward, and never replaces another program of that name.
 
 
 def main(argv: list[str]) -> int:
-    """Install the scripts.
+    """Run `sot-tui install`: install the `comm-*.sh` messaging scripts.
 
     Exit codes: 0, 1 (an error, or another client's scripts are in the way), 2 (usage).
     """

@@ -32,7 +32,10 @@ _GITHUB_TIMEOUT_S, _LIST_TIMEOUT_S, _THREADS = 5, 10, 4
 
 
 def main(argv: list[str]) -> int:
-    """Print the changes. Exit codes: 0, 1 (unknown agent, no repository, or git failed), 2 (usage)."""
+    """Run `sot-tui changes`: print an agent's changes since its base branch.
+
+    Exit codes: 0, 1 (unknown agent, no repository, or git failed), 2 (usage).
+    """
     args = options.parse_args(argv, USAGE)
     if args.error or len(args.positionals) != 1:
         return report_usage_error(USAGE, f"sot-tui changes: {args.error or 'name one agent'}")

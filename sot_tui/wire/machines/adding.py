@@ -62,7 +62,7 @@ def add_machine(
 
 
 def _query_local_engine_session_id(home: CommHome, environ: Mapping[str, str]) -> object:
-    """Return the session id that the local engine reports, or None if no engine answers."""
+    """Return the id that identifies the current run of the local engine, or None if no engine answers."""
     endpoint = endpoints.find_running_engine(home, environ)
     caller = wire.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "")
     reply = wire.send_request(home.clock, endpoint, caller, "hello", {}, 2.0) if endpoint else None

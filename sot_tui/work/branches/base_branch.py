@@ -83,7 +83,11 @@ class BaseBranchFinder:
     def _find_base_recursively(
         self, branch: str, head: str, origin: WorktreeOrigin | None, above: frozenset[str]
     ) -> BaseBranch:
-        """Return the base of `branch`. `above` lists the branches stacked on it, which cannot also be its base."""
+        """Return the branch that `branch` is to be merged into (its base).
+
+        `above` lists the branches that are based on `branch`. None of them can be its base, since that would be a
+        cycle.
+        """
         if origin and origin.base:
             candidates = [origin.base, *origin.fallbacks]
         else:

@@ -127,9 +127,10 @@ def _list_commit_ids_in_range(reader: GitReader, tip: str, excluded: Sequence[st
 
 
 def _list_merged_commits_made_on_branch(reader: GitReader, branch: str, fork: str) -> list[str]:
-    """Return the commits up to `fork` that were originally made on `branch`, according to its reflog.
+    """Return the commits that were made on `branch` and are already merged, oldest first.
 
-    They are listed oldest first.
+    `fork` is the newest commit that the branch shares with its target. The branch's reflog shows which commits were
+    made on it.
     """
     reflog = refs.read_reflog(reader, refs.HEADS + branch)
     own = {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
@@ -257,11 +258,11 @@ def _find_newest_commit_copied_to_target(
 def _find_squashed_or_rebased_tips(
     reader: GitReader, fork: str, changed: dict[str, set[str]], squashes: dict[str, str], *, is_whole_branch: bool
 ) -> Iterator[_SquashedOrRebasedTip]:
-    """Yield each commit up to which a branch was squashed or rebased onto its target branch, newest first.
+    """Yield the commits of a branch whose work reached the target branch by squash or rebase, newest first.
 
-    `changed` maps each of the branch's commits, oldest first, to the paths changed since `fork`. `squashes` maps each
-    target commit that touches those paths, newest first, to the branch commit that it is recorded as squashing, or to
-    "".
+    A commit counts only if the work of all earlier commits reached the target too. `changed` maps each branch commit,
+    oldest first, to the paths changed since `fork`. The keys of `squashes` are the target's commits that touch those
+    paths, newest first. Each value is the branch commit that the key is recorded as squashing, or "".
     """
     commits, paths = list(changed), set().union(*changed.values())
     copies = list(squashes)[-MAX_COMPARED_COMMITS:]

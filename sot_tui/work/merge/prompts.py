@@ -59,7 +59,7 @@ def build_fix_defects_prompt(plan: MergePlan, defects: MergeResultDefects) -> st
 def build_failed_command_prompt(plan: MergePlan, command: str, output: Sequence[str]) -> str:
     """Return a prompt that asks the agent to fix a command that failed on the merged result.
 
-    `command` is the subject of the prompt's first sentence: "<command> fails on ...".
+    `command` is the text by which the prompt refers to that command.
     """
     branch, target = plan.source.branch, plan.target
     if target == branch or not plan.commits_behind_target:

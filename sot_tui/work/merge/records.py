@@ -21,7 +21,7 @@ MAX_RECORDS = 100
 
 
 class MergeRecord(NamedTuple):
-    """One attempt to move a target branch from `old` to `new`."""
+    """The stored record of one merge, which tried to move its target branch from the commit `old` to `new`."""
 
     id: str
     at: str

@@ -96,7 +96,7 @@ def format_undo_title(plan: UndoPlan) -> str:
 
 
 def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
-    """Return everything that the undo will do, as (label, text) pairs."""
+    """Describe for the user everything that undoing a merge will do, as (label, text) pairs."""
     record = plan.record
     restored = f"Branch {record.branch}" + f" and {record.folder}" * plan.restores_worktree
     merged_at = format_time(parse_timestamp(record.at) or 0) or record.at

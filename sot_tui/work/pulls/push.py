@@ -38,7 +38,10 @@ class CommitSummary(NamedTuple):
 
 
 class TargetRepositoryBranchTips(NamedTuple):
-    """The tip commits of the repository that a pull request targets: that of its base branch, and all of them."""
+    """The latest commits of the branches in a pull request's target repository.
+
+    `base_tip` belongs to the pull request's base branch, and `all_tips` covers every branch.
+    """
 
     base_tip: str
     all_tips: set[str]

@@ -153,7 +153,11 @@ def _restore_graphql_nesting_of_checks(item: Any) -> Any:
 
 
 def build_pull_requests_graphql_query(branch_variables: Collection[str], numbers: Collection[int]) -> str:
-    """Return the GraphQL query, with one extra field for each branch variable and each pull request number."""
+    """Return the GraphQL query that lists a repository's pull requests.
+
+    It also asks for each pull request in `numbers`, and for those of certain branches. `branch_variables` names the
+    GraphQL variables that will hold those branches' names.
+    """
     declarations = "".join(f", ${name}: String!" for name in branch_variables)
     fields = [f"{name}: pullRequests(headRefName: ${name}, {_ORDER}) {_PAGE}" for name in branch_variables]
     fields += [f"number{number:d}: pullRequest(number: {number:d}) {{ ...pull }}" for number in sorted(numbers)]

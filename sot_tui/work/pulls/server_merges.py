@@ -27,7 +27,10 @@ _FETCH_TIMEOUT_S = 120
 
 
 def record_github_merge_in_ref(checkout: Checkout, pull: PullRequest) -> None:
-    """Record in a git ref that a pull request merged on GitHub contains the checkout's commits up to its head."""
+    """Record that the checkout's commits were merged on GitHub through the pull request `pull`.
+
+    The record is a git ref that is named after the merge commit and points at the checkout's head.
+    """
     if pull.merge_commit.isalnum():
         git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
 

@@ -60,10 +60,10 @@ def fingerprint_plan(plan: PullRequestPlan) -> str:
 def execute_pull_request_plan(
     context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool = False
 ) -> MergeResult:
-    """Carry out the pull request plan that the user was shown, if it is still accurate. Never raises.
+    """Carry out the pull request plan that the user was shown, unless it is out of date. Never raises.
 
-    Pass `is_fresh` if the plan was just made. Its accuracy is then checked only after the project's check command has
-    run.
+    Pass `is_fresh` if the plan was just made, to skip the first test for being out of date. The plan is still tested
+    after the project's check command has run.
     """
     result = _validate_and_run_pull_request_step(context, shown, options, is_fresh=is_fresh)
     if not shown.blocker:

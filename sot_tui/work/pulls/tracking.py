@@ -93,9 +93,9 @@ class PullRequestTracker:
         return matching.find_pull_request(checkout, pulls), reply
 
     def refresh_now(self, folder: str, checkout: Checkout) -> PullRequestStatus:
-        """Return a checkout's pull request status, asking GitHub first unless the cache rules out an open one.
+        """Fetch a checkout's pull request status from GitHub, and return it.
 
-        If the request fails, the cached status is returned.
+        The cached status is returned instead if it shows that no pull request can be open, or if the request fails.
         """
         if not _may_have_open_pull_request(status := self.find_cached_pull_request(checkout), checkout):
             return status
@@ -234,7 +234,7 @@ def _may_have_open_pull_request(status: PullRequestStatus, checkout: Checkout) -
 def _get_cache_entry_for_repository(
     cached: CachedRepositoryPullRequests, address: GitHubRepository
 ) -> CachedRepositoryPullRequests:
-    """Return the cached pull requests of the GitHub repository `address`; none if the cache is for a different one."""
+    """Return `cached` if it holds pull requests of the GitHub repository `address`, or else a new, empty entry."""
     is_same = not cached.address.host or cached.address.is_same_as(address)
     return cached._replace(address=address) if is_same else CachedRepositoryPullRequests(address)
 

@@ -29,7 +29,11 @@ def create_empty_comment(path: str, rows: Sequence[diff.DiffLine]) -> ReviewComm
 
 
 def find_comment_anchor(comment: ReviewComment, rows: Sequence[diff.DiffLine]) -> int | None:
-    """Return the index of the diff line under which to show a comment: the nearest match for its last quoted line."""
+    """Return the index of the diff line under which to show a review comment, or None.
+
+    It is the line that matches the last code line quoted in the comment. If several match, the one nearest to the
+    comment's original line number is used.
+    """
     last = comment.quote.rpartition("\n")[2]
     signs = (diff.REMOVED,) if last.startswith(diff.REMOVED) else (diff.ADDED, diff.SAME)
     matches = [

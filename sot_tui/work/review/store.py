@@ -128,7 +128,7 @@ class ReviewStore:
         self._write_review_file(_VIEWED, {"fingerprints": marks[-MAX_VIEWED_MARKS:]})
 
     def delete_review(self) -> None:
-        """Delete the review. Unreadable comment files are left alone."""
+        """Delete this folder's stored code review, except for comment files that cannot be read."""
         for comment in self.load_comments().comments:
             self._remove_review_file(f"{comment.id}.json")
         for name in (_SEEN, _VIEWED, _WORKTREE):  # the stamp last, so that an interrupted deletion is taken up again
@@ -152,7 +152,10 @@ class ReviewStore:
             self._disk.unlink(f"{self._review_folder}/{name}")
 
     def _identify_current_worktree(self) -> _WorktreeIdentity | None:
-        """Identify the folder's current worktree, to tell it from earlier ones. Return None if it is unreadable."""
+        """Return a value that tells the worktree now in the reviewed folder from earlier ones at the same path.
+
+        Returns None if the worktree is unreadable.
+        """
         if not os.path.lexists(self.folder):
             return _WorktreeIdentity(self.folder)
         git_folder = git.find_git_folder(self.folder)
