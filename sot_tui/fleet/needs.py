@@ -55,7 +55,7 @@ def list_items_needing_user(
 ) -> list[dict[str, Any]]:
     """Return a JSON object for each request, question or agent that is waiting for the user.
 
-    Those that can be answered come first. `by_keys` maps agent keys to the dialogs on their screens.
+    Items that the user can answer come first. `by_keys` maps an agent's key to the dialog on that agent's screen.
     """
     needs = []
     for need in collect_attention_items(fleet, now):
@@ -95,9 +95,10 @@ def list_items_needing_user(
 def _merge_dialog_into_matching_request(
     requests: list[PendingAgentRequest], dialog: PendingAgentRequest | None
 ) -> list[PendingAgentRequest]:
-    """Return `requests` with the one that `dialog` shows replaced by `dialog`, so that it is not listed twice.
+    """Return `requests` with `dialog` in place of its duplicate, so that one request is not listed twice.
 
-    `dialog` is the request as read from the agent's screen. If no request matches its text, the first one is replaced.
+    `dialog` is the request as read from the agent's screen. Its duplicate is the request whose command or file name
+    appears in the dialog, or else the first request.
     """
     if dialog is None or not requests:
         return requests

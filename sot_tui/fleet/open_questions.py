@@ -27,9 +27,10 @@ def with_unanswered_mail_questions(
     unopened_messages: Sequence[UnopenedMessage],
     listed: Container[str],
 ) -> InboxSummary:
-    """Return `mail` with the unanswered questions that agents have mailed to the user added to it.
+    """Return the inbox summary `mail`, extended with the unanswered questions that agents mailed to the user.
 
-    `listed` has the addresses in the agent list. A question from any other sender also counts as a new message.
+    `listed` has the addresses in the agent list. A question from a sender outside that list also counts as a new
+    message.
     """
     try:
         asked, answered = (
@@ -47,7 +48,7 @@ def with_unanswered_mail_questions(
 
 
 def convert_mailed_question_to_request(question: questions.AgentToAgentQuestion) -> PendingAgentRequest:
-    """Convert a question that an agent mailed to the user to the type that also represents dialogs."""
+    """Convert a question that an agent mailed to the user into a `PendingAgentRequest`, like those from dialogs."""
     lines = tuple(question.text.split("\n"))
     return PendingAgentRequest(
         question.id,

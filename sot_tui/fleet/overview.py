@@ -104,16 +104,16 @@ class AgentListEntry(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The name by which commands address this agent."""
+        """The agent's name, as the user types it in `sot-tui` commands."""
         return self.label.name
 
     @property
     def repository(self) -> tuple[str, str, str]:
-        """The machine and project name that a repository's agent shares with those in its worktrees."""
+        """A key for the agent's repository: its machine and project name. All worktrees of a repository share it."""
         return self.machine, self.label.machine, self.sort_key[3].partition("\0")[0]
 
     def is_worktree_or_shell_of(self, parent: AgentListEntry) -> bool:
-        """Return whether this is a worktree or shell of the project that `parent` works in."""
+        """Return whether this entry is a worktree agent or a shell in the same project as the agent `parent`."""
         return self.repository == parent.repository and self.name.startswith(f"{parent.name}/")
 
 

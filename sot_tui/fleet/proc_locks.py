@@ -82,7 +82,10 @@ def scan_inbox_locks(home: CommHome) -> InboxLockScan:
 
 
 def carry_over_lock_first_seen_times(previous: InboxLockScan, current: InboxLockScan) -> InboxLockScan:
-    """Carry over the time at which each inbox lock was first seen, if the same processes still hold it."""
+    """Return the scan `current`, with each inbox lock's first-seen time copied from the scan `previous`.
+
+    The time is copied only if the same processes still hold the lock.
+    """
     previous_by_handle = {lock.handle: lock for lock in previous.held}
     locks = []
     for lock in current.held:

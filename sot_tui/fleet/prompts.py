@@ -51,7 +51,7 @@ def get_prompt_queue_key_for_session(session: Session) -> str:
 
 
 def is_queue_tied_to_process(key: str) -> bool:
-    """Return whether a prompt queue is tied to one process, so that it does not survive a restart of the agent."""
+    """Return whether a prompt queue belongs to one agent process, and so is lost when that agent restarts."""
     return key.startswith(_PROCESS_KEY)
 
 
@@ -65,7 +65,10 @@ def lacks_our_hooks(fleet: Fleet, agent: Agent) -> bool:
 
 
 def must_be_answered_before_prompt(fleet: Fleet, agent: Agent, now: float) -> bool:
-    """Return whether an agent shows a dialog, which holds up prompts. A question asked in plain text does not."""
+    """Return whether the agent shows a dialog that must be answered before it can be sent a prompt.
+
+    A question that the agent asked in plain text does not count as a dialog.
+    """
     verdict = rules.get_state_with_source(fleet, agent, now)
     is_text_question = verdict.fact == "question" or verdict.source == MAIL
     # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.

@@ -188,10 +188,10 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
 
 
 def add_sessions_to_startup_fleet(home: CommHome, environ: Mapping[str, str], fleet: Fleet | None) -> Fleet | None:
-    """Add the agents in other terminals to the snapshot that the dashboard shows while its engine starts.
+    """Add the agents that run outside sot-tui to the snapshot that the dashboard shows while its engine starts.
 
-    `fleet` is None if the registry could not be read. Returns None if there are no such agents, if an engine is already
-    running, or on any error, which the engine will report.
+    `fleet` is that snapshot, or None if the registry could not be read. Returns None if there are no such agents or an
+    engine is already running. It also returns None on an error, which the engine will report later.
     """
     try:
         if endpoints.find_running_engine(home, environ):

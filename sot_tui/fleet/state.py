@@ -65,7 +65,7 @@ def get_agent_label_or_address(agent: Agent) -> str:
 
 
 def format_agent_name(agent: Agent) -> str:
-    """Format an agent's name for use in a message: `@handle`, `row 'label'` or `session 'label'`."""
+    """Format an agent's name for use in a message: `@address`, `agent 'label'` or `session 'label'`."""
     return (
         f"{'session' if is_unregistered_external_session(agent) else 'agent'} '{agent.label}'"
         if agent.label
@@ -124,10 +124,10 @@ def make_agent_key_for_session(session: Session) -> str:
 
 
 def get_key_for_external_session(fleet: Fleet, agent: Agent) -> str:
-    """Return a `find_agent` key for a session outside sot-tui's terminals that still works after a resume.
+    """Return a key for `find_agent` that identifies an agent outside sot-tui's terminals even after it is resumed.
 
-    Empty if the agent has no known session. Also empty if it runs in a sot-tui terminal, where its usual key already
-    survives a resume.
+    Returns "" if the agent has no known session. Also returns "" if it runs in a sot-tui terminal, because its usual
+    key then survives a resume.
     """
     session = find_session(fleet, agent)
     return make_agent_key_for_session(session) if session and not find_terminal(fleet, agent) else ""
@@ -146,9 +146,9 @@ def find_session(fleet: Fleet, agent: Agent) -> Session | None:
 
 
 def get_agent_work_folder(fleet: Fleet, agent: Agent) -> str:
-    """Return the checkout that holds an agent's work: a worktree that it has moved into, or else its project.
+    """Return the folder that an agent works in: the git worktree that it switched to, or else its project folder.
 
-    An agent that has ended keeps the last worktree that its hooks reported.
+    For an agent that has ended, the worktree is the last one that its hooks reported.
     """
     if not is_local(fleet, agent):
         return agent.root
@@ -268,7 +268,7 @@ def _build_agent_from_terminal(fleet: Fleet, row: RowSnapshot) -> Agent:
 
 @lru_cache(_CACHED_AGENTS)
 def _make_terminal_agent(terminal_id: str, host: str, root: str, label: str) -> Agent:
-    """Cached, because every pass over the agents asks for each terminal again."""
+    """Build the `Agent` that represents a terminal with no registry entry. Cached, because it is called often."""
     return Agent(make_agent_key_for_terminal(terminal_id), host, terminal_id, root=root, label=label)
 
 
@@ -294,7 +294,7 @@ def describe_how_program_ended(row: RowSnapshot | None) -> str:
 
 
 def has_recent_heartbeat(fleet: Fleet, agent: Agent, now: float) -> bool:
-    """Return whether the agent's heartbeat is recent enough to count as live under the protocol."""
+    """Return whether the agent's last heartbeat (`last_seen`) is recent enough for it to count as running."""
     return is_last_seen_recent(agent.last_seen, now, fleet.live_secs)
 
 
@@ -376,8 +376,8 @@ def collect_agent_state_inputs(fleet: Fleet, agent: Agent) -> AgentStateInputs:
 def _can_report_finished_turns(row: RowSnapshot, session: Session) -> bool:
     """Return whether the agent in a terminal can be relied on to report the end of a turn.
 
-    Some agents do so only in newer versions. For those, the answer is True only after the terminal has received a
-    status report from them.
+    Some agent programs only do so in newer versions. Such an agent is trusted once it has sent its terminal a status
+    report.
     """
     table = catalog.get_agent_definition(session.agent)
     return table.reports_done and (row.report.source == REPORT or not table.screen)
@@ -433,7 +433,10 @@ def get_state(fleet: Fleet, agent: Agent, now: float) -> State:
 
 
 def choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedAgentState, now: float) -> State:
-    """Return the same as `get_state`, for a caller that has already derived the agent's state."""
+    """Return the state to show in the agent list, given the state `derived` from the agent's activity.
+
+    This is `get_state` for callers that have already computed `derived`.
+    """
     if agent.handle == fleet.operator:
         return State.YOU
     if agent.malformed:
@@ -445,6 +448,6 @@ def choose_displayed_state(fleet: Fleet, agent: Agent, derived: DerivedAgentStat
 
 
 def is_working_state_uncertain(fleet: Fleet, derived: DerivedAgentState, now: float) -> bool:
-    """Return whether an agent is shown as `working` on weak evidence: an ambiguous sign or an old registry entry."""
+    """Return whether an agent's `working` state is doubtful: it rests on an old registry entry or an unsure guess."""
     old = derived.source == REGISTRY and (derived.since is None or now - derived.since >= fleet.doubt_secs)
     return derived.state is State.WORKING and (old or derived.unsure)

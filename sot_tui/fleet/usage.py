@@ -81,7 +81,10 @@ def find_highest_usage_window_per_plan(fleet: Fleet, now: float) -> dict[UsagePl
 
 
 def format_top_bar_usage(fleet: Fleet, now: float) -> tuple[list[str], bool]:
-    """Return the plan usage text for the top bar in several lengths, longest first, and whether usage is high."""
+    """Return the top bar's text about subscription usage, and whether that usage is high.
+
+    The text comes in several lengths, longest first, so that the caller can pick one that fits.
+    """
     plans = find_highest_usage_window_per_plan(fleet, now)
     if not plans:
         return [], False

@@ -28,7 +28,7 @@ class GitHubRepository(NamedTuple):
         return f"{self.host}/{self.full_name}"
 
     def is_same_as(self, other: GitHubRepository) -> bool:
-        """Compare two addresses as GitHub does, ignoring case."""
+        """Return whether `other` is the same repository. Like GitHub, the comparison ignores case."""
         return self.gh_repo_option_value.lower() == other.gh_repo_option_value.lower()
 
 

@@ -130,7 +130,7 @@ def _run_git(folder: str, *args: str) -> str:
 
 
 def _find_merged_commit_ranges(top: str, name: str, base: str, since: str) -> list[tuple[str, str]]:
-    """Return a (from, to) pair of commits for each time that branch `name` was merged into `base`.
+    """Return a (from, to) commit range for each time that branch `name` was merged into `base`.
 
     The reflog is read too, because a fast-forward leaves no merge commit.
     """

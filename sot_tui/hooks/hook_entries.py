@@ -57,7 +57,8 @@ def list_hook_entries_to_install(settings: Settings, agent: str, *, notify: bool
 def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
     """Return the hooks that must be in an agent's settings for the install to count as complete.
 
-    This is the result of `list_hook_entries_to_install`, minus any optional hooks that an existing install lacks.
+    These are all the hooks that a new install would write. If hooks are already installed, optional ones that are
+    missing are not required.
     """
     present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
     excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()

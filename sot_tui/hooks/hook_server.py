@@ -22,9 +22,9 @@ IDLE_SECS = 600.0
 
 
 def serve_requests(run_hook: Callable[[str, bytes], object]) -> None:
-    """Call `run_hook(event, input)` for each request, until stdin closes or stays idle, or sot-tui is upgraded.
+    """Call `run_hook(event, input)` for each request on stdin, until stdin closes or has been idle for too long.
 
-    Hooks import modules as they need them, so serving on after an upgrade would mix two versions.
+    It also stops when sot-tui is upgraded. Hooks import modules on demand, so continuing would mix two versions.
     """
     requests, installed_at = sys.stdin.buffer, _read_install_time()
     # The plugin waits for each answer, so no request can be hidden in the buffer while `select` waits.

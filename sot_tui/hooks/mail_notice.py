@@ -70,7 +70,7 @@ def build_mail_notice_hook_output(event: HookInput) -> dict[str, object]:
 
 
 def _was_started_by_another_agent(pid: int) -> bool:
-    """Return whether the agent above process `pid` was itself started by an agent of another kind.
+    """Return whether the ancestors of process `pid` include two different agent programs, one started by the other.
 
     The usual check of a session's identity can miss this, because it knows only the agents that the protocol names.
     """

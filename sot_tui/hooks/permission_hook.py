@@ -36,7 +36,7 @@ RECONNECT_TIMEOUT_SECS = 10.0
 
 
 class PermissionDialogWatcher:
-    """Tracks, from inside the hook, whether the agent's dialog for one request is open."""
+    """Lets the permission hook check whether the agent is still showing the dialog for its request."""
 
     def __init__(
         self,
@@ -61,9 +61,10 @@ class PermissionDialogWatcher:
         self.mark = mark if signal_file.has_flag_file(mark) else ""
 
     def wait_for_dialog(self) -> bool:
-        """Wait for the agent to show the permission dialog. Return False if it goes on without one.
+        """Wait for the agent to show the permission dialog. Return False if the agent continues without showing it.
 
-        A dialog that is known to be hidden counts as shown. So does a subagent's dialog that does not appear in time.
+        Return True without seeing the dialog in two cases: it is known to be hidden while the hook runs, or it belongs
+        to a subagent and the wait times out.
         """
         is_main = not self.event.get_str("agent_id")
         deadline = self._home.clock.monotonic() + (DIALOG_TIMEOUT_SECS if is_main else SUBAGENT_DIALOG_TIMEOUT_SECS)

@@ -47,11 +47,11 @@ def get_skill_install_path(environ: Mapping[str, str], agent: str, name: str) ->
 
 
 def render_skill_file(name: str) -> bytes:
-    """Return the contents to install for a skill, or for a file from `agents/files`.
+    """Return the contents to install for a skill, or for a template in `agents/files`.
 
-    They include a hash of the contents (the seal). In `agents/files`, the placeholder `PATHS` becomes a list of
-    sot-tui's paths. JSON has no comments to hold the hash, so in a JSON file the placeholder `SEAL` becomes the hash,
-    and `PROGRAM` becomes sot-tui's path.
+    The result includes a hash of itself, which shows later whether the user has edited the file. In a template, `PATHS`
+    is replaced by a list of sot-tui's paths. A JSON template cannot hold the hash in a comment, so its `SEAL` is
+    replaced by the hash, and its `PROGRAM` by sot-tui's path.
     """
     from sot_tui.hooks.package_files import CONTENTS  # noqa: PLC0415  (most hooks do not need these files)
 

@@ -94,7 +94,7 @@ def build_status_line_arguments(
 ) -> tuple[str, ...]:
     """Return the command-line options that make an agent use sot-tui's status line.
 
-    The result is empty if they might hide a status line that the user has configured.
+    Returns no options if there is a risk that they would hide a status line that the user has configured.
     """
     if not table.status_line or any(arg.startswith("--setting") for arg in table.start):
         return ()

@@ -176,7 +176,7 @@ def decide_turn_end_without_registry(
     """Decide whether an agent's turn may end, when the registry cannot be read.
 
     If the agent has unread mail, it is told so and made to continue, but only once. The mail is not marked as
-    announced.
+    announced, so the agent still gets the usual notice later.
     """
     if end.is_other_agents_handle or scratch.file_exists(home, _registry_error_marker_file_name(end)):
         return AllowTurnEndDecision()
@@ -207,9 +207,9 @@ def record_that_turn_was_extended(home: CommHome, hold: ContinueTurnDecision) ->
 
 
 def discard_turn_extension(home: CommHome, hold: ContinueTurnDecision) -> None:
-    """Discard the pending record that the Stop hook kept a turn going.
+    """Delete the temporary files that would have recorded the Stop hook's notice as sent.
 
-    Call it if the hook's notice could not be printed, since the agent then never saw it.
+    Call it if the notice could not be printed, since the agent then never saw it.
     """
     for staged in hold.staged_files:
         scratch.discard_staged_file(home, staged)
@@ -262,10 +262,10 @@ def _build_notice_of_unannounced_mail(home: CommHome, handle: str, session: str)
 def _prepare_to_extend_turn(
     home: CommHome, end: TurnEndEvent, notice: _ReasonToContinueTurn
 ) -> ContinueTurnDecision | None:
-    """Prepare the notice that makes the agent continue its turn, and the files that record it as sent.
+    """Prepare the notice that makes the agent continue its turn, and the files that record the notice as sent.
 
-    Returns None if the files cannot be written and the turn has already been extended once. Without them the same
-    notice would repeat, and the turn would never end.
+    Returns None if the files cannot be written and the turn has already been extended once. Otherwise the unrecorded
+    notice would be sent again and again, and the turn would never end.
     """
     attempts = (
         [scratch.write_staged_temp_file(home, name, text) for name, text in notice.state_files] if end.session else []

@@ -29,9 +29,9 @@ _LABELS = {
 
 
 class UnknownKeyError(ValueError):
-    """A key name was given that no terminal can send.
+    """The key name is not one that a terminal can send.
 
-    The message is worded to follow that name, so show the name first.
+    The error message omits the key name, so print the name in front of it.
     """
 
 

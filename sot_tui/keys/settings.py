@@ -196,10 +196,10 @@ def _find_key_conflict(entries: list[_KeyBindingSetting]) -> tuple[_KeyBindingSe
 
 
 def _suggest_screen_specific_section(entry: _KeyBindingSetting, conflicting: UserAction) -> str:
-    """Return advice to fix a key conflict by rebinding the action only on its main screen.
+    """Return advice to fix a key conflict by rebinding an action on one screen instead of on all of them.
 
-    The advice names that screen's table under `[keys]`. Returns "" if the conflict is on that screen, or if the action
-    is global.
+    The advice names the `[keys]` sub-table of the action's main screen. Returns "" if that would not help, because the
+    conflict is on that very screen or the action is global.
     """
     main = next(iter(entry.keys))
     is_elsewhere = main is not conflicting and main.where is not KeyContext.EVERYWHERE

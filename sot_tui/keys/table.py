@@ -578,9 +578,9 @@ def actions_for_context(context: KeyContext) -> tuple[UserAction, ...]:
 
 
 def find_action(context: KeyContext, name: str) -> UserAction:
-    """Return the action with this name in a key context (a screen or input mode).
+    """Return the action with this name on the given screen or input mode (`context`).
 
-    A lookup in the agent list falls back to the terminal's actions, because the two share a screen.
+    If the agent list has no such action, the terminal pane's actions are searched, because both are on one screen.
     """
     return (
         _BY_NAME.get((context, name))

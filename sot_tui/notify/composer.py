@@ -117,8 +117,8 @@ def encode_summary_request(
 def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> GeneratedPushSummary:
     """Parse the summary program's output and exit status. Anything unexpected becomes an error result.
 
-    `refresh` means that a new session label was requested. Without it, a label in the output is an error. With it, a
-    label is optional, unless the session has none yet (`label` is empty).
+    The output may contain a new session label (the push title) only if `refresh` is true. It must contain one if
+    `refresh` is true and the current `label` is empty.
     """
     fields = frames.parse_json_line(data, len(data))
     if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:

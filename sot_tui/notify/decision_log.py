@@ -69,7 +69,7 @@ class PushSendResult(NamedTuple):
 
     @property
     def decision_log_suffix(self) -> str:
-        """The text that is appended to the decision's reason in the log, to say how the send went."""
+        """The text that says in the log why a push was postponed or not sent. It is appended to the logged reason."""
         if self.delivered or self.postponed:
             return self.postponed
         return (

@@ -107,7 +107,7 @@ class QueuedPush(NamedTuple):
 
 
 class PushQueueState(NamedTuple):
-    """The push notifications waiting to be sent, and a record of those already sent. Also called the ledger."""
+    """The push notifications waiting to be sent, and a record of those already sent."""
 
     mail: Mapping[str, tuple[InboxLineFingerprint, ...]] = {}
     """The newest lines seen in each handle's inbox. A missing handle has never been scanned."""
@@ -123,8 +123,8 @@ def find_new_inbox_lines(
 ) -> list[ScannedInboxLine] | None:
     """Return the inbox lines that were added since the previous read.
 
-    `seen` has the fingerprints of the lines from that read. Returns None if it has some but none of them is still in
-    `lines`, so that old and new lines cannot be told apart.
+    `seen` identifies the lines found by the previous read. Returns None if all of those lines have since disappeared
+    from the inbox, because old and new lines then cannot be told apart.
     """
     present = {line.at for line in lines}
     last = max((mark.line for mark in seen if mark in present), default=0)
@@ -185,9 +185,10 @@ def queue_push_if_registry_lock_stuck(
 def queue_pushes_for_waiting_agents(
     ledger: PushQueueState, pushes: Iterable[QueuedPush], closed: set[str]
 ) -> PushQueueState:
-    """Return the push queue with `pushes` about waiting agents added, except those queued before.
+    """Return the push queue with `pushes` about waiting agents added, except those that were queued before.
 
-    `closed` holds the push keys of dialogs that have closed. They are forgotten, so that they can be pushed again.
+    `closed` holds the deduplication keys of dialogs that have closed. These keys are removed from the record, so that
+    the same dialog gets a new push if it opens again.
     """
     new = [push for push in pushes if push.key not in ledger.needs]
     needs = (*(key for key in ledger.needs if key not in closed), *(push.key for push in new))[-MAX_NEEDS:]
@@ -199,9 +200,9 @@ def record_pushed_dialogs(
 ) -> PushQueueState:
     """Return the push queue with Codex dialogs marked as pushed, so that none is pushed twice.
 
-    Each item of `dialogs` has a dialog's two deduplication keys (see `iter_codex_dialog_dedup_keys`) and whether it is
-    due. If either key is already recorded, both are. With `has_buttons`, both are also recorded once the dialog is due,
-    because it then gets a separate push with answer buttons.
+    Each item of `dialogs` is (push key, request key, whether a push is due), from `iter_codex_dialog_dedup_keys`. A
+    dialog is marked under both keys if it is already marked under one. If `has_buttons` is true, every due dialog is
+    marked too, because it gets a separate push with answer buttons.
     """
     known = ledger.needs
     for *keys, is_due in dialogs:
@@ -221,12 +222,12 @@ def mark_push_as_sending(ledger: PushQueueState, push: QueuedPush) -> PushQueueS
 
 
 def remove_push(ledger: PushQueueState, push: QueuedPush) -> PushQueueState:
-    """Return the push queue without `push`. Use it once the push was delivered, held back or abandoned."""
+    """Return the push queue without `push`. Call it once the push is delivered, postponed or given up on."""
     return _replace_queued_push(ledger, push.key, None)
 
 
 def schedule_retry(ledger: PushQueueState, push: QueuedPush, now: float) -> PushQueueState:
-    """Return the push queue with a retry scheduled for a failed push, or without it if it is too old."""
+    """Return the push queue with a retry scheduled for a failed push. A push that is too old is dropped instead."""
     if now - push.made >= MAX_AGE_SECS:
         return remove_push(ledger, push)
     after = now + compute_retry_delay(push.tries)

@@ -44,7 +44,7 @@ class SessionLabelStoreError(RefusedError):
 
 
 class SessionLabelRecord(NamedTuple):
-    """The stored title (label) of a session's push notifications. The fields are in the file's order."""
+    """The stored title (label) of a session's push notifications. Its fields are declared in the order saved."""
 
     version: int
     harness: str

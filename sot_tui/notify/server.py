@@ -229,7 +229,7 @@ class _IncomingRequest:
 class _EventAwaitingPush(NamedTuple):
     """An event that the server has acknowledged but not pushed yet.
 
-    `key` and `token` reserve a finished turn, so that it is not pushed twice.
+    For a finished turn, `key` and `token` identify its record in `PushedTurnRegistry`, which prevents duplicate pushes.
     """
 
     since: float

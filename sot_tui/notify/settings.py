@@ -48,8 +48,8 @@ def read_saved_topic(home: CommHome, environ: Mapping[str, str]) -> str:
 def find_env_var_overriding_topic(environ: Mapping[str, str]) -> str:
     """Return the name of the environment variable that overrides the saved push topic, or "" if none is set.
 
-    `SOT_WORKSPACE_ID` counts as one. It is set inside an agent's terminal, where the daemon that runs the terminal
-    decides the topic and may have turned pushes off.
+    `SOT_WORKSPACE_ID` also overrides it. That variable means that this process runs in an agent's terminal, whose
+    daemon chooses the topic and may have turned pushes off.
     """
     names = ("STEWARD_NTFY_URL", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID")
     return next((name for name in names if environ.get(name)), "")

@@ -111,7 +111,7 @@ def _keep_last_words(text: str, available: int) -> str:
 
 
 def normalize_input_request_text(text: str) -> str:
-    """Reduce an agent's request for input to plain text of at most 160 bytes. A second call changes nothing."""
+    """Reduce an agent's request for input to plain text of at most 160 bytes. The function is idempotent."""
     text = _cap_markdown_input_size(text)
     while True:
         stripped = truncate_end(_flatten_markdown_to_one_line(text), MESSAGE_BYTES)
@@ -121,7 +121,7 @@ def normalize_input_request_text(text: str) -> str:
 
 
 def is_normalized_input_request_text(text: str) -> bool:
-    """Return whether `text` is already in the form that `normalize_input_request_text` produces."""
+    """Return whether an agent's request for input is already plain text of at most 160 bytes."""
     return utf8_size(text) <= MESSAGE_BYTES and truncate_end(_flatten_markdown_to_one_line(text), MESSAGE_BYTES) == text
 
 
@@ -170,7 +170,7 @@ def _strip_markdown_lines(text: str) -> Iterator[str]:
 
 
 def _is_json(text: str) -> bool:
-    """Return whether the whole text is a JSON object or array, which is not worth showing."""
+    """Return whether the whole text is a JSON object or array. Such text is not worth showing in a notification."""
     text = text.strip(WHITESPACE)
     if len(text) < 2 or text[0] not in "{[":
         return False

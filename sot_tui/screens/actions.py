@@ -109,7 +109,10 @@ def format_main_and_other_keys(action: UserAction, max_cells: int) -> tuple[str,
 
 
 def format_primary_key(action: UserAction) -> str:
-    """Return the key to show in an action's hint: its first key, or "←→" if that is Left. Empty if it has none."""
+    """Return the display name of an action's first key, for its key hint, or "" if it has no key.
+
+    The Left key is shown as "←→".
+    """
     first, *others = _keymap.get_keys(action) or ("",)
     if sys.platform == "darwin" and KEYS_WITHOUT_FN.get(first) in others:
         first = KEYS_WITHOUT_FN[first]

@@ -225,7 +225,7 @@ class SotApp(App[None]):
         await self.window_state.save_before_exit()
 
     def _load_drafts(self) -> None:
-        """Load the unsent drafts at startup, and again when this dashboard's role (such as read-only) changes."""
+        """Load the unsent drafts at startup, and again when the engine switches between read-only and writing."""
         if self.window_state.fleet.stance is not self._drafts_loaded_as:
             self._drafts_loaded_as = self.window_state.fleet.stance
             self.run_worker(self._reload_drafts(), group="drafts", exit_on_error=False)
@@ -242,7 +242,7 @@ class SotApp(App[None]):
     def _should_delay_redraw_for_keys(self) -> bool:
         """Return whether to postpone redrawing a long agent list, so that key presses are handled first.
 
-        Return False while the next key is held up anyway, for example by a screen that is still opening.
+        Returns False if the next key cannot be handled yet anyway, for example because a screen is still opening.
         """
         return (
             (not self._keys.is_empty or monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS)
@@ -444,7 +444,7 @@ class SotApp(App[None]):
         self.nav.terminal.go_to_next_waiting_agent()
 
     def action_show(self, what: str) -> None:
-        """Show the messages, drafts or agents that a clicked count in the top bar refers to."""
+        """Open what a clicked count in the top bar stands for: the messages, the drafts or the agents."""
         self.nav.open_view_for_clicked_counter(what)
 
     def action_change_theme(self) -> None:

@@ -96,7 +96,7 @@ class BaseScreen(Screen[T]):
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:
-        """Run a job in the background. An error in it is shown on the message line and does not end the app."""
+        """Run a job in the background. If it fails, show the error on the message line and keep running."""
         await job()
 
     async def push_screen_and_await_result(self, screen: Screen[R]) -> R:
@@ -268,7 +268,10 @@ class BaseScreen(Screen[T]):
         self.update_key_hint_line()
 
     def action_typed(self, name: str) -> None:
-        """Accept or clear the list filter when the user clicks the matching key hint. `name` is the hint's action."""
+        """Apply or clear the list's filter when the user clicks a key hint while typing it.
+
+        If `name` is "accept", the filter stays and the list gets focus. Any other name clears the filter.
+        """
         for line in self.query(FilterLine):
             if line.display:
                 (line.focus_list if name == "accept" else line.clear)()

@@ -37,9 +37,10 @@ def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = F
 
 
 def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[Agent]:
-    """Return the best matches for a name, trying handle, display name, id, nickname, then project.
+    """Return the agents that best match a name typed by the user.
 
-    Case is ignored unless there is an exact match. Raises UsageError if the name could be several handles.
+    The name is compared with mail addresses first, then display names, ids, nicknames and projects. Case is ignored
+    unless there is an exact match. Raises UsageError if the name could mean several addresses.
     """
     aliases = {agent: _agent_aliases(fleet, agent, marks) for agent in rules.list_agents(fleet)} if name else {}
     for spelled in (name, user_input.parse_handle(name, fleet.agents)):
@@ -49,7 +50,7 @@ def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[Agen
 
 
 def _agent_aliases(fleet: Fleet, agent: Agent, marks: UserMarks) -> tuple[tuple[str, ...], ...]:
-    """Return the names by which a command can refer to an agent, in groups from best match to weakest."""
+    """Return the names by which a command can refer to an agent, grouped by priority: its mail address comes first."""
     session = rules.find_session(fleet, agent)
     return (
         (agent.handle,),

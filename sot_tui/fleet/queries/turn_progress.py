@@ -26,7 +26,7 @@ class TurnWaitStatus(NamedTuple):
 
 
 def is_woken_by_mail(fleet: Fleet, agent: Agent) -> bool:
-    """Return whether unread messages make this agent start a turn."""
+    """Return whether this agent gets notified of new mail, which makes it start a turn."""
     return bool(
         notice_policy.is_notified_by_typed_prompt(fleet, agent)
         or agent.handle in notice_policy.find_sessions_notifiable_without_typing(fleet)

@@ -170,7 +170,10 @@ def _build_truncated_push(
 
 
 def _sanitize_and_join_lines(lines: list[str]) -> str:
-    """Join lines, making control characters visible. Only text that is too long for any push is truncated."""
+    """Join lines into one text, with control characters made visible.
+
+    The text is cut only where it already exceeds the size limit of a push.
+    """
     return "\n".join(sanitize_line(line.expandtabs(4), TEXT_BYTES + 1) for line in lines[: TEXT_BYTES + 2])
 
 

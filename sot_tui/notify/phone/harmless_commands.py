@@ -88,7 +88,7 @@ class _HarmlessCommandChecker:
                 return self._is_known_harmless_invocation(words)
 
     def _strip_wrapper_command(self, words: list[str]) -> list[str] | None:
-        """Remove a harmless prefix such as `time` or `timeout 60`, or an option such as git's `--no-pager`.
+        """Remove a harmless prefix such as `time` or `timeout 60` from a command, or an option like git's `--no-pager`.
 
         Return the remaining words, or None if there is nothing to remove.
         """

@@ -1,6 +1,6 @@
-"""Subscribes to the ntfy topic on which button taps arrive.
+"""Subscribes to the ntfy topic on which taps on a push's answer buttons arrive.
 
-One thread blocks on one outgoing connection. Raw error texts are never passed on.
+A single thread keeps one connection open and waits on it. The text of a connection error is never shown as it is.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ class PhoneApprovalLevel(Enum):
 
 
 class RiskAssessment(NamedTuple):
-    """How many taps it takes to approve an agent's request from the phone, if any can, and the reason to show."""
+    """Whether an agent's request can be approved from the phone and with how many taps, plus the reason to show."""
 
     approval: PhoneApprovalLevel
     reason: str = ""

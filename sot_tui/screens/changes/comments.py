@@ -102,7 +102,7 @@ class ReviewComments:
         await self._flush_review_writes()
 
     async def send(self, recipient: str, name: str) -> None:
-        """Send the finished comments to the agent. On success, delete the comments from previous sends."""
+        """Send the finished comments to the agent. On success, delete the older comments that had been sent before."""
         ready = self.comments_ready_to_send
         text = format_comments(ready)
         outcome = await send_prompt_or_message(

@@ -48,7 +48,7 @@ HEADER_ROW = -1
 
 
 class DiffScreenRow(NamedTuple):
-    """Maps one screen row to its position in the diff."""
+    """Records which file and diff line one row on the screen shows."""
 
     file: int
     row: int
@@ -155,7 +155,7 @@ class DiffView(LineList):
         return max(8, self._layout_width - self.gutter_width - 1)
 
     def get_diff_line_for_screen_row(self, spot: DiffScreenRow | None) -> diff.DiffLine | None:
-        """Return the diff row shown on a screen row, or None for a file header or a gap."""
+        """Return the diff line shown on a screen row, or None if the row is a file header or a gap."""
         rows = self.rows[self.files[spot.file].path] if spot else []
         return rows[spot.row] if spot and 0 <= spot.row < len(rows) else None
 
@@ -172,7 +172,7 @@ class DiffView(LineList):
         ]
 
     def find_screen_row_of_diff_line(self, file: int, row: int) -> int:
-        """Return the index of the first screen row that shows a given diff row."""
+        """Return the index of the first screen row that shows line `row` of a file's diff."""
         return bisect_left(self.screen_rows, (file, row), key=lambda spot: spot[:2])
 
     def move_cursor(self, at: int, above: int | None = None) -> None:

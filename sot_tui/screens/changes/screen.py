@@ -80,7 +80,7 @@ class ChangesScreen(BaseScreen[None]):
         self._initial_load = asyncio.create_task(self._load_initial_diff())
 
     async def on_compose(self) -> None:
-        """Wait briefly until the diff has been requested, so that git runs while the widgets are built."""
+        """Before building the widgets, wait briefly for the diff request to be sent, so that git runs in parallel."""
         with suppress(TimeoutError):
             await asyncio.wait_for(self._diff_requested.wait(), _REQUEST_WAIT_SECS)
 

@@ -28,7 +28,7 @@ class DiffSearchBar(Horizontal):
     """Searches a diff as the user types. Case matters only if the text has a capital letter."""
 
     def __init__(self, view: DiffView, go_to: Callable[[int, int], None]) -> None:
-        """`go_to` moves the cursor to a file and a row in it."""
+        """Create a search bar for `view`. It calls `go_to(file index, row index)` to move the cursor to a match."""
         super().__init__(id="changes-search")
         self._view, self._go_to = view, go_to
         self.field = TextField(placeholder="Search", compact=True, max_length=200)
@@ -47,7 +47,7 @@ class DiffSearchBar(Horizontal):
         self._highlight_matches()
 
     def close(self) -> None:
-        """Hide the line and the highlights. The text stays for the next search."""
+        """Hide the search bar and the match highlights. The search text is kept for next time."""
         self.display = False
         self._view.highlight_matches(None)
         self.screen.set_focus(self._view)

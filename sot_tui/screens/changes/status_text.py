@@ -28,7 +28,7 @@ _COUNTS_OTHERS_FROM = 100
 
 
 def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
-    """Return the folder that an agent works in, or "" if the agent is not on the machine of the snapshot `fleet`."""
+    """Return the folder that an agent works in, or "" if the agent runs on another machine than `fleet` describes."""
     is_agent_here = line and line.state is not State.YOU and rules.is_local(fleet, line.agent)
     return get_agent_work_folder(fleet, line.agent) if line and is_agent_here else ""
 

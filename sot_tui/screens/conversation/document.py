@@ -62,7 +62,7 @@ class ConversationDocument:
     """The scroll position, search state and rendered lines of one open conversation."""
 
     def __init__(self, transcript: Transcript, options: RenderOptions, remote: TranscriptReader | None = None) -> None:
-        """`remote` reads the log if it is on another machine."""
+        """Open a conversation. If its log is on another machine, pass the reader for that log as `remote`."""
         self._transcript, self._options = transcript, options
         self._window = LoadedConversationRange(remote or _open_local_log(transcript))
         self._last_frame: VisibleConversationLines | None = None
@@ -309,7 +309,10 @@ class ConversationDocument:
         return self._fill_viewport(height, load_later=False)
 
     def _fill_viewport(self, height: int, *, load_later: bool = True) -> bool:
-        """Fill the viewport, with one extra line if the log continues below. Return False if time ran out."""
+        """Load pages of the conversation until the viewport is full. Return False if the frame's time limit ran out.
+
+        One extra line is kept if the conversation continues below the viewport.
+        """
         window = self._window
         while True:
             index, offset, self._visible = self._resolve_scroll_position()

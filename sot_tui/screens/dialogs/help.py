@@ -79,7 +79,11 @@ class HelpScreen(Dialog[None]):
         *,
         states: bool = True,
     ) -> None:
-        """`signs` pairs the screen's symbols with their meanings. `states` adds a legend of agent status symbols."""
+        """Create the help for the screen `below`.
+
+        `signs` lists that screen's symbols and their meanings. If `states` is true, the agent status symbols are
+        explained too.
+        """
         super().__init__(window_state)
         self._below = below
         self._signs, self._states = signs, states

@@ -1,4 +1,4 @@
-"""A dialog for giving an agent a custom name, which replaces its title, and a one-line note."""
+"""A dialog for giving an agent a custom name and a one-line note. The name is shown instead of its title."""
 
 from __future__ import annotations
 

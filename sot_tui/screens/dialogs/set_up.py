@@ -39,8 +39,8 @@ _UPDATE_OFFER = ("set_up_terminals", "to update the Claude Code plugin")
 async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None:
     """Show a one-time hint about setting up hooks or push notifications, if either is missing.
 
-    Nothing is shown while another message is on screen. A hint about an outdated plugin is shown at every start,
-    because the plugin may no longer deliver prompts.
+    No hint is shown while another message is on screen. If the plugin is outdated, a hint to update it is shown at
+    every start instead, because an old plugin may fail to deliver prompts.
     """
     new = [name for name in _OFFERS if not window_state.marks.get_saved_preference(name)]
     missing = await to_thread(lambda: [name for name in new if _is_setup_step_missing(home, name)])

@@ -195,9 +195,9 @@ class StartFormSuggestions:
         return suggestion
 
     def accept_suggestion_or_focus_next_field(self) -> None:
-        """Start a worker that accepts the selected suggestion once the suggestions have loaded.
+        """Once the suggestions have loaded, accept the selected one, or focus the next field if there is none.
 
-        If there is no suggestion, it moves focus to the next field.
+        The waiting happens in a background worker.
         """
         self._start_worker(self._accept_or_focus_next_field, OPENING)
 
@@ -211,7 +211,7 @@ class StartFormSuggestions:
             self._focus_next_field()
 
     def _is_prefilled_folder_selected(self) -> bool:
-        """Return whether the folder field has focus and is still prefilled, with no other suggestion selected."""
+        """Return whether the folder field has focus, still holds its default, and no other suggestion is selected."""
         field = self._get_text_field("folder")
         is_first = self._get_suggestion_list("folder").selected_key == field.value or self.listed_path != field.value
         return field.has_focus and field.value == self._form.prefilled != REMOTE_HOME and is_first

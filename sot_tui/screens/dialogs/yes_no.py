@@ -127,7 +127,13 @@ class YesNoDialog(Dialog[T]):
             frame.border_subtitle = Content(text)
 
     def should_show_key_hint(self, name: str) -> bool:
-        """Leave the confirm key to its button, except in a text field, where the button's letter would be typed."""
+        """Return whether to show an action's key hint.
+
+        The hint for `confirm` is hidden, since its button shows the key.
+
+        That hint does appear while a text field has focus, because the button's letter key would be typed into the
+        field.
+        """
         return (name != "confirm" or self.is_text_field_focused) and super().should_show_key_hint(name)
 
     def update_key_hint_line(self) -> None:

@@ -185,7 +185,7 @@ class HistoryBrowser(BaseScreen[None]):
         return "You are there already" if name == self.NAME else ""
 
     def get_text_field_key_context(self) -> KeyContext | None:
-        """Use the text-entry keys while the search field has focus."""
+        """Return the key bindings for text entry if the search field has focus, otherwise None."""
         return KeyContext.MESSAGE_SEARCH if isinstance(self.focused, TextField) else None
 
     def on_descendant_focus(self) -> None:
@@ -197,7 +197,10 @@ class HistoryBrowser(BaseScreen[None]):
         return True
 
     def action_typed(self, name: str) -> None:
-        """Handle a click on a key hint while the search field has focus."""
+        """Handle a click on a key hint while the search field has focus.
+
+        If `name` is "accept", the result list gets focus. Any other name goes back.
+        """
         (self.action_pane_left if name == "accept" else self.action_back)()
 
     def action_search(self) -> None:
