@@ -117,6 +117,9 @@ class PostponableUpdate:
 
 
 def _has_unprocessed_widget_messages(pump: MessagePump) -> bool:
-    """Return whether a widget has messages in progress. Textual (pinned) has no public API for this."""
+    """Return whether a widget's message queue is non-empty, or it is still handling a message.
+
+    This reads private attributes, because the pinned version of Textual has no public API for it.
+    """
     queue: Any = pump._message_queue  # noqa: SLF001
     return pump._task is not None and bool(queue.values or not queue.ready_event._waiters)  # noqa: SLF001

@@ -152,9 +152,9 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
 
 
 async def _paint_agents_early(app: SotApp, connection: EngineConnection) -> None:
-    """Draw the registered agents, and then those in other terminals, before the slow import of the engine starts.
+    """Show a preview of the agent list before the slow import of the engine starts.
 
-    Gives up if that takes longer than `_PREVIEW_SECS`.
+    Registered agents are drawn first, then agents running outside the dashboard. Gives up after `_PREVIEW_SECS`.
     """
     with suppress(TimeoutError):
         async with asyncio.timeout(_PREVIEW_SECS):

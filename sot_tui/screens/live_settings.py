@@ -35,7 +35,7 @@ _TEMPLATE = """\
 
 
 class LiveSettings:
-    """Keeps the window's keys, editor and viewer in step with the settings file."""
+    """Applies changes in the settings file to the running dashboard: its key bindings, editor and viewer."""
 
     def __init__(
         self, file: SettingsFile, window_state: WindowState, on_change: Callable[[Config], None], *, readonly: bool
@@ -54,7 +54,7 @@ class LiveSettings:
         state.key_warnings = (error, *warnings) if error else tuple(warnings)
 
     async def poll_settings_file_for_changes(self) -> None:
-        """Apply each change to the file, until cancelled."""
+        """Poll the settings file and apply any changes to the dashboard, until cancelled."""
         while True:
             await asyncio.sleep(POLL_SECS)
             await self.apply_changed_settings()

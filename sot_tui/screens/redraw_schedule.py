@@ -1,4 +1,4 @@
-"""Decides how often the ages on an untouched screen are redrawn (decision 0055)."""
+"""Decides how often to redraw times such as an agent's age while the user is idle (decision 0055)."""
 
 from __future__ import annotations
 
@@ -11,20 +11,20 @@ STILL_SECS = 15
 
 
 class RedrawSchedule:
-    """Counts the seconds between redraws of time-dependent text."""
+    """Decides when to redraw text that changes with time, such as ages: less often while the user is idle."""
 
     def __init__(self) -> None:
         self._active_secs_left, self._secs_since_redraw, self._has_painted = IDLE_SECS, 0, False
 
     def record_activity(self) -> None:
-        """Redraw every second for a while, because the user did something or was shown a message."""
+        """Switch to redrawing every second for a while. Called when the user does something or is shown a message."""
         self._active_secs_left = ACTIVE_SECS
 
     def record_paint(self) -> None:
         self._has_painted = True
 
     def advance_one_second(self) -> bool:
-        """Count a second, and return whether a redraw is due."""
+        """Record that one second has passed, and return whether time-dependent text should be redrawn now."""
         self._active_secs_left -= 1
         self._secs_since_redraw += 1
         if self._active_secs_left <= 0 and self._secs_since_redraw < (IDLE_SECS if self._has_painted else STILL_SECS):

@@ -79,7 +79,10 @@ class _PerMachineState:
 
 @dataclass(eq=False)
 class WindowState(_PerMachineState):
-    """The state that all screens of one dashboard window share, bound to the engine of one machine."""
+    """The state shared by all screens of one dashboard, such as drafts and the status message.
+
+    There is one instance for each machine, which also holds that machine's agents and engine connection.
+    """
 
     client: EngineClient
     editor: str = "vi"
@@ -138,7 +141,7 @@ class WindowState(_PerMachineState):
         self.prompts = PromptSender(self)
 
     def add_machine(self, name: str, client: EngineClient) -> WindowState:
-        """Put another machine's agents in the list, and return the state for screens about them."""
+        """Add another machine's agents to the list, and return the new `WindowState` for that machine."""
         state = self.machines[name] = object.__new__(WindowState)
         state.__dict__ = self.__dict__
         state._init_state_for_machine(name, client)
@@ -167,10 +170,10 @@ class WindowState(_PerMachineState):
         return self.machines.get(name) or self._removed_machines[name]
 
     def split_key_into_machine_state_and_key(self, key: str) -> tuple[WindowState | None, str]:
-        """Return the `WindowState` of the machine that an agent list key belongs to, and the key without that prefix.
+        """Split an agent list key into its machine's `WindowState` and the key without the machine prefix.
 
-        The state is None if that machine has been removed. The state of a remote machine always returns itself, because
-        a key that came from a remote machine is not trusted to refer to other machines.
+        The state is None if that machine has been removed. Called on a remote machine's state, this always returns that
+        same state: a key from a remote machine is not trusted to refer to other machines.
         """
         machine, own_key = split_machine_and_key(key)
         if self.machine:
@@ -218,7 +221,10 @@ class WindowState(_PerMachineState):
         return self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
 
     def get_agent_inputs_token(self, handle: str) -> object:
-        """Return an object that is replaced whenever anything known about an agent changes, except its git status."""
+        """Return an opaque value that callers compare to tell whether an agent's data has changed.
+
+        A change to the agent's git status alone does not change the value.
+        """
         self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
         return self._overview_cache.get_inputs_token(handle)
 
@@ -318,9 +324,9 @@ class WindowState(_PerMachineState):
             await self._saving
 
     def get_or_add_machine_draft(self, fresh: Draft) -> Draft:
-        """Return this machine's existing draft for the same purpose (`slot`) as the new draft `fresh`.
+        """Return the draft that this machine already has for the same recipient or reply (`slot`) as `fresh`.
 
-        If there is none, store `fresh` and return it.
+        If there is none, store the new draft `fresh` and return it.
         """
         fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new") if self.machine else fresh.slot
         return self.drafts.get_or_add_draft(fresh)
@@ -360,7 +366,7 @@ class WindowState(_PerMachineState):
         self.show_command_result(CommandOutcome(good=True, sentence=text))
 
     def show_success_or_error(self, outcome: CommandOutcome, success_text: str) -> None:
-        """Show `success_text` if the outcome is good, and otherwise the outcome's own message."""
+        """Show `success_text` on the status line if the command succeeded, and its error message if it failed."""
         self.show_command_result(CommandOutcome(good=True, sentence=success_text) if outcome.good else outcome)
 
     async def wait_until_terminal_listed(self, row: str) -> bool:

@@ -50,9 +50,9 @@ class AncestorChain(NamedTuple):
 
 
 class TerminalAncestryCheckResult(Enum):
-    """The result of checking that a process runs in the agent terminal that it claims.
+    """The result of checking that a process runs in the agent terminal that it claims to run in.
 
-    The values are the strings that the table of expected results in the tests uses.
+    The tests' table of expected results refers to the members by their string values.
     """
 
     OK = "ok"

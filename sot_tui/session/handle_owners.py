@@ -57,9 +57,9 @@ class AddressOwnerLookup:
         )
 
     def find_handle_sharing_inbox(self, snapshot: Registry, handle: str) -> str | None:
-        """Return an address in use whose inbox file a new `handle` would share, or None if there is none.
+        """Return an existing address that would share its inbox file with the new address `handle`, or None.
 
-        That happens on a case-insensitive disk, if the two differ only in letter case. An address is in use if it is
+        That happens on a case-insensitive disk, if the two differ only in letter case. An address exists if it is
         registered, or reserved by another project.
         """
         if snapshot.entry(handle) is not None:

@@ -75,7 +75,7 @@ class JoinSuccess(NamedTuple):
 
 
 class JoinFailure(NamedTuple):
-    """A failed join. The last of `notes` gives the reason."""
+    """A failed attempt to register a session for messaging. The last line of `notes` gives the reason."""
 
     notes: tuple[str, ...]
     code: ExitCode
@@ -193,9 +193,10 @@ def _register_handle(
 def _find_handle_taken_from_other_session(
     home: CommHome, environ: Mapping[str, str], joined: JoinSuccess, snapshot: Registry, *, watched: bool
 ) -> str:
-    """Return the address that another session can no longer use now that this one has registered; empty if none.
+    """Return the address of the session whose identity file this one has just overwritten; empty if none.
 
-    This affects sessions in terminals that sot-tui did not start, because they share one identity file.
+    That session can no longer use its address. This happens in terminals that sot-tui did not start, because they share
+    one identity file.
     """
     if handle_links.is_handle_used_by_other_agent(home, environ, joined.handle):
         return joined.handle
@@ -317,7 +318,7 @@ def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request
 
 
 def _format_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...]:
-    """Return a warning if an explicitly requested handle is taken over from another project (NAM-10)."""
+    """Return a warning if the address that the user requested is being taken from another project (NAM-10)."""
     other = state.owners.find_other_owning_project(state.snapshot, handle)
     if not other or (
         other == UNKNOWN_PROJECT and not registry.is_entry_recently_seen(state.snapshot.entry(handle), state.now)
@@ -410,7 +411,7 @@ def _format_address_in_use_error(handle: str, row: str) -> str:
 
 
 def _build_registry_entry(context: SessionIdentity, request: JoinRequest, now: str) -> dict[str, Any]:
-    """Build a new registry entry, which keeps nothing from an earlier session with the same handle."""
+    """Build a fresh registry entry for a session. No field is kept from an earlier session with the same address."""
     return {
         "host": context.host,
         "workspace_id": context.row,

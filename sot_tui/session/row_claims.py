@@ -121,7 +121,7 @@ def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context:
 
 
 def _registration_fingerprint(snapshot: Registry | RegistryReadFailed, handle: str) -> tuple[object, ...] | None:
-    """Return the fields that tell one registration of an address from a later one: terminal, host and join time."""
+    """Return a registry entry's terminal, host and join time, which change if its address is registered again."""
     if isinstance(snapshot, registry.RegistryReadFailed):
         return None
     entry = snapshot.entry(handle) or {}

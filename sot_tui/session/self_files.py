@@ -30,7 +30,10 @@ MAX_SELF_FILE_BYTES = 1 << 16
 
 
 class SlugProjectMatchKind(Enum):
-    """How the terminal name (slug) in an identity file's name compares with the project named inside the file."""
+    """The result of comparing an identity file's name with the project recorded in that file.
+
+    The name contains the terminal's short name (slug), which normally matches the project.
+    """
 
     AGREES = "agree"
     SUFFIXED = "suffixed"
@@ -43,7 +46,7 @@ class SlugProjectMatchKind(Enum):
 
 
 class SelfFileProjectCheckResult(NamedTuple):
-    """The result of checking that one identity (self) file names the right project."""
+    """The result of checking that an identity file's name matches the project recorded in the file."""
 
     key: str
     """The row id in the file name; empty if there is none."""

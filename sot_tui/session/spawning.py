@@ -314,7 +314,7 @@ class SpawnPlan(NamedTuple):
 
 
 def resolve_project_subfolder(project: Project, folder: str) -> str:
-    """Return the real path of `folder`; empty if it is the project's root."""
+    """Return `folder` with its symlinks resolved, or "" if it is the project's root folder."""
     real = real_paths.realpath_with_on_disk_case(folder) if folder else ""
     return "" if real == project.folder else real
 
@@ -444,7 +444,7 @@ def _format_duplicate_terminal_error(project: Project, row: DaemonTerminalInfo) 
 
 
 def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: str) -> tuple[str, ...]:
-    """Add a registry entry for a new agent before it registers itself. An existing entry is left alone.
+    """Reserve a new agent's address by adding its registry entry in advance. An existing entry is left alone.
 
     `last_seen` stays empty, so the agent does not count as running until it or its daemon updates the entry.
     """

@@ -68,9 +68,9 @@ def _try_start_session(
 
 
 def _is_self_file_of_other_project(context: SessionIdentity) -> bool:
-    """Return whether the session's identity file holds an address that was rejected, as one from another project is.
+    """Return whether the address in the session's identity file was rejected as not being this project's.
 
-    False if the reason is that another terminal or project has since taken the address; that is handled separately.
+    False if it was rejected because another terminal or project has since taken it; that is handled separately.
     """
     return (
         bool(context.self_file.handle) and not context.name and not context.held_by_row and not context.taken_by_project

@@ -35,7 +35,10 @@ class LastUsedAgentAndArguments(NamedTuple):
 
 
 def read_start_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> LastUsedAgentAndArguments:
-    """Return the start defaults of the project at `root`. Raises SotError if the file cannot be read."""
+    """Return the agent and arguments that the user last started in the project at `root`.
+
+    Raises SotError if the file that stores them cannot be read.
+    """
     return _parse_project_defaults(_read_all_project_defaults(home, environ).get(_find_main_checkout(home, root)))
 
 

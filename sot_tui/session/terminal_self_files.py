@@ -64,10 +64,10 @@ def terminal_self_file_path(home: CommHome, environ: Mapping[str, str], host: st
 
 
 def project_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
-    """Return the path of a project's own identity file, which stores its messaging address.
+    """Return the path of the per-project file that stores a session's messaging address.
 
-    Sessions that sot-tui did not start normally share one identity file. This file is used instead while another
-    project has taken the shared one over.
+    Sessions that sot-tui did not start normally share one identity file. The per-project file is used instead while
+    another project has taken the shared one over.
     """
     return f"{terminal_self_files_folder(environ, host)}/project-{_make_project_file_name_key(home, root)}.txt"
 
@@ -131,9 +131,10 @@ def hold_join_lock(home: CommHome, environ: Mapping[str, str], host: str) -> Ite
 
 
 def _find_file_of_ancestor_process(home: CommHome, files: list[str], suffix: str) -> str:
-    """Return the name in `files` that is named after this terminal's session leader or an ancestor process.
+    """Find the identity file that belongs to this terminal's session leader or to an ancestor process.
 
-    Only names that end in `suffix` count. Empty if there is none, or if this process runs under Codex's shared server.
+    Return its name from `files`; only names that end in `suffix` count. Return "" if there is none, or if this process
+    runs under Codex's shared server.
     """
     pids = [os.getsid(0)]
     for pid in processes.iter_ancestors(home.procs.pid()):

@@ -113,7 +113,7 @@ class AgentList(LineList):
         return [slot.key if slot.kind in _LINES else None for slot in self._slots]
 
     def _update_virtual_size(self) -> None:
-        """Do nothing: this list is never taller than its area."""
+        """Do nothing. The agent list always fits its area, so it has no scrollable height to update."""
 
     def _scroll_to_selection(self) -> None:
         narrow = self.size.width < layout.BELOW_FROM

@@ -266,7 +266,7 @@ class ActionAvailability:
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
-        """Return the names of the actions that the selected agent's state calls for, the likeliest first."""
+        """Return the names of the actions that the user most likely wants for the selected agent, likeliest first."""
         line = self._selection.selected_entry
         if self._selection.marked_entries:
             return ("reply", "merge", "end", "wall", "mark")

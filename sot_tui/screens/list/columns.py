@@ -74,7 +74,7 @@ def split_heading_over_two_rows(
 
 
 def format_location_for_heading_row(label: AgentLabel, heading: AgentNameAndTitle, room: int, *, narrow: bool) -> str:
-    """Return the agent kind and location, with leading spaces, for the first row of a multi-row entry."""
+    """Return the agent's kind and location, padded to follow its name on the first row of a multi-row entry."""
     free = room - heading.width
     forms = ((label.kind_and_location, 0 if narrow else free), (label.short_kind_and_location, free))
     return _first_text_that_fits(

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class _AgentToEnd(NamedTuple):
-    """An agent that is about to be ended, with its state from when the confirmation dialog opened."""
+    """An agent that the user has asked to end, captured when the confirmation dialog opened."""
 
     machine: WindowState
     entry: AgentListEntry

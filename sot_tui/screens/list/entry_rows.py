@@ -84,7 +84,10 @@ def measure_entry(line: AgentListEntry, text: EntryText, list_width: int) -> Ent
 
 @lru_cache(_CACHED_ROWS)
 def render_entry_row(entry: EntryAppearance, slot: AgentListRow) -> tuple[StyledTextSpan, ...]:
-    """Render one row of an entry, exactly one cell narrower than the list, whatever untrusted text it contains."""
+    """Render one screen row of an agent's list entry.
+
+    The row is always exactly one cell narrower than the list, whatever untrusted text it contains.
+    """
     line, text, wanted, width = entry.line, entry.text, entry.wanted_height, entry.list_width - 1
     bar = StyledTextSpan("▌" if entry.has_cursor else " ", "bar")
     heading_rows = wanted.heading if wanted and sum(wanted) == slot.rows else 1

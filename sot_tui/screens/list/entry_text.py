@@ -37,14 +37,17 @@ class EntryText(NamedTuple):
 
 
 class EntryTextCache:
-    """Keeps each agent's text for up to a second, so that a key or a change to one agent recomputes no other's."""
+    """Caches the text of each agent's list entry for up to a second.
+
+    A key press, or a change to one agent, then does not recompute the text of all the others.
+    """
 
     def __init__(self) -> None:
         self._second = 0
         self._texts: dict[str, tuple[object, EntryText]] = {}
 
     def get(self, machine: WindowState, line: AgentListEntry, list_width: int) -> EntryText:
-        """Return the same as `collect_entry_text`."""
+        """Return the text of an agent's list entry, computing it only if the cached text is out of date."""
         if (second := int(machine.local_machine_time())) != self._second:
             self._second, self._texts = second, {}
         inputs = (

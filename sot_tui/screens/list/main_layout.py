@@ -25,7 +25,7 @@ _KINDS = ("beside", "below", "alone", "whole")
 
 
 class AgentListScreenLayout:
-    """Lays out the list, the pane and the prompt bar."""
+    """Arranges the main screen: the agent list, the selected agent's pane, and the prompt bar below that pane."""
 
     def __init__(
         self,
@@ -70,7 +70,10 @@ class AgentListScreenLayout:
         return self.list_and_pane_layout.get_focused_terminal_size(width, height - 3 - filtered - banners)
 
     def _refresh_git_status_of_selected_agent(self, line: AgentListEntry | None) -> None:
-        """Have a newly selected agent's git status read again, if its machine's engine tracks git at all."""
+        """When the selection moves to an agent in another folder, ask the engine to refresh that folder's git status.
+
+        Does nothing if the engine on that agent's machine does not track git.
+        """
         machine = self._window_state.machine_state_for_entry(line)
         folder = status_text.find_agent_folder(machine.fleet, line) if machine.fleet.git else ""
         previous, self._selected_folder = self._selected_folder, (machine.machine, folder)
@@ -78,7 +81,7 @@ class AgentListScreenLayout:
             self._screen.start_worker(lambda: machine.client.run_command(RefreshGitStatus(folder)))
 
     def apply_layout_and_show_agent(self) -> None:
-        """Apply the layout, and show the selected agent in the pane."""
+        """Size the agent list and the pane beside it, and show the selected agent in that pane."""
         window_state, pane, lines = self._window_state, self.pane, self._selection.lines
         line, shape = self._selection.remember_entry_under_cursor(), self.list_and_pane_layout
         self._refresh_git_status_of_selected_agent(line)

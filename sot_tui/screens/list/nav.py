@@ -163,7 +163,10 @@ class AgentListScreen(BaseScreen[None]):
         self.answerer.record_question_shown_in_pane()
 
     def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
-        """Show a push notification as a status message if a toast would hide a question or the user's typing."""
+        """Show a notification on the status line if a pop-up would cover a question or what the user is typing.
+
+        Return whether it was shown.
+        """
         would_hide = self.pane.shown_question.fully_visible or self._is_typing_in_terminal_or_prompt()
         if would_hide:
             self.window_state.show_command_result(CommandOutcome(good, words))
@@ -403,7 +406,11 @@ class AgentListScreen(BaseScreen[None]):
     # -- actions: the list -------------------------------------------------------------------------------------------
 
     async def action_act(self, name: str, key: str = "") -> None:
-        """Run an action. One that uses the marks or jumps to another agent ends the marking, so the list may move."""
+        """Run the action `name`.
+
+        The list's order is frozen while the user marks agents. An action that uses the marked agents, or jumps to
+        another agent, unfreezes it.
+        """
         if name in {"reply", "wall", "merge", "end", "next_waiting"}:
             self.selection.lines.set_order_frozen_while_marking(hold=False)
         await super().action_act(name, key)

@@ -1,7 +1,7 @@
-"""Keeps one machine's sorted agent list up to date, rebuilding only the entries whose inputs have changed.
+"""Keeps one machine's sorted agent list up to date, rebuilding only the entries whose data has changed.
 
-The result always equals `overview.build_agent_list_snapshot`. An entry is built from the agent and its own inputs
-(`_get_own_inputs`), from inputs that all agents share (`_get_shared_inputs`), and from the time.
+The result always equals `overview.build_agent_list_snapshot`. An entry depends on its agent's data (`_get_own_inputs`),
+on data that all agents share (`_get_shared_inputs`), and on the time.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _UNUSED_FIELDS = ("registry", "lock", "git", "revision", "events")
 
 @dataclass(slots=True, eq=False)
 class _CachedEntry:
-    """One agent's list entry, with what it was built from."""
+    """A cached entry of the agent list, with the data it was built from, so that changes can be detected."""
 
     agent: Agent
     own_inputs: tuple[object, ...]
@@ -43,7 +43,7 @@ class _CachedEntry:
 
 
 def _get_own_inputs(fleet: Fleet, agent: Agent) -> tuple[object, ...]:
-    """Return the mail, link, terminal and session of one agent."""
+    """Return the per-agent data that a list entry is built from: mail, link, terminal and session."""
     return (
         fleet.mail.get(agent.handle),
         fleet.links.get(agent.handle),
@@ -53,13 +53,19 @@ def _get_own_inputs(fleet: Fleet, agent: Agent) -> tuple[object, ...]:
 
 
 def _get_shared_inputs(fleet: Fleet, marks: UserMarks) -> tuple[object, ...]:
-    """Return what may affect every entry. A field that is added to the snapshot is included by default."""
+    """Return the data that all list entries depend on. When it changes, every entry is rebuilt.
+
+    Any new field of `Fleet` is included automatically.
+    """
     rest = fleet._replace(**dict.fromkeys(_PER_AGENT_FIELDS + _UNUSED_FIELDS))  # type: ignore[arg-type]
     return rest, fleet.get_mail(fleet.operator).questions, marks
 
 
 def _depends_on_other_agents(fleet: Fleet, entry: AgentListEntry, marks: UserMarks, now: float) -> bool:
-    """Return whether a change to another agent can change this entry, apart from its unique name."""
+    """Return whether this list entry must be rebuilt when any other agent changes.
+
+    Name clashes between agents are handled separately and do not count.
+    """
     terminal = rules.find_terminal(fleet, entry.agent)
     return (
         bool(terminal and terminal.beside)  # a side shell is named after its agent
@@ -69,7 +75,7 @@ def _depends_on_other_agents(fleet: Fleet, entry: AgentListEntry, marks: UserMar
 
 
 class OverviewCache:
-    """Caches the sorted agent list of one machine. `get` returns the same object for as long as the list is equal."""
+    """Caches one machine's sorted agent list. The same list object is returned until its contents change."""
 
     def __init__(self, machine: str) -> None:
         self._machine = machine
@@ -103,11 +109,11 @@ class OverviewCache:
         return self._overview
 
     def get_inputs_token(self, handle: str) -> object:
-        """Return an object that is replaced whenever `get` finds that an input of this agent's entry has changed."""
+        """Return an opaque value that callers compare to tell whether the data behind an agent's list entry changed."""
         return self._entries.get(handle) or object()
 
     def _discard_changed_entries(self, *, only_registry_changed: bool = False) -> None:
-        """Track the agents of the current snapshot, and drop each entry whose own inputs or unique name differ."""
+        """Drop the cached list entry of each agent that is gone, or whose data or display name has changed."""
         fleet, previous, self._entries = self._fleet, self._entries, {}
         may_rename = False
         for agent in rules.list_agents(fleet):

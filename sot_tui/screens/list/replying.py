@@ -1,4 +1,4 @@
-"""Decides whether the reply key (`r`) writes a prompt, an answer or a message to the marked or selected agents."""
+"""Decides what the reply key (`r`) opens for the marked or selected agents: a prompt, an answer or a message."""
 
 from __future__ import annotations
 

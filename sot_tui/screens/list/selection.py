@@ -130,7 +130,7 @@ class AgentSelection:
         return line
 
     def stop_auto_selecting_top_entry(self) -> None:
-        """Stop automatically selecting the top entry of the list, as the dashboard does just after it starts."""
+        """Stop keeping the list's top entry selected. The dashboard does that for a short time after it starts."""
         self._follows_top_until, self._followed_key = 0.0, None
 
     def show_entries_matching_filter(self) -> None:
@@ -213,7 +213,7 @@ class AgentSelection:
         return self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this).key
 
     def step_to_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
-        """Return the list key of the next agent that needs the user, and record the selected agent as skipped."""
+        """Return the list key of the next agent that needs the user, remembering any question that this skips."""
         self._last_step = self._choose_next_waiting_agent(shown_only=shown_only, after_this=after_this)
         return self._last_step.key
 

@@ -127,7 +127,10 @@ class TerminalFocusController:
         self._selection.select_entry(key)
 
     def go_to_next_waiting_agent(self) -> None:
-        """Go to the next agent that needs the user, from any screen. If there is none, stay."""
+        """Select the next agent that needs the user, closing any screens that cover the list.
+
+        If no agent needs the user, only show a message that says so.
+        """
         if key := self._selection.step_to_next_waiting_agent(shown_only=False, after_this=self._screen.is_active):
             self.close_screens_and_select_entry(key)
         else:
@@ -148,7 +151,7 @@ class TerminalFocusController:
         )
 
     def sync_focus_with_terminal_pane(self) -> None:
-        """Leave the focused terminal if it has closed; otherwise keep it focused and sized to the pane."""
+        """Return focus to the list if the focused terminal has closed. Otherwise resize it to fit its pane."""
         if not self.agent:
             return
         screen, selection, pane, view = self._screen, self._selection, self._pane, self._pane.view

@@ -64,7 +64,7 @@ def format_no_filter_matches_text() -> Content:
 
 
 def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
-    """Return an entry's state symbol and the name of its colour. Snoozed entries have no colour."""
+    """Return the symbol for an agent's state in the list, and its colour's name. Snoozed agents have no colour."""
     state = _STATE_FOR_NEED.get(line.why, line.state) if line.why else line.state
     state = State.WAITING if line.is_starting and not line.why else state
     calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}

@@ -41,7 +41,10 @@ class MachineConnections:
         readonly: bool = False,
         why_not_user: Callable[[CommHome, int], str] | None = None,
     ) -> None:
-        """`why_not_user` lets tests replace the check that the user, and not an agent, started this process."""
+        """Start with no connections.
+
+        `why_not_user` lets tests replace the check that the user, and not an agent, started this process.
+        """
         self._window_state, self.home, self.environ, self._changed = window_state, home, environ, changed
         self._readonly, self._why_not_user = readonly, why_not_user
         self.clients: dict[str, RemoteEngineClient] = {}

@@ -56,5 +56,8 @@ def describe_machines_with_stale_data(window_state: WindowState) -> list[str]:
 
 
 def format_no_waiting_agents_text(window_state: WindowState) -> str:
-    """Return the text shown when no agent needs the user. It is "No known needs" if a machine cannot be checked."""
+    """Return the text shown when no agent needs the user.
+
+    If some machine's agents cannot be checked, the more cautious "No known needs" is used.
+    """
     return "No known needs" if describe_machines_with_stale_data(window_state) else overview.format_need_you_count(0)

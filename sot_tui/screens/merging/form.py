@@ -37,7 +37,7 @@ def _build_labelled_form_row(label: str, field: Widget) -> Horizontal:
 
 
 class MergeForm(Vertical):
-    """Edits a proposal's choices in place, and calls `changed` after each edit."""
+    """The merge dialog's option fields. Each edit updates the given `MergeProposal` and then calls `changed`."""
 
     def __init__(self, proposal: MergeProposal, changed: Callable[[], None]) -> None:
         super().__init__(id="merge-form")
@@ -69,7 +69,7 @@ class MergeForm(Vertical):
         yield self._commit_messages
 
     def show_applicable_fields(self, width: int) -> int:
-        """Show the fields that apply to the current plans, and return the number of lines that they take."""
+        """Show only the fields that are relevant to the planned merges, and return their total height in lines."""
         proposal = self._proposal
         is_local = proposal.method != PULL_REQUEST
         methods = self._list_available_merge_methods()

@@ -68,7 +68,7 @@ def format_merge_counts_by_state(merges: Iterable[MergeQueueEntry]) -> str:
 
 
 def format_merge_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None:
-    """Return the message line's text while merges run, have just finished, or have failed and not been dealt with."""
+    """Return a status message about running merges, recent results or unresolved failures; None if there are none."""
     merges = list(fleet.merges.values())
     batches = {merge.batch for merge in merges if merge.is_unresolved or 0 <= now - merge.since < _RESULT_SECS}
     current = [merge for merge in merges if merge.batch in batches]

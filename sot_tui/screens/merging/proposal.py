@@ -161,7 +161,7 @@ class MergeProposal:
         return list(dict.fromkeys(facts))
 
     def do_check_commands_fit_on_screen(self, width: int, rows: int) -> bool:
-        """Return whether the project's set-up and check commands are shown whole in the plan's first `rows` lines."""
+        """Return whether the set-up and check commands are fully visible in the merge plan's first `rows` lines."""
         heights = [
             len(show.format_with_hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES + 1).split())
             for fact in self._labelled_setup_and_check_commands
@@ -169,7 +169,11 @@ class MergeProposal:
         return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
 
     def render_plan(self, width: int) -> Content:
-        """Return the plan. For several agents: the commands, a line for each agent, then each agent's details."""
+        """Render the merge plan for the dialog.
+
+        For several agents, it shows the set-up and check commands, a summary line for each agent, then each one's
+        details.
+        """
 
         def render_labelled_details(facts: list[tuple[str, str]]) -> list[Content]:
             return [show.format_with_hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES) for fact in facts]

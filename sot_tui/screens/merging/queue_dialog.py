@@ -54,7 +54,7 @@ class _MergeQueueEntry(NamedTuple):
 
 
 def _describe_finished_merge(item: _MergeQueueEntry, output: MergeOutputTail) -> str:
-    """Return the text for a finished merge: its status, the last lines of its output, then all of it.
+    """Return the details of a finished merge: its status, the last lines of its output, then the longer output.
 
     The last lines come first because they usually contain the error.
     """
@@ -201,9 +201,9 @@ class MergeQueueDialog(Dialog[None]):
     # -- actions -------------------------------------------------------------------------------------------------------
 
     async def action_act(self, name: str, key: str = "") -> None:
-        """Run an action, and stop the cursor from following the running merge.
+        """Run an action, and stop automatically selecting whichever merge is running.
 
-        The user's next key then applies to the same merge as this one.
+        The selection then stays put, so the user's next key applies to the same merge.
         """
         if name not in {"back", "help"} and not self.explain_why_action_unavailable(name):
             self._followed = None

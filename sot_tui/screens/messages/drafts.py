@@ -165,7 +165,7 @@ class DraftStore:
         return self._by_slot.get(slot)
 
     def get_or_add_draft(self, fresh: Draft) -> Draft:
-        """Return the existing draft with the same key (slot) as `fresh`. If there is none, add and return `fresh`."""
+        """Return the draft for the same recipient or reply (`slot`) as `fresh`. If there is none, store `fresh`."""
         fresh.name = f"{fresh.slot}{_WINDOW_SEPARATOR}{self._window_id}"
         return self._by_slot.setdefault(fresh.slot, fresh)
 

@@ -99,9 +99,9 @@ class MailResultsScreen(MessageListScreen):
 
     @work(group="search", exclusive=True, exit_on_error=False)
     async def run_search_and_show_results(self, *, fresh: bool = True) -> None:
-        """Run the mail search.
+        """Run the mail search and list its results.
 
-        With `fresh`, results are shown as they arrive. Without it, the old results stay until the search has finished.
+        With `fresh`, results are shown as they arrive. Otherwise the old results stay until the search has finished.
         """
         self._searching, self._searched_at, self._mail_at_search = (
             True,
@@ -153,7 +153,7 @@ class MailResultsScreen(MessageListScreen):
             self._messages[_make_message_list_key(message)] = message
 
     def show_title(self, heading: str, details: str) -> None:
-        """Set the title, followed by the details and the search progress."""
+        """Set the screen's title line: `heading` in bold, then `details` and the progress of the search."""
         parts = [piece for piece in (details, self._progress) if piece]
         title = show.fill_markup_template(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
         self.set_widget_text("mail-title", title)
@@ -218,7 +218,7 @@ class MailSearchScreen(MailResultsScreen):
         return next((len(copies) for copies in self._copies.values() if key in copies), 1)
 
     def get_text_field_key_context(self) -> KeyContext | None:
-        """Use the text-entry keys while the search field has focus."""
+        """Return which key bindings apply while typing: those of the search field, if it has focus."""
         return (
             KeyContext.MESSAGE_SEARCH if isinstance(self.focused, TextField) else super().get_text_field_key_context()
         )
@@ -410,7 +410,7 @@ class ThreadScreen(SingleAddressMailScreen):
 
 
 def get_other_party_address(message: InboxMessage, owner: str) -> str:
-    """Return the other party of a message, from `owner`'s point of view."""
+    """Return the sender of a message that the address `owner` received, or the recipient of one that it sent."""
     if message.inbox != owner:
         return message.inbox
     return message.sender or "no sender"

@@ -197,7 +197,7 @@ class MessageListScreen(BaseScreen[None]):
 
     @on(LineList.Moved, "#index")
     def show_selected_message(self) -> None:
-        """Show the selected message. For a long one, show the start at once and load the rest."""
+        """Show the selected message in the reading pane. A long one appears in part while the rest loads."""
         if not self.is_open:
             return
         message = self.selected_message()

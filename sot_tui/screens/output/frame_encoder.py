@@ -119,7 +119,7 @@ def _screen_size(update: ScreenUpdate) -> tuple[int, int]:
 
 
 def _iter_strips_with_positions(update: ScreenUpdate) -> Iterator[tuple[int, int, Strip]]:
-    """Yield the column, line and content of each strip that an update draws."""
+    """Yield the column, line and content of each rendered line fragment (strip) in a Textual screen update."""
     if isinstance(update, LayoutUpdate):
         for y, strips in enumerate(update.strips):
             x = 0

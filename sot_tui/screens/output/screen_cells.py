@@ -27,7 +27,7 @@ _FIRST_EMOJI = "\U0001f000"
 
 @dataclass(frozen=True, eq=False, slots=True)
 class SgrStyle:
-    """A style as SGR parameters, split into the parts that a terminal can change separately."""
+    """A text style as ANSI (SGR) escape parameters, split into the parts that a terminal can change separately."""
 
     attributes: str = ""
     foreground: str = "39"
@@ -54,7 +54,7 @@ UNKNOWN_CELL = OuterTerminalCell(" ", SgrStyle())
 
 
 def split_into_cells(strip: Strip, color_system: ColorSystem) -> list[OuterTerminalCell]:
-    """Return the cells of a strip, with the styles that Textual itself would send."""
+    """Split a rendered line (Textual strip) into one cell per column, styled as Textual itself would draw it."""
     cells: list[OuterTerminalCell] = []
     for text, style, _ in strip:
         if style is None:

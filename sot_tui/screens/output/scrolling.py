@@ -76,7 +76,7 @@ def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OuterTermi
 
 
 def does_scrolling_save_bytes(unscrolled: Lines, scrolled: Lines, wanted: Lines) -> bool:
-    """Return whether scrolling first would probably let the `wanted` lines be drawn with fewer bytes."""
+    """Estimate whether scrolling the terminal before drawing the `wanted` lines would send fewer bytes."""
     return _SCROLL_BYTES + _estimate_redraw_bytes(scrolled, wanted) < _estimate_redraw_bytes(unscrolled, wanted)
 
 

@@ -104,7 +104,7 @@ class PromptBoxWithQueueSummary(Vertical):
             self._box.show_warning(self._format_open_question_warning(self.open_draft))
 
     def list_recipients_with_open_dialog(self) -> list[AgentListEntry]:
-        """Return the draft's recipients that take no prompt until the user has answered them."""
+        """Return the draft's recipients that are waiting for an answer, and cannot take a prompt until they get it."""
         state, asking = self._window_state, []
         for recipient in self.open_draft.recipients if self.open_draft else ():
             if not is_mail_recipient(recipient) and (line := find_recipient_entry(state, recipient)):

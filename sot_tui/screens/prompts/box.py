@@ -89,7 +89,7 @@ class PromptBox(Vertical):
         self._update_note()
 
     def show_warning(self, warning: str) -> None:
-        """Show a warning above the field while there is no error. An empty string removes it."""
+        """Show a warning above the text field, unless an error is shown there. An empty string removes the warning."""
         if warning != self._warning:
             self._warning = warning
             self._update_note()

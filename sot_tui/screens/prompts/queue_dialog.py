@@ -131,7 +131,7 @@ class PromptQueueDialog(Dialog[None]):
         return ()
 
     def get_text_field_key_context(self) -> KeyContext | None:
-        """Switch to the prompt editor's key bindings while a prompt is being edited."""
+        """Return which key bindings apply while typing: those of the prompt editor, while a prompt is being edited."""
         return KeyContext.EDIT_PROMPT if self._box.draft else None
 
     def get_key_hint_label(self, action: UserAction) -> str:

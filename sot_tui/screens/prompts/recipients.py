@@ -37,9 +37,9 @@ def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
 
 
 def resolve_current_recipient(window_state: WindowState, recipient: str) -> str:
-    """Return the current recipient string for the agent that a draft's stored `recipient` refers to.
+    """Return an up-to-date recipient id for a draft's stored `recipient`, since the id can change on a restart.
 
-    A mail address is returned unchanged, and so is the recipient of an agent that is no longer listed.
+    A mail address is returned unchanged, and so is the id of an agent that is no longer listed.
     """
     line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
     return recipient_for_agent(window_state.machine_state_for_entry(line).fleet, line) if line else recipient

@@ -56,7 +56,7 @@ _STEP_WORDS = {"Setting up": "Running the set-up", "Checking": "Running the chec
 
 
 class PullRequestDialog(YesNoDialog[None]):
-    """Opens, updates or merges one agent's pull request, or cleans up after it."""
+    """A dialog that opens, updates or merges one agent's pull request, or cleans up once it is merged."""
 
     WHERE = KeyContext.PULL_REQUEST
     AUTO_FOCUS = "#pull-back"

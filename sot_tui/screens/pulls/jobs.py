@@ -1,4 +1,4 @@
-"""Waits for the engine's pull request jobs."""
+"""Runs pull request commands on the engine, and waits for them to finish."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ async def run_pull_request_job(
     command: Command[PullRequestJobProgress],
     on_progress: Callable[[PullRequestJobProgress], None] = lambda _: None,
 ) -> PullRequestJobProgress:
-    """Start a job and return it when it is done. A lost connection is returned as a failed job."""
+    """Have the engine run a pull request command, wait until it finishes, and return its final status.
+
+    If the connection to the engine is lost, the returned status is a failure.
+    """
     try:
         job = await window_state.client.run_command(command)
         while not job.done:

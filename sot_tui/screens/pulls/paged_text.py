@@ -39,7 +39,7 @@ class MustReadTextView(VerticalScroll, can_focus=False):
         self._has_reached_end |= old_value < new_value >= self.max_scroll_y
 
     def scroll_down_if_end_unseen(self) -> bool:
-        """Scroll down one page if the end of the text has not been on screen yet. Return whether it scrolled."""
+        """Scroll down one page if the user has not yet seen the end of the text. Return whether it scrolled."""
         if self._has_reached_end or (self._text.size.height and self.scroll_y >= self.max_scroll_y):
             return False
         self.scroll_page_down(animate=False)

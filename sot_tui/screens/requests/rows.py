@@ -181,7 +181,7 @@ def build_answer_key_hints(
 ) -> list[tuple[Content, str]]:
     """Return the key hints for answering a question, as (text, click action) pairs.
 
-    If the number keys currently do something other than answer, pass the label for that as `next_step`.
+    If the number keys currently do something other than answer, `next_step` is the label to show for them.
     """
     if question is not None and not question.answers:
         return []

@@ -107,7 +107,7 @@ class AgentQuestionView(show.SanitizedTextWidget):
 
     @property
     def is_laid_out(self) -> bool:
-        """Whether the widget's height matches its content."""
+        """Whether Textual has already resized the widget to the height of the question that it shows."""
         return self.size.height == len(self._visible)
 
     @property

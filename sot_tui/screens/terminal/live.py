@@ -54,7 +54,7 @@ class AutoConnectingTerminalView(TerminalDisplay):
         viewer.on_copied(lambda text: self._forward_clipboard_request(viewer, text))
 
     def _forward_clipboard_request(self, viewer: TerminalViewer, text: str) -> None:
-        """Forward the program's clipboard request, but only while the user is typing to it rather than watching."""
+        """Pass on the program's request to copy text, but only while the user is typing in its terminal."""
         if viewer is self._viewer and self.is_typing and self.app.app_focus and self.app.focused is self:
             self.post_message(self.Copied(text))
 

@@ -384,7 +384,7 @@ class AgentPane(Horizontal):
         return request, self._detect_dialog_on_terminal_screen()
 
     def _rows_between_header_and_panel(self) -> int:
-        """Return the number of rows between the header and the bottom panel."""
+        """Return how many rows the pane has left for content, below its header and above its bottom panel."""
         panel = self._labels["panel"]
         return self.size.height - 1 - (panel.outer_size.height if panel.display else 0)
 
@@ -475,7 +475,7 @@ class AgentPane(Horizontal):
             self.conversation.search("")
 
     def handle_search_key(self, key: str) -> bool:
-        """Handle a key in the search field: Escape closes it, and the others move between matches."""
+        """Handle a key in the search field: Escape closes the field, and the navigation keys move between matches."""
         if key == "escape":
             self.close_search()
         elif self.shows_conversation:

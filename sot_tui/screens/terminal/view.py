@@ -128,7 +128,10 @@ class TerminalView(AutoConnectingTerminalView):
 
     @property
     def _is_cursor_drawn_by_outer_terminal(self) -> bool:
-        """Whether the real terminal cursor shows the agent's cursor, so that its shape and input methods work."""
+        """Whether the user's real terminal cursor is used as the agent's cursor, instead of one drawn by this widget.
+
+        Only the real cursor supports cursor shapes and input methods.
+        """
         return self._is_typing and not self.app.is_headless
 
     def _place_cursor(self) -> None:
@@ -179,7 +182,7 @@ class TerminalView(AutoConnectingTerminalView):
             self._write_to_outer_terminal(_HIDE)
 
     def queue_resize_to_dashboard_size(self, size: tuple[int, int], owner: str) -> None:
-        """Resize the agent's terminal to this window's size before the next key is sent."""
+        """Queue a request to resize the agent's terminal to `size`. It is sent ahead of any keys typed later."""
         if self._claimed != (request := _ResizeRequest(*size, owner)):
             self._claimed = request
             self._pending.append(request)
@@ -260,7 +263,7 @@ class TerminalView(AutoConnectingTerminalView):
         return True
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
-        """Send the press to the agent, or start selecting text."""
+        """Forward a mouse button press to the agent, or start selecting text."""
         button = _BUTTONS.get(event.button, "")
         if not button:
             return
@@ -277,7 +280,7 @@ class TerminalView(AutoConnectingTerminalView):
             self.repaint()
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
-        """Send the move to the agent, or extend the selection."""
+        """Forward a mouse movement to the agent, or extend the text selection."""
         if self._is_selecting:
             spot = self._cell_under_mouse(event)
             if self._selected_range is not None or spot != self._selection_start:
@@ -294,7 +297,7 @@ class TerminalView(AutoConnectingTerminalView):
                 self._send_mouse_event("move", event, self._held_button or "none")
 
     def on_mouse_up(self, event: events.MouseUp) -> None:
-        """Send the release to the agent, or copy the selected text."""
+        """Forward a mouse button release to the agent, or copy the selected text."""
         self.release_mouse()
         if self._is_selecting:
             self._is_selecting = False

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 
 class TextField(Input):
-    """Passes the keys in `intercepted_keys` to `key_handler`, which returns whether it handled the key."""
+    """A one-line text input whose owner can intercept keys.
+
+    The keys in `intercepted_keys` are passed to `key_handler`, which returns whether it handled the key.
+    """
 
     intercepted_keys: frozenset[str] = frozenset()
     key_handler: Callable[[str], bool] | None = None

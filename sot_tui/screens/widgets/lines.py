@@ -290,7 +290,7 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
 
     @property
     def _row_keys(self) -> Sequence[str | None]:
-        """The key of the line on each row of the list. None stands for a row that is not a list entry."""
+        """The key of the entry on each row of the list, or None for a row that shows no entry."""
         return self._keys
 
     def get_visible_row_of_line_key(self, key: str) -> int:

@@ -144,7 +144,7 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
 
 
 def _wrap_in_chunks(text: str, note: str, width: int) -> Iterator[list[tuple[str, str]]]:
-    """Wrap `text` and then `note` to `width`, and yield the result in batches of (line, style name) pairs."""
+    """Wrap `text`, followed by the footnote `note`, to `width` cells. Yield batches of (line, style name) pairs."""
     if not width:
         return
     chunk: list[tuple[str, str]] = []

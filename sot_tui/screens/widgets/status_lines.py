@@ -79,9 +79,9 @@ class StuckLockBanner(show.SanitizedTextWidget):
         return self.app.size.width - self.gutter.width
 
     def _format_stuck_lock(self) -> tuple[Content, Content]:
-        """Return a long and a short text for the banner about a stuck registry lock.
+        """Return a long and a short text for the banner about a registry lock that has been held too long.
 
-        If the short one does not fit, the name of the lock's machine is cut, so that the key hint stays visible.
+        If even the short text is too wide, the machine name in it is truncated, so that the key hint stays visible.
         """
         fleet = self._window_state.fleet
         lock, host = fleet.lock, show.sanitize(fleet.lock.holder.partition(" pid ")[0])
@@ -151,9 +151,10 @@ class _KeyHint(NamedTuple):
 
 
 def _keep_hint_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> list[tuple[Content, str]]:
-    """Return as many leading (text, action) pairs of `lead` as fit in `room` cells.
+    """Return the longest prefix of the key hints `lead` that fits in `room` cells.
 
-    Keys are never separated from their label: the result always ends with a label, which is a pair with no action.
+    `lead` holds (text, action) pairs: some keys, then their label, which has no action. The result always ends with a
+    label, so that no key is shown without one.
     """
     ends = accumulate(text.cell_length for text, _ in lead)
     cuts = (

@@ -28,9 +28,9 @@ _DEPTH = 3
 def prepend_permission_findings(
     findings: list[DoctorFinding], home: CommHome, environ: Mapping[str, str]
 ) -> list[DoctorFinding]:
-    """Return `findings` with any problem of root-owned or read-only folders added at the front.
+    """Return `findings`, preceded by a finding for any folder that root owns or that is read-only.
 
-    Findings that such a problem causes get its fix in place of their own.
+    Other findings caused by such a folder are changed to suggest the same fix.
     """
     others = [
         notifier.notify_state_dir(environ),

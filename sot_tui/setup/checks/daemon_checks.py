@@ -101,7 +101,7 @@ def describe_topology_role(host: str, machines: MachineTopology | NoRouteToMachi
 
 
 def format_machine_role(role_name: str) -> str:
-    """Return a machine's role as shown to the user, with "a box of" replaced by "a member of".
+    """Reword a machine's role for display: "a box of <hub>" becomes "a member of <hub>".
 
     `info --json` still prints "a box of", so that its output matches earlier releases.
     """
