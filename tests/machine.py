@@ -19,6 +19,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import as_json, scan
 from sot_tui.wire import client, endpoints
+from tests import preloaded
 
 DEADLINE_SECS = 60.0
 
@@ -37,7 +38,8 @@ def until(fact, what=str):
 class Machine:
     """One project folder, with the daemon and agents started for it."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, *, forks=False):
+        self._run, self._popen = (preloaded.run, preloaded.popen) if forks else (subprocess.run, subprocess.Popen)
         self.folder, self.home, self.project = folder, folder / "home", folder / "Api"
         subprocess.run(["git", "init", "-q", str(self.project)], check=True)
         self.daemon = None
@@ -45,7 +47,7 @@ class Machine:
         """The folder of the `sot-tui`, `sotd` and `python` to run."""
 
     def run(self, *words, given=""):
-        done = subprocess.run(
+        done = self._run(
             [self.commands / "sot-tui", *words],
             cwd=self.project,
             input=given,
@@ -66,7 +68,7 @@ class Machine:
     def start(self):
         """Start the daemon with the current environment, unless it is running."""
         if self.daemon is None:
-            self.daemon = subprocess.Popen([self.commands / "sotd", "run"], stderr=subprocess.DEVNULL)
+            self.daemon = self._popen([self.commands / "sotd", "run"], stderr=subprocess.DEVNULL)
             until(lambda: self.ask("ping"))
 
     def stop(self):
@@ -215,7 +217,7 @@ class AgentInTmux(RunningAgent):
 
 
 @pytest.fixture
-def machine(comm_home, monkeypatch):
+def machine(request, comm_home, monkeypatch):
     for name, value in {
         "SOT_SELF_HOST": "box",
         "SOT_COMM_TEST_HOST": "box",
@@ -223,7 +225,7 @@ def machine(comm_home, monkeypatch):
         "LANG": "C.UTF-8",
     }.items():
         monkeypatch.setenv(name, value)
-    made = Machine(comm_home.parent)
+    made = Machine(comm_home.parent, forks=not request.node.get_closest_marker("live"))
     monkeypatch.setenv("PATH", f"{made.home}/.local/bin", prepend=":")
     yield made
     made.stop()

@@ -23,6 +23,7 @@ from sot_tui.engine.machines import ssh_connection
 from sot_tui.engine.machines.client import RemoteEngineClient
 from sot_tui.wire import client
 from sot_tui.wire.machines import stored
+from tests import preloaded
 from tests.machine import DEADLINE_SECS, until
 
 BIN = os.path.dirname(sys.executable)
@@ -39,12 +40,13 @@ exec {folder}/"$1"/login "$2"
 
 
 class OtherMachine:
-    """One machine. Its daemon is started by the first connection, as on a real server."""
+    """One machine. Its daemon is started by `start`, or else by the first connection, as on a real server."""
 
     def __init__(self, folder, name):
         self.folder, self.name, self.project = folder, name, folder / "home/api"
         self.home, self.commands, self.daemon = folder / "home", Path(BIN), True
         self.machine = stored.RemoteMachine(name, name)
+        self.started_daemons = []
         for below in ("home/api", "config", "state", "run"):
             (folder / below).mkdir(mode=0o700, parents=True)
         self.env = {
@@ -77,7 +79,7 @@ class OtherMachine:
 
     def run(self, *words):
         """Run `sot-tui` in its project, and return the output."""
-        done = subprocess.run(
+        done = preloaded.run(
             [f"{BIN}/sot-tui", *words], cwd=self.project, env=self.env, capture_output=True, text=True, check=False
         )
         assert done.returncode == 0, done
@@ -85,7 +87,11 @@ class OtherMachine:
 
     def start(self):
         """Start its daemon, unless it is running."""
-        subprocess.run([f"{BIN}/sotd", "stdio-bridge", "--start"], env=self.env, stdin=subprocess.DEVNULL, check=True)
+        if not self.ask("ping"):
+            streams = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.DEVNULL)
+            daemon = preloaded.popen([f"{BIN}/sotd", "run"], cwd="/", env=self.env, start_new_session=True, **streams)
+            self.started_daemons.append(daemon)
+            until(lambda: self.ask("ping"))
 
     def ask(self, op, **payload):
         """Send a request straight to its daemon."""
@@ -173,3 +179,5 @@ def other_machines(comm_home, monkeypatch):
             for pid in pids:
                 with suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
+        for daemon in made.started_daemons:
+            daemon.wait()

@@ -9,12 +9,15 @@ import sys
 import time
 from pathlib import Path
 
+from tests import preloaded
+
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 NAMES = [f"s{number}" for number in range(10)]
 
 
 class Member:
-    def __init__(self, folder, name):
+    def __init__(self, folder, name, run=preloaded.run):
+        self._run = run
         self.folder, self.name = folder / name, name
         self.folder.mkdir(exist_ok=True)
         joined = self.run("join", "--name", name)
@@ -22,7 +25,7 @@ class Member:
 
     def run(self, *words, given=""):
         environ = {**os.environ, "SOT_COMM_SELF_FILE": str(self.folder / "self.txt")}
-        return subprocess.run(
+        return self._run(
             [COMMAND, *words], cwd=self.folder, env=environ, input=given, capture_output=True, text=True, check=False
         )
 
@@ -43,7 +46,8 @@ class Member:
 
 def work(folder, name, pace):
     """Pass each question on along the route that it names, and answer most of them."""
-    me, inbox = Member(folder, name), folder / f"comm/inbox/{name}.jsonl"
+    # No forks here: its commands must die with its process group.
+    me, inbox = Member(folder, name, subprocess.run), folder / f"comm/inbox/{name}.jsonl"
 
     def note(*words):
         with (folder / "waits").open("a") as file:

@@ -10,6 +10,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import client, hook, settings
 from sot_tui.notify.socket_lines import NotifyRequestFrame
+from tests import preloaded
 from tests.asking.conftest import events, start
 from tests.asking.crew import COMMAND, Member
 from tests.machine import until
@@ -60,7 +61,7 @@ def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, 
             )
         )
 
-    with subprocess.Popen([COMMAND, "notifyd"]) as notifyd:
+    with preloaded.popen([COMMAND, "notifyd"]) as notifyd:
         try:
             notifies("before-the-daemon")
             phone.gets("plain")

@@ -7,10 +7,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.capsule.process import CapsuleRow
+from tests.preloaded import forked_subprocesses
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
+
+__all__ = ["forked_subprocesses"]
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from tests.capsule.process import until
 if TYPE_CHECKING:
     from tests.capsule.process import CapsuleRow, Wire
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 
 READER = """\
 import os, signal, sys, tty

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from tests.capsule.process import CapsuleRow
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 
 NOBODY = 65534
 

@@ -19,7 +19,7 @@ from tests.oracles import AFRESH, Tmux, capture_screen
 if TYPE_CHECKING:
     from tests.capsule.process import CapsuleRow, Wire
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 
 TEXTUAL = """\
 from textual.app import App

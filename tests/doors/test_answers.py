@@ -13,6 +13,7 @@ from contextlib import contextmanager
 import pytest
 
 from sot_tui.base import paths
+from tests import preloaded
 from tests.doors.scripted import SILENT, Claude, Scripted, door_of
 from tests.e2e.box import COMMAND
 from tests.e2e.verbs.test_verbs_process import beneath
@@ -198,7 +199,7 @@ def test_zero_refuses_and_any_later_answer_is_too_late(machine, waiting):
     hook, name = waiting
     machine.run("answer", name, "0")
     assert hook.decision() == {"behavior": "deny", "message": "The user refused this.", "interrupt": True}
-    late = subprocess.run([COMMAND, "answer", name, "1"], capture_output=True, text=True, check=False)
+    late = preloaded.run([COMMAND, "answer", name, "1"], capture_output=True, text=True, check=False)
     assert (late.returncode, "too late" in late.stderr) == (1, True)
 
 

@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from tests import preloaded
 from tests.doors.scripted import Claude
 from tests.e2e.box import COMMAND
 from tests.second_machine import other_machines
@@ -37,7 +38,7 @@ def laptop(monkeypatch):
 
     def run(*words, code=0, below=()):
         command = [*below, COMMAND, *words]
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        done = preloaded.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         assert done.returncode == code, done
         assert "internal error" not in done.stderr
         return done

@@ -40,6 +40,7 @@ async def run(machine, *words):
 
 
 async def ask_on(machine, question):
+    await asyncio.to_thread(machine.start)
     await run(machine, "join", "--name", "api")
     await run(machine, "status", "blocked", question)
 

@@ -15,6 +15,7 @@ from sot_tui.base import about, paths
 from sot_tui.base.errors import UsageError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire.machines import installing, ssh, stored
+from tests import preloaded
 from tests.machine import until
 from tests.second_machine import BIN
 
@@ -124,7 +125,7 @@ def test_listings_when_a_machine_is_down_then_they_say_so_and_never_report_calm(
     assert "atlas cannot be reached" in laptop("prompt", "api@atlas", "hello", code=1).stderr
     assert "No route to host" in laptop("--on", "atlas", "needs", code=1).stderr
     findings = json.loads(
-        subprocess.run([f"{BIN}/sot-tui", "doctor", "--json"], capture_output=True, check=False).stdout
+        preloaded.run([f"{BIN}/sot-tui", "doctor", "--json"], capture_output=True, check=False).stdout
     )
     assert any(one["what"] == "machines" and "No route" in one["fact"] for one in findings["findings"])
 

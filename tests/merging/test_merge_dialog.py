@@ -1,9 +1,13 @@
 """The merge dialog on a real engine and a real repository, and the set-up in an agent's terminal."""
 
+import pytest
+
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.machine import AgentInRow, until
 from tests.screens.mailing import lines_of
 from tests.screens.real import joined
+
+pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 
 async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_last_merges(project, comm_home):

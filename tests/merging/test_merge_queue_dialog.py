@@ -1,10 +1,14 @@
 """The merge queue as the dashboard's user meets it, on a real engine and a real repository."""
 
+import pytest
+
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.fleet.merges import MergeState
 from sot_tui.work import changes
 from tests.screens.mailing import lines_of
 from tests.screens.real import joined
+
+pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 CHECK = "for name in $(cat uses-* 2>&-); do grep -qx $name api || { echo undefined: $name; exit 1; }; done"
 
@@ -193,4 +197,4 @@ async def test_start_form_when_a_worktree_has_no_agent_then_it_is_offered(projec
     async with joined(comm_home, (120, 40)) as opened:
         await opened.pilot.press("n", "shift+tab")
         offered = [str(project.work), str(project.tree("left"))]
-        await opened.until(lambda: list(opened.app.screen.query_one("#spawn-known").keys) == offered)
+        await opened.until(lambda: list(opened.app.screen.query_one("#spawn-known").line_keys) == offered)

@@ -14,6 +14,7 @@ from pathlib import Path
 from threading import Thread
 
 from sot_tui.notify import socket_lines as frames
+from tests import preloaded
 from tests.e2e.box import COMMAND
 
 ANSWERS = {frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected")}
@@ -49,7 +50,7 @@ class Notifyd:
         """Lines that are none of the fixed ones."""
         self.secrets: list[bytes] = []
         """Lines with a word that stands in no log."""
-        self.process = subprocess.Popen(
+        self.process = preloaded.popen(
             [COMMAND, "notifyd", *words], env=environ, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
         )
         self._reader = Thread(target=self._read)

@@ -21,6 +21,7 @@ from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.labels import SessionLabelStore, SessionLabelStoreError, SessionLabelUpdatePlan, hash_string_pair
 from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.socket_lines import NotifyRequestFrame
+from tests import preloaded
 from tests.e2e.box import COMMAND
 from tests.faults.disks import Failing, steps_of
 from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, program
@@ -422,7 +423,7 @@ def test_labels_when_no_composer_can_run_then_a_name_that_there_is_still_shows(
 
 
 def metadata(*words: str) -> tuple[int, bytes, bytes]:
-    ran = subprocess.run(
+    ran = preloaded.run(
         [COMMAND, "session-metadata", *words], capture_output=True, check=False, timeout=60, stdin=subprocess.DEVNULL
     )
     return ran.returncode, ran.stdout, ran.stderr

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
 import sys
 import time
 from contextlib import contextmanager
@@ -20,11 +19,13 @@ from sot_tui.notify.settings import PushTarget
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
 from sot_tui.setup.checks.notifier_checks import NotifierWithDifferentSettings
+from tests import preloaded
 from tests.notify.running import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
 from tests.screens.real import put
 
 if TYPE_CHECKING:
+    import subprocess
     from collections.abc import Iterator
 
     from tests.notify.ntfy import Ntfy
@@ -45,7 +46,7 @@ def all_here(**more: str) -> tuple[PushSenderProcess, ...]:
 @contextmanager
 def sotd(**more: str) -> Iterator[subprocess.Popen[bytes]]:
     """Run a daemon, as one that a dashboard left behind, until it has said what it began with."""
-    daemon = subprocess.Popen([SOTD, "run"], env={**os.environ, "SOT_SELF_HOST": "box", **more})
+    daemon = preloaded.popen([SOTD, "run"], env={**os.environ, "SOT_SELF_HOST": "box", **more})
     try:
         end = time.monotonic() + DEADLINE_SECS
         while not any(one.pid == daemon.pid for one in all_here()):

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.notify import socket_lines as frames
+from tests import preloaded
 from tests.e2e.box import COMMAND
 from tests.notify.pieces import PI_TURN, fields, line
 from tests.notify.test_server import Daemon, answering
@@ -34,7 +35,7 @@ STOP = {"hook_event_name": "Stop", "session_id": "s1", "cwd": "/w/project", "las
 def notify(*words: str, said: object = STOP, url: str = "", **more: str) -> tuple[int, str, str]:
     env = {**os.environ, "STEWARD_NTFY_URL": url, "TMUX_PANE": "", **more}
     data = said if isinstance(said, bytes) else json.dumps(said).encode()
-    ran = subprocess.run([COMMAND, "notify", *words], input=data, capture_output=True, env=env, timeout=60, check=False)
+    ran = preloaded.run([COMMAND, "notify", *words], input=data, capture_output=True, env=env, timeout=60, check=False)
     return ran.returncode, ran.stdout.decode(), ran.stderr.decode()
 
 
@@ -54,7 +55,7 @@ def logged(room: Path) -> list[dict[str, str]]:
 def serving(url: str, *words: str, **more: str) -> Iterator[subprocess.Popen[bytes]]:
     """Run the daemon, and wait until its socket answers."""
     env = {**os.environ, "STEWARD_NTFY_URL": url, **more}
-    process = subprocess.Popen(
+    process = preloaded.popen(
         [COMMAND, "notifyd", *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=env, stdin=subprocess.DEVNULL
     )
     path = f"{os.environ['XDG_RUNTIME_DIR']}/steward/notifyd.sock"
@@ -166,7 +167,7 @@ def test_notify_when_the_payload_is_an_argument_then_it_says_so_and_ends_well() 
 def test_notify_when_nobody_is_configured_then_it_says_so_and_reads_nothing() -> None:
     read, write = os.pipe()  # an stdin that never ends
     try:
-        ran = subprocess.run([COMMAND, "notify", "x"], stdin=read, capture_output=True, timeout=60, check=False)
+        ran = preloaded.run([COMMAND, "notify", "x"], stdin=read, capture_output=True, timeout=60, check=False)
     finally:
         os.close(read)
         os.close(write)
@@ -317,15 +318,15 @@ def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_te
 def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(room: Path, topic: Ntfy) -> None:
     with serving(topic.url):
         env = {**os.environ, "STEWARD_NTFY_URL": topic.url}
-        second = subprocess.run([COMMAND, "notifyd"], capture_output=True, env=env, timeout=60, check=False)
+        second = preloaded.run([COMMAND, "notifyd"], capture_output=True, env=env, timeout=60, check=False)
         assert (second.returncode, second.stderr) == (1, b"steward notifyd: another notifyd is running\n")
         assert (room / "run" / "steward" / "notifyd.sock").exists()
 
 
 def test_notifyd_when_nobody_is_configured_then_it_does_not_start() -> None:
-    ran = subprocess.run([COMMAND, "notifyd"], capture_output=True, timeout=60, check=False)
+    ran = preloaded.run([COMMAND, "notifyd"], capture_output=True, timeout=60, check=False)
     assert (ran.returncode, ran.stderr) == (1, b"steward notifyd: no ntfy URL configured\n")
-    ran = subprocess.run([COMMAND, "notifyd", "--harness", "pi"], capture_output=True, timeout=60, check=False)
+    ran = preloaded.run([COMMAND, "notifyd", "--harness", "pi"], capture_output=True, timeout=60, check=False)
     assert ran.returncode == 2
 
 

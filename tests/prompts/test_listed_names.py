@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from tests import preloaded
 from tests.e2e.box import COMMAND
 from tests.machine import until
 
@@ -12,7 +13,7 @@ pytestmark = pytest.mark.e2e
 
 
 def run(*words):
-    return subprocess.run([COMMAND, *words], capture_output=True, text=True, check=False)
+    return preloaded.run([COMMAND, *words], capture_output=True, text=True, check=False)
 
 
 def test_session_when_it_has_not_joined_then_its_name_prompts_it_and_waits_for_it(machine, start_session):
@@ -23,7 +24,7 @@ def test_session_when_it_has_not_joined_then_its_name_prompts_it_and_waits_for_i
     (line,) = json.loads(machine.run("list", "--json"))["sessions"]
     assert (line["listed_as"], line["title"]) == ("Api", "Rate limiter")
 
-    with subprocess.Popen([COMMAND, "prompt", "@Api", "go on"], stdout=subprocess.DEVNULL) as prompt:
+    with preloaded.popen([COMMAND, "prompt", "@Api", "go on"], stdout=subprocess.DEVNULL) as prompt:
         assert session.takes() == "go on"
     assert prompt.returncode == 0
     assert run("wait", "@api", "--timeout", "0").returncode == 124

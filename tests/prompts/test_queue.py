@@ -1,11 +1,11 @@
 """The queue of prompts, through the control socket, the command and the plugin's channel."""
 
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from sot_tui.engine.client import PROMPT_CHARS
+from tests import preloaded
 from tests.e2e.box import COMMAND
 from tests.machine import until
 from tests.prompts.conftest import stored
@@ -21,7 +21,7 @@ def restart(machine):
 
 
 def command(*words, given=b""):
-    done = subprocess.run([COMMAND, "prompt", *words], input=given, capture_output=True, check=False)
+    done = preloaded.run([COMMAND, "prompt", *words], input=given, capture_output=True, check=False)
     return done.returncode, (done.stdout + done.stderr).decode()
 
 

@@ -1,9 +1,10 @@
 import pytest
 
 from tests.merging.conftest import box, machine, project
+from tests.preloaded import forked_subprocesses
 from tests.pulls.local_github import github
 
-__all__ = ["box", "github", "machine", "project"]
+__all__ = ["box", "forked_subprocesses", "github", "machine", "project"]
 
 
 @pytest.fixture

@@ -1,9 +1,13 @@
 """The pull request and feedback dialogs in the smallest window, on a real engine, with the real gh."""
 
+import pytest
+
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.pulls.local_github import job_log, let_a_minute_pass
 from tests.screens.mailing import lines_of
 from tests.screens.real import joined
+
+pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 
 class Dashboard:

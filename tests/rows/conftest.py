@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from tests.preloaded import forked_subprocesses
 from tests.rows.supervised import supervised
 
-__all__ = ["supervised"]
+__all__ = ["forked_subprocesses", "supervised"]

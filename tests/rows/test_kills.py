@@ -25,6 +25,7 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome, ensure_comm_home
+from tests import preloaded
 from tests.caller import hello, request
 from tests.rows.supervised import capsules_below, end_below
 
@@ -62,7 +63,7 @@ class Daemon:
 
     def _started(self) -> subprocess.Popen[bytes]:
         sotd = str(Path(sys.executable).with_name("sotd"))
-        process = subprocess.Popen([sotd, "run"], env=self.env, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        process = preloaded.popen([sotd, "run"], env=self.env, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
         assert process.stderr is not None
         assert process.stderr.readline().startswith(b"sotd: serving ")
         return process

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from tests.rows.supervised import Supervised
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 BASH = ("/bin/bash", "--norc", "--noprofile", "-i")
 LOG = """
 import sys, termios, tty, os

@@ -19,6 +19,8 @@ from sot_tui.engine.rows.capsule_client import PASTE_CHARS, CapsuleClient
 from sot_tui.engine.rows.open_terminal import open_terminal_viewer
 from tests.capsule.process import CapsuleRow, alive, until
 
+pytestmark = pytest.mark.usefixtures("forked_subprocesses")
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import MailNoticeFailure
     from tests.rows.supervised import Supervised
 
-pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
+pytestmark = [pytest.mark.daemon, pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 IDLE_SECS = 1.0
 """Seconds between two rounds of a row, in which the turn that a wake began comes to its end."""
 SETTLED_SECS = 9.0

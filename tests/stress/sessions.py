@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.comm import inbox
 from sot_tui.comm.home import CommHome
 from sot_tui.wake.prompt import WAKE_LINE
+from tests import preloaded
 from tests.e2e.box import COMMAND
 from tests.screens.real import put
 
@@ -82,7 +83,7 @@ class Sessions:
             "cwd": str(self.folder),
             "last_assistant_message": f"turn {number} is done",
         }
-        one = subprocess.Popen(
+        one = preloaded.popen(
             [COMMAND, "notify", "--harness", "pi"],
             env=self.environ,
             stdin=subprocess.PIPE,

@@ -17,6 +17,7 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome, ensure_comm_home
+from tests import preloaded
 from tests.caller import hello, request
 
 pytestmark = [pytest.mark.mail, pytest.mark.stress]
@@ -73,7 +74,7 @@ def until_filed(clients: list[Filing], more: int) -> None:
 
 
 def start(environ: dict[str, str]) -> subprocess.Popen[bytes]:
-    one = subprocess.Popen([SOTD, "run"], env=environ, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
+    one = preloaded.popen([SOTD, "run"], env=environ, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
     assert one.stderr is not None
     said = one.stderr.readline()
     assert said.startswith(b"sotd: serving "), said

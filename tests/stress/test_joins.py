@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from tests import preloaded
+
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 SESSIONS = 40
 
@@ -20,7 +22,7 @@ def start(folder: Path) -> subprocess.Popen[bytes]:
     folder.mkdir(parents=True)
     # Forty writers may have to wait for one another for longer than one writer's usual bound on two cores.
     environ = {**os.environ, "SOT_LOCK_WAIT_SECS": "60", "SOT_COMM_SELF_FILE": f"{folder}/self.txt"}
-    return subprocess.Popen([COMMAND, "join"], cwd=folder, env=environ, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    return preloaded.popen([COMMAND, "join"], cwd=folder, env=environ, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 
 def joined_as(process: subprocess.Popen[bytes]) -> str:
