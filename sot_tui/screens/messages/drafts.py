@@ -165,7 +165,10 @@ class DraftStore:
         return self._by_slot.get(slot)
 
     def get_or_add_draft(self, fresh: Draft) -> Draft:
-        """Return the draft for the same recipient or reply (`slot`) as `fresh`. If there is none, store `fresh`."""
+        """Return the stored draft for the same recipient or reply (`slot`) as the new draft `fresh`.
+
+        If there is none, store `fresh` and return it.
+        """
         fresh.name = f"{fresh.slot}{_WINDOW_SEPARATOR}{self._window_id}"
         return self._by_slot.setdefault(fresh.slot, fresh)
 
