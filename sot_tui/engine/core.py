@@ -119,9 +119,9 @@ class EngineCore:
             self._log_reclaimed_locks(cleared, description)
 
     def log_unreported_lock_reclaims(self) -> None:
-        """Log each time that this process, outside `run_registry_write`, cleared a dead process's registry lock.
+        """Log each stale registry lock (one left by a dead process) that this process has removed but not yet logged.
 
-        Does nothing while a `run_registry_write` call is running, because that call writes such log lines itself.
+        Does nothing while a `run_registry_write` call is running, because that call logs such removals itself.
         """
         if not self._writing:
             self._log_reclaimed_locks(registry_lock.pop_holders_of_removed_stale_locks(), "a write of our own")
@@ -137,7 +137,10 @@ class EngineCore:
             pass
 
     def set_writes_paused(self, *, paused: bool) -> None:
-        """Pause or resume the engine's own registry writes. Pauses are counted, since several dialogs may be open."""
+        """Pause or resume the engine's own registry writes.
+
+        Pauses nest, since several open dialogs may each request one.
+        """
         self._pauses = max(0, self._pauses + (1 if paused else -1))
         if self._pauses:
             self.may_write.clear()

@@ -40,7 +40,7 @@ RETRY_SECS = 5.0
 
 
 def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
-    """Return, by agent, the openings and closings of dialogs that are not yet recorded in the registry.
+    """Return {agent: status update} for each dialog that has opened or closed without the registry recording it.
 
     `waited` holds the addresses of agents that were seen blocked by a dialog. It is updated in place.
     """

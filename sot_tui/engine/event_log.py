@@ -57,7 +57,7 @@ _ORIGINS = {
 
 
 class EventLogLineContent(NamedTuple):
-    """A log line before it gets its number and timestamp."""
+    """The content of an event log line, before the log gives it a number and timestamp."""
 
     topic: EventTopic
     text: str

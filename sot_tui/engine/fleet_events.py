@@ -34,14 +34,14 @@ if TYPE_CHECKING:
 
 @frozen
 class FleetFieldsUpdated:
-    """New values for fields of the state of all agents (the fleet), by name."""
+    """An event that replaces named fields of the snapshot of all agents (the fleet)."""
 
     fields: Mapping[str, Any]
 
 
 @frozen
 class RegistryLoaded:
-    """The registry was read and parsed."""
+    """An event that carries the contents of the agent registry after a successful read."""
 
     agents: Mapping[str, Agent]
     version: object
@@ -57,7 +57,7 @@ class RegistryLoadFailed:
 
 @frozen
 class UnreadCountsUpdated:
-    """New unread counts for some inboxes; the others have not changed."""
+    """An event with new unread counts for the inboxes that have changed."""
 
     mail: Mapping[str, InboxSummary]
 
@@ -66,8 +66,8 @@ class UnreadCountsUpdated:
 class RegistryLockInspected:
     """An event with the result of inspecting the registry lock.
 
-    Two fields of `seen` are filled in later, by `apply_event_to_fleet`: `looks`, the number of inspections that found
-    this same lock, and `first_mono`, the time of the first one.
+    `apply_event_to_fleet` later fills in two fields of `seen`: how many inspections have found this same lock
+    (`looks`), and when the first one did (`first_mono`).
     """
 
     seen: RegistryLockState
@@ -100,7 +100,7 @@ class LogOnlyEvent:
 
 @frozen
 class EngineRoleDecided:
-    """This engine's role was decided: it may write, or is read-only for a given reason. A change of role is logged."""
+    """An event that says whether this engine may write or is read-only, and why. A change between the two is logged."""
 
     role: EngineRole
     reason: str = ""

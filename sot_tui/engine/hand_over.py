@@ -118,10 +118,7 @@ class DaemonHandover:
         await self._blocking(partial(self._start_daemon, () if on_leave == "always" else ("--while-rows",)))
 
     async def set_exit_message_if_daemon_runs(self, fleet: Fleet) -> None:
-        """Set the message to print on exit, for a dashboard whose engine runs in another process.
-
-        The message says how many agents keep running. It is set only if some do, and the other process is a daemon.
-        """
+        """Set an exit message that says how many agents keep running, if a background daemon is running any."""
         running = count_agents_needing_daemon(fleet, self._home.clock.now())
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
         if running and holder.process_kind == "daemon":

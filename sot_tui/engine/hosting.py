@@ -51,7 +51,7 @@ def get_read_only_reason(home: CommHome, *, requested: bool) -> str:
 
 
 class EngineWriteLock:
-    """Acquires and holds the daemon lock, which entitles one engine to run the services that write."""
+    """Acquires and holds the daemon lock. Only the engine that holds it may change files; all others are read-only."""
 
     def __init__(
         self,
@@ -81,7 +81,7 @@ class EngineWriteLock:
         return bool(self._other_daemon)
 
     def try_lock_and_decide_role(self) -> EngineRoleDecided:
-        """Try once to take the daemon lock, and return the resulting role: host or read-only."""
+        """Try once to take the daemon lock. Return the engine's role: host (may write) on success, else read-only."""
         if self._read_only_reason:
             return EngineRoleDecided(EngineRole.READ_ONLY, self._read_only_reason)
         if self._held is None:

@@ -279,9 +279,10 @@ class PushService:
         return switch.read_phone_answer_settings(self._home, self._environ, self.sender.target)
 
     async def _send_push_shielded_from_cancel(self, work: Callable[[], str | None]) -> str | None:
-        """Run `work`, which sends a push notification, in the worker thread and return its result.
+        """Send a push notification by running `work` in the worker thread, and return its result.
 
-        If cancelled, wait up to `DRAIN_SECS` first, so that the notification still gets one attempt at shutdown.
+        On cancellation, wait up to `DRAIN_SECS` for `work`, so that the notification still gets one attempt at
+        shutdown.
         """
         sending = asyncio.ensure_future(self._push_thread.run(work))
         try:
@@ -360,10 +361,10 @@ class PushService:
     def _find_new_inbox_lines(
         self, record: PushQueueState, handle: str, total: int
     ) -> tuple[list[ScannedInboxLine], list[engine_pushes.InboxLineFingerprint]]:
-        """Return the inbox lines not yet checked for push notifications, and a fingerprint of each line read.
+        """Return (inbox lines not yet checked for push notifications, fingerprints of all lines read).
 
-        The next call uses the fingerprints to tell which lines are new. `total` is the number of complete lines in the
-        inbox.
+        The fingerprints let the next call tell which lines are new. `total` is the inbox's line count, not counting a
+        partly written line.
         """
         seen = record.mail.get(handle, ())
         first = seen[0].line if seen else 0
@@ -444,9 +445,9 @@ class PushService:
             raise
 
     def _save_push_queue_state(self, record: PushQueueState) -> None:
-        """Write the record of queued and sent push notifications to disk, then make it the current record.
+        """Save the list of queued and sent push notifications to disk, and then update the copy in memory.
 
-        The file has one record per mail folder; the others are kept.
+        The file has one entry per mail folder. The entries of other mail folders are kept.
         """
         path, by_home = self._get_push_queue_path(), self._read_push_queue_file()
         by_home[self._get_comm_home_real_path()] = engine_pushes.encode_push_queue_state(record)

@@ -206,7 +206,7 @@ def _get_open_dialog_fingerprint(report: StatusReport) -> tuple[object, ...]:
 
 
 def _needs_screen_read(row: Row, run: _TrackedAgentProcess) -> bool:
-    """Return whether an agent's screen must be read, because the status that it reports may be incomplete."""
+    """Return whether an agent's screen must be read to learn its state, because its own status reports may miss it."""
     if run.report.source == REPORT:
         # Codex reports the end of a turn, but not the menu that follows a plan.
         may_show_plan = run.report.state != WORKING and "plan" in dict(run.table.headings)

@@ -277,7 +277,7 @@ class Engine:
     # -- hosting -----------------------------------------------------------------------------------------------------
 
     async def _try_to_become_main_engine(self) -> None:
-        """Try to take the daemon lock. If that succeeds, start the services that write; otherwise run read-only."""
+        """Try to take the daemon lock. On success, start the services that change files; otherwise run read-only."""
         await away.load_away_mode(self.core)
         role = await self.core.run_in_thread("registry", self._hosting.try_lock_and_decide_role)
         if role.role is EngineRole.HOST:  # before a window learns of the role and loads the drafts
@@ -360,7 +360,7 @@ class Engine:
 
     @property
     def rows(self) -> RowManager | None:
-        """The manager of this machine's agent terminals, while its service runs."""
+        """The manager of this machine's agent terminals, or None while their supervising service is not running."""
         return self._terminals.rows
 
     def _give_terminals_to_server(self, rows: RowManager) -> None:
@@ -379,7 +379,7 @@ class Engine:
             self._start_on_change_service_if_set()
 
     def _report_settings_warnings(self) -> None:
-        """Replace the earlier warnings about the settings with the current ones."""
+        """Replace the warnings shown about the user's settings with the current ones."""
         for failure in self.fleet.faults:
             if failure.duty.partition(",")[0] == "settings":
                 self.core.apply_event(ServiceRecovered(failure.duty))

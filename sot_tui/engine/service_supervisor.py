@@ -86,12 +86,18 @@ async def wait_for_event(event: asyncio.Event, seconds: float | None) -> bool:
 
 
 def shorten_to_shared_tick(seconds: float, now: float) -> float:
-    """Return the delay until the last shared tick that is at most `seconds` away. Shorter delays are left as is."""
+    """Shorten a delay so that it ends on a multiple of `SHARED_TICK_SECS`, when other polling services wake up too.
+
+    A delay of less than `SHARED_TICK_SECS` is returned unchanged.
+    """
     return seconds if seconds < SHARED_TICK_SECS else seconds - (now + seconds) % SHARED_TICK_SECS
 
 
 async def wait_for_next_poll(seconds: float, event: asyncio.Event | None = None) -> None:
-    """Wait for at most `seconds`, or until `event` is set, and wake together with the other services that poll."""
+    """Sleep for at most `seconds`, or until `event` is set.
+
+    The sleep is shortened so that all polling services wake up at the same moments.
+    """
     delay = shorten_to_shared_tick(seconds, asyncio.get_running_loop().time())
     await (asyncio.sleep(delay) if event is None else wait_for_event(event, delay))
 

@@ -215,10 +215,10 @@ class SessionWatcher:
         return sessions, links, requests
 
     def _is_main_agent_of_terminal(self, session: Session, fleet: Fleet) -> bool:
-        """Return whether a session is the agent that its terminal started, and not one that this agent ran as a tool.
+        """Return whether a session is its terminal's own agent, rather than a second agent that the first one launched.
 
-        A user-defined agent may be a wrapper that starts a known agent. The wrapped session is recognised by the
-        conversation id that was chosen for the terminal.
+        The terminal's agent may be a user's wrapper script around a known agent. The wrapped session is then recognised
+        by the conversation id that was chosen for the terminal.
         """
         agent, core = fleet.rows[session.row].agent, self._core
         if (

@@ -52,7 +52,7 @@ class UnfinishedTurnStore:
             self.forget_all_terminals_except(self._turns.keys() - {row.id})
 
     def forget_interrupted_turn(self, row: Row | None) -> None:
-        """Forget an agent's interrupted turn. A turn that is still running is kept."""
+        """Clear the record that an agent's last turn was interrupted. A turn still in progress stays recorded."""
         if row and self.get_interrupted_turn_start(row):
             self.forget_all_terminals_except(self._turns.keys() - {row.id})
 

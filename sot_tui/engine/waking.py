@@ -359,9 +359,9 @@ class WakeService:
         self._log(f"agent '{row.slug}': woke @{handle}, {counted.unread} unread", True)
 
     def _finish_wake_attempt(self, handle: str, typist: WakeAttempt, reason: str) -> str:
-        """Remember how an attempt to wake an agent ended, such as whether Enter still has to be pressed.
+        """Save the state that an attempt to wake an agent has left, such as a typed line that still needs Enter.
 
-        Returns `reason` unchanged.
+        Return `reason` (why the attempt stopped) unchanged, for the caller to pass on.
         """
         self._idle_periods[handle] = typist.rest
         last_wake = self._last_wakes.get(handle)

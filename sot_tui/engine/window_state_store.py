@@ -139,7 +139,7 @@ class WindowStateStore:
             return self._update_unopened_messages(handle, added, ())
 
     def remove_unopened_messages(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
-        """Remove messages from the record of those that were listed but not opened. Return the error, if any.
+        """Clear the "not yet opened" flag of these messages. Return an error message, or "" on success.
 
         Use it for messages that are no longer in the inbox, or that are already counted as unread.
         """

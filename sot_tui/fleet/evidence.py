@@ -74,7 +74,7 @@ class AgentStateInputs(NamedTuple):
 
 
 class DerivedAgentState(NamedTuple):
-    """An agent's derived state, with its summary and the source of the evidence."""
+    """An agent's state (such as working or done), with a summary and the source that it was derived from."""
 
     state: State
     summary: str
@@ -94,7 +94,7 @@ class DerivedAgentState(NamedTuple):
 
 
 def derive_agent_state(evidence: AgentStateInputs, now: float) -> DerivedAgentState:
-    """Derive an agent's state from the evidence, including whether it has hit a usage limit."""
+    """Work out an agent's state (working, done, stopped by a usage limit, ...) from all that is known about it."""
     verdict, session_report = _derive_state_ignoring_usage_limit(evidence, now), evidence.session_report
     if (
         verdict.state is State.BLOCKED
@@ -172,10 +172,10 @@ def active_background_tasks(report: StatusReport, now: float) -> list[Background
 
 
 def _with_background_task_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:
-    """Return `report` with the listening ports of its background commands filled in from `session_report`.
+    """Return `report` with the ports that the agent's background commands listen on, copied from `session_report`.
 
-    `report` has no process ids, so it is not known which command owns which port. The ports are assigned to the
-    longest-running commands.
+    The ports are assigned to the longest-running commands. This is a guess, because `report` has no process ids to
+    match them by.
     """
     ports = [part.port for part in session_report.parts if part.port]
     if not ports:
@@ -236,7 +236,7 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
 
 
 def _is_last_turn_in_registry(evidence: AgentStateInputs) -> bool:
-    """Return whether the agent's hooks have recorded its latest turn in its registry entry."""
+    """Return whether the agent's registry entry is up to date, that is, its hooks have recorded its latest turn."""
     entry = evidence.entry
     if entry.state is not State.IDLE:
         return entry.state is not None

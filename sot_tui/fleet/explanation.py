@@ -1,4 +1,4 @@
-"""Explains an agent's state: the source of the evidence, its age, and related details. No I/O."""
+"""Builds the text that explains why an agent is shown in its state: which source said so, and when. No I/O."""
 
 from __future__ import annotations
 
@@ -107,9 +107,9 @@ def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[StateEx
 
 
 def get_user_facing_label(label: str) -> str:
-    """Translate the label of a line in `sot-tui explain` into the wording that users see.
+    """Return the text that users see for an internal line label of `sot-tui explain`.
 
-    The original labels cannot be renamed, because `--json` prints them.
+    The internal labels cannot simply be renamed, because `--json` prints them.
     """
     return _DISPLAY_LABELS.get(label, label)
 

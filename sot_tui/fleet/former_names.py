@@ -1,10 +1,10 @@
 """Finds data stored under this machine's old host name, or an old path of the mail folder (decision 0042).
 
-Agent terminals are stored by host name. Drafts and opened-message marks are stored by the mail folder's path.
+Agent terminals are stored by host name, and drafts and opened-message marks by the mail folder's path. Renaming the
+machine or moving the folder therefore hides them.
 
-A path that no longer exists need not have moved: it may be another mail folder on an unmounted disk. So its data is
-migrated only after the user creates a symlink from the old path to the current one. Until then, the user is shown how
-to create that link.
+Data under an old path is migrated only after the user symlinks that path to the current one, since a missing path may
+just be another mail folder on an unmounted disk. Until then, the user is shown how to create that link.
 """
 
 from __future__ import annotations
@@ -163,9 +163,9 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
 
 
 def _map_state_files_to_mail_folder_key(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
-    """Return {file path: key} for the two files that store snoozes and unopened mail.
+    """Return {file path: key of the current mail folder's entry} for the snooze file and the unopened-mail file.
 
-    Each file holds data for several mail folders (comm homes). The key is the one that it uses for the current folder.
+    Both files hold one entry per mail folder (comm home), but they spell its path differently.
     """
     unopened = f"{paths.tui_state_folder(environ)}/{unopened_mail.FILE}"
     return {paths.snoozed_agents_file_path(environ): home.path, unopened: home.disk.real_path(home.path)}

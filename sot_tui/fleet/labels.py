@@ -75,7 +75,10 @@ def build_agent_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None
 
 
 def build_label_with_name(fleet: Fleet, agent: Agent, name: str, title_from_user: str) -> AgentLabel:
-    """Build an agent's label when its unique name is already known, which saves a pass over all agents."""
+    """Build an agent's label from a display name that the caller has already made unique.
+
+    This avoids a scan of all agents.
+    """
     row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
@@ -94,11 +97,11 @@ def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
 
 
 def find_user_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = "") -> str:
-    """Return the key under which the name, note and pin that the user gave an agent are stored.
+    """Return the storage key for the custom name, note and pin that the user gave an agent.
 
-    For an agent outside sot-tui's terminals they are looked up by conversation, because a resumed conversation may get
-    a different mail address. If the conversation has none, those stored under its address are used, unless they were
-    set for another conversation that is still open.
+    An agent outside sot-tui's terminals is keyed by conversation, because a resumed conversation may get a different
+    mail address. If nothing is stored for the conversation, the agent's address is the key, unless the data under that
+    address was set for another conversation that is still open.
     """
     own_key = prefix_key_with_machine(machine, stable_agent_key(fleet, agent))
     conversation = (
@@ -121,7 +124,7 @@ _cached: list[tuple[Fleet, Mapping[str, str]]] = []
 
 
 def get_display_names_by_key(fleet: Fleet) -> Mapping[str, str]:
-    """Return every agent's unique name by key. The last result is cached, because this is called once per agent."""
+    """Return {agent key: unique display name} for all agents. Cached, since it is called once per agent."""
     for cached_fleet, unique_names in _cached:
         if cached_fleet is fleet:
             return unique_names
@@ -133,7 +136,7 @@ def get_display_names_by_key(fleet: Fleet) -> Mapping[str, str]:
 
 
 def assign_unique_names(fleet: Fleet, projects: Iterable[tuple[Agent, str]]) -> dict[str, str]:
-    """Return every agent's unique name by key, given each agent with its `get_name_before_disambiguation`."""
+    """Return {agent key: unique display name}. `projects` pairs each agent with its project name, which may clash."""
     groups: dict[str, list[Agent]] = {}
     for agent, project in projects:
         groups.setdefault(project, []).append(agent)

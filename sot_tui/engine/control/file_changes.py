@@ -39,7 +39,10 @@ class FileChangeBroadcaster:
         self._hosts_hash = hash_hosts_file(self._home, self._environ)
 
     async def poll_for_changes(self, has_clients: asyncio.Event) -> None:
-        """Poll until cancelled. Without clients it pauses, and the next client is told of changes meanwhile."""
+        """Poll the agent registry and hosts.toml until cancelled, and broadcast an event when either changes.
+
+        Polling pauses while no client is connected. Changes made during the pause are broadcast once a client connects.
+        """
         while True:
             await asyncio.sleep(POLL_SECS)
             await has_clients.wait()

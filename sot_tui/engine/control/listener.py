@@ -153,7 +153,7 @@ def close_control_socket(home: CommHome, listener: ControlSocketListener) -> Non
 def _is_in_default_socket_folder(path: str) -> bool:
     """Return whether the socket is in a folder named `sessions`, as it is by default.
 
-    In that case the caller must also create the parent of that folder.
+    The caller uses this to decide whether to create two levels of folders or only the socket's own.
     """
     return os.path.basename(os.path.dirname(path)) == "sessions"
 

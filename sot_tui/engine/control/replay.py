@@ -26,7 +26,7 @@ class EventReplayBuffer:
         self._total_bytes = 0
 
     def add_event(self, op: str, payload: Mapping[str, object]) -> bytes:
-        """Give an event the next revision, keep it, and return its encoded frame."""
+        """Give an event the next sequence number, store it for replay, and return it encoded for sending."""
         self.revision += 1
         data = wire.encode_frame(0, "evt", op, payload, self.revision)
         self._frames.append((self.revision, data))
@@ -36,6 +36,6 @@ class EventReplayBuffer:
         return data
 
     def list_events_after(self, last_seen_revision: int) -> list[bytes] | None:
-        """Return the frames of all later events, or None if some are no longer kept."""
+        """Return the encoded events that follow a sequence number, or None if some of them were already discarded."""
         missed = [data for revision, data in self._frames if revision > last_seen_revision]
         return missed if len(missed) == self.revision - last_seen_revision else None

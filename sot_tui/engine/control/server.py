@@ -486,11 +486,11 @@ class ControlServer:
 
     @property
     def revision(self) -> int:
-        """The number of the latest broadcast event."""
+        """The sequence number of the last event that was broadcast to clients."""
         return self._replay.revision
 
     def list_clients(self) -> Sequence[ConnectedClient]:
-        """Return every admitted connection, oldest first."""
+        """Return all clients whose handshake was accepted, oldest first."""
         return tuple(self._admitted)
 
     def list_disconnected_clients(self) -> Sequence[tuple[str, float]]:
@@ -515,7 +515,7 @@ class ControlServer:
         return self._link()._replace(linked=shown, missing=await self._hub.list_unlinked_hosts(linked))
 
     def report_connected_dashboard_count(self) -> None:
-        """Report the current number of connected windows to the engine."""
+        """Tell the engine how many dashboards are connected to the control socket."""
         self._on_window_count(sum(connection.window for connection in self._admitted))
 
     def notify_fleet_changed(self) -> None:

@@ -70,7 +70,10 @@ class GitStatusService:
         self._forecast_needed, self._agents_changed = asyncio.Event(), asyncio.Event()
 
     def subscribe_to_snapshots(self, callback: Callable[[str, GitSnapshot], None]) -> Callable[[], None]:
-        """Call `callback(folder, snapshot)` after each read of a folder. Return a function that unsubscribes."""
+        """Call `callback(folder, snapshot)` whenever a folder's git status is read.
+
+        Return a function that unsubscribes.
+        """
         self._listeners.append(callback)
         return lambda: self._listeners.remove(callback)
 
@@ -80,18 +83,18 @@ class GitStatusService:
         self._agents_changed.set()
 
     def prioritize_selected_folder(self, folder: str) -> None:
-        """Read the folder that the user has just selected, ahead of all others."""
+        """Refresh the git status of the folder that the user has just selected, ahead of all other folders."""
         self.selected = folder
         self._selection_changed.set()
 
     def request_refresh(self, folder: str) -> None:
-        """Queue a folder for reading. Ignored if no agent works in it."""
+        """Schedule a refresh of a folder's git status. Ignored if no agent works in the folder."""
         if folder in self._folders:
             self._pending_folders[folder] = None
             self._refresh_needed.set()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        """Keep the status up to date while a dashboard is open, until cancelled."""
+        """Keep the git status of agents' folders up to date while a dashboard is open. Runs until cancelled."""
         loops = (
             self._refresh_selected_folder,
             self._refresh_queued_folders,
@@ -196,9 +199,10 @@ class GitStatusService:
             callback(folder, snapshot)
 
     def _publish_statuses(self, folders: Iterable[str] = ()) -> None:
-        """Copy these folders' git status to `Fleet.git`, along with any status that was stored but not yet published.
+        """Publish the stored git status of these folders to dashboards (`Fleet.git`).
 
-        A folder without a stored status is removed from `Fleet.git`.
+        Other folders whose stored status is still unpublished are included. A folder without a stored status is removed
+        from `Fleet.git`.
         """
         statuses, held_back, self._unpublished = dict(self._core.fleet.git), self._unpublished, set()
         for folder in held_back.union(folders):

@@ -1,1 +1,1 @@
-"""Reads conversation logs for dashboards: pages of one log, the search, and finished work."""
+"""Gives dashboards access to agents' conversation logs: paging, searching, and listing finished tasks."""

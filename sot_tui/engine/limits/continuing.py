@@ -29,7 +29,7 @@ CONTINUE_PROMPT = "continue"
 
 
 class UsageLimitHandler:
-    """Carries out the commands that continue an agent or move it to another account."""
+    """Handles the user's commands for agents that hit a usage limit: tell them to continue, or switch their account."""
 
     def __init__(self, core: EngineCore, dispatcher: PromptDispatcher, blocking: ThreadRunner) -> None:
         self._core, self._prompts, self._blocking = core, dispatcher, blocking

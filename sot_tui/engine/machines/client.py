@@ -262,7 +262,10 @@ class RemoteEngineClient:
             self._publish_fleet(notify=self._received.revision != before.revision)
 
     def _publish_fleet(self, *, notify: bool) -> None:
-        """Update the agents' state (`fleet`). Revisions are numbered locally, to keep rising if the daemon restarts."""
+        """Publish the remote agents' latest state as `fleet`.
+
+        Its revision number is counted locally, so that it keeps rising even if the remote daemon restarts.
+        """
         fleet = self._received
         if not self.status.is_connected:
             fleet = self.fleet._replace(stance=EngineRole.VIEWER, stance_why=self._explain_why_not_connected())

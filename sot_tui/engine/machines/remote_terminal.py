@@ -59,7 +59,7 @@ class _ChannelWriter:
         self.send_channel_event(closed=True)
 
     async def wait_closed(self) -> None:
-        """Return at once: nothing is buffered here."""
+        """Do nothing, since this writer buffers no data. It exists to match `asyncio.StreamWriter`."""
 
 
 class RemoteTerminal(CapsuleClient):

@@ -48,7 +48,7 @@ class _ConnectedMachine:
 
 @dataclass(eq=False, slots=True)
 class _MessageAwaitingMachine:
-    """A message offered to one linked machine that has not responded yet."""
+    """A message that one connected machine was asked to deliver, while its response is still awaited."""
 
     link: _ConnectedMachine
     answer: asyncio.Future[MessageDeliveredOverLink | LinkDeliveryRefused | None]

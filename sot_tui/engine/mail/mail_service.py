@@ -60,8 +60,8 @@ class MailService:
     ) -> dict[str, InboxSummary]:
         """Return the message counts of the inboxes whose contents or read position changed since the last call.
 
-        To save disk reads, only these are checked: the user's inbox, the addresses in `due`, inboxes without a reliable
-        count yet, and inboxes with unopened messages.
+        To save disk reads, only these inboxes are checked: the user's, those of the addresses in `due`, those without a
+        reliable count yet, and those with unopened messages.
         """
         from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
 
@@ -142,10 +142,10 @@ class MailService:
         return f"FAILED -> {target}: {error}" if error else sender
 
     def read_inbox_page(self, command: ReadInbox) -> MessagePage:
-        """Return a page of an inbox.
+        """Return one page of the messages in an inbox.
 
-        With `command.poll`, read the user's own inbox so that its new messages can be marked as read afterwards.
-        Without it, any inbox can be read, and its messages stay unread.
+        If `command.poll` is set, the inbox is the user's own, and its new messages can be marked as read afterwards.
+        Otherwise it can be any inbox, and its messages stay unread.
         """
         return self._read_user_inbox(command) if command.poll else self._read_inbox_without_marking_read(command)
 

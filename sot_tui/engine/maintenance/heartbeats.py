@@ -34,7 +34,7 @@ _READ_SECS = 2.0
 
 
 class RegistryHeartbeatSender:
-    """Two services that refresh registry timestamps: one for the user and one for the agents."""
+    """Periodically updates `last_seen` in the registry for the user and for running agents, so they count as online."""
 
     def __init__(
         self, core: EngineCore, settings: Config, mailroom: MailService, home_initialized: asyncio.Event, stamp_s: float
@@ -145,10 +145,10 @@ class RegistryHeartbeatSender:
             await wait_for_next_poll(liveness.TICK_SECS)
 
     async def _should_skip_heartbeat(self, handles: tuple[str, ...], next_s: float) -> bool:
-        """Return whether to skip a heartbeat, so that the user can decide about a dead process's registry lock.
+        """Return whether to skip a heartbeat because a dead process has left the registry locked.
 
-        Writing the heartbeat would clear that lock. It is never skipped if one of `handles` would count as offline
-        before the next heartbeat, due in `next_s` seconds.
+        Writing the heartbeat would remove that lock before the user has agreed to it. The heartbeat is never skipped if
+        an address in `handles` would count as offline before the next one, due in `next_s` seconds.
         """
         if not self._window or self._config.get_str("clear_dead_locks") == "auto":
             return False
@@ -177,7 +177,7 @@ class RegistryHeartbeatSender:
 
 
 async def _mark_healthy_and_wait_for_event(event: asyncio.Event, mark_healthy: Callable[[], None]) -> None:
-    """Wait for `event`. If it is not set yet, first call `mark_healthy` to report that the service works."""
+    """Wait for `event`. If it is not set yet, first call `mark_healthy`, so the service is not shown as failed."""
     if not event.is_set():
         mark_healthy()
     await event.wait()

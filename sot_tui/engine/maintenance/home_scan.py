@@ -31,7 +31,7 @@ HEAD_START_SECS = 0.05
 
 
 class MessageFolderScanner:
-    """Three services that read the message folder: its registry, its inboxes and its file events."""
+    """Polls the agent registry, counts unread mail, and watches the mail folder for file changes."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class MessageFolderScanner:
         """Set whenever an inbox has been counted again."""
 
     async def wait_briefly_for_first_scan(self) -> None:
-        """Wait until the folder is set up, and then for the first scan, but not forever if that fails."""
+        """Wait until the mail folder is set up, and then for a limited time until it has been scanned once."""
         await self._home_ready.wait()
         await wait_for_event(self.first_scan_done, self._tick_s)
 

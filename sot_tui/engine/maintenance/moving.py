@@ -111,9 +111,10 @@ class _MovedFolderPathRewriter:
                 store.save(replace(row, root=root))
 
     def symlink_old_drafts_to_new_home(self) -> None:
-        """If the mail folder moved too, record its new path in a symlink named after the old one.
+        """If the mail folder was inside the moved folder, create a symlink that maps its old path to its new one.
 
-        The user's drafts and message flags are stored by that path, so the engine needs the symlink to find them.
+        The user's drafts and message flags are stored under the old path, and the engine follows the symlink to find
+        them.
         """
         comm = self._home.disk.real_path(self._home.path)
         if f"{comm}/".startswith(f"{self._new}/"):

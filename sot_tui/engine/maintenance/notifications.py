@@ -25,7 +25,7 @@ DECISIONS_SECS = 2.0
 
 
 class NotificationServices:
-    """The push notification services. They wait for the first scan of agents, so that the dashboard starts fast."""
+    """Sends push notifications and receives phone answers. To keep startup fast, it waits until agents are scanned."""
 
     def __init__(
         self,

@@ -34,7 +34,7 @@ WAKE_THREADS = 4
 
 
 class TerminalServices:
-    """The service that supervises the agent terminals, and the services that can start only once those are loaded."""
+    """Runs the supervisor of this machine's agent terminals, and dependent services such as waking agents for mail."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class TerminalServices:
         hosting: EngineWriteLock,
         on_loaded: Callable[[RowManager], None],
     ) -> None:
-        """`on_loaded` is called with each new manager of the terminals, so again after the service has restarted."""
+        """`on_loaded` receives the `RowManager` once the terminals are loaded, and again after each service restart."""
         self._core, self._home, self._environ = core, core.home, core.environ
         self._scanner, self._stamps, self._hosting, self._on_loaded = scanner, stamps, hosting, on_loaded
         self.pool, self.wake_pool = GrowingThreadPool("rows", ROW_THREADS), GrowingThreadPool("wake", WAKE_THREADS)

@@ -32,10 +32,11 @@ _PAST_TENSE = {plans.SQUASH: "Squashed", plans.REBASE: "Rebased"}
 
 
 class MergeAttempt:
-    """One attempt at a queued merge.
+    """One attempt to carry out a queued merge of an agent's branch.
 
-    `store_leftovers_tree` is called with the id of a git tree that includes the agent's uncommitted files. It must save
-    the id to disk before returning, so that a later attempt can recognise the commit made from that tree.
+    If the agent has uncommitted files, the attempt builds a git tree that includes them and passes its id to the
+    `store_leftovers_tree` callback. The callback must save the id to disk before returning, so that a retry can
+    recognise the commit made from that tree.
     """
 
     def __init__(self, context: MergeContext, job: MergeJob, store_leftovers_tree: Callable[[str], None]) -> None:

@@ -158,7 +158,10 @@ def _make_trial_commit(plan: MergePlan) -> str:
 
 
 def build_merge_confirmation_details(plan: MergePlan, agent: str, name: str) -> UserConfirmedMergePlan:
-    """Return the details of a merge plan that the user confirms, and that must be unchanged when the merge runs."""
+    """Extract the merge details that the user confirms, such as branch and target.
+
+    The merge runs only if they still hold.
+    """
     source, settings = plan.source, plan.settings
     return UserConfirmedMergePlan(
         agent, name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,

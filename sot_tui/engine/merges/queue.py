@@ -37,7 +37,7 @@ CANCELLED = "Cancelled. Nothing was merged"
 
 
 class MergeQueue:
-    """Holds an engine's merges. `run` is its background service; the other methods serve commands."""
+    """The queue of branch merges that the user has confirmed. `run` carries them out in the background."""
 
     def __init__(
         self, core: EngineCore, run_command: Callable[[Command[Any]], Awaitable[Any]], in_thread: ThreadRunner
@@ -97,9 +97,10 @@ class MergeQueue:
         return [job.progress for job in jobs]
 
     async def dismiss_finished_merge(self, job_id: str, *, handed_back: bool) -> None:
-        """Remove a finished merge from the list.
+        """Remove a finished merge from the merge list, unless `handed_back` is set.
 
-        With `handed_back`, keep it instead; a failed merge is then marked as given to its agent to fix.
+        `handed_back` means that the user asked the agent to fix a failed merge. The merge then stays listed, in the
+        state `HANDED_BACK`.
         """
         progress = self.get_job(job_id).progress
         if progress.is_pending:
@@ -173,7 +174,7 @@ class MergeQueue:
         self._publish_progress()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        """Run the queued merges until cancelled, with one task for each repository that has any."""
+        """Run the queued merges until cancelled. Each repository that has queued merges gets its own asyncio task."""
         tasks: dict[str, asyncio.Task[None]] = {}
         try:
             while True:
@@ -256,7 +257,7 @@ class MergeQueue:
             await self._mark_turn_seen(job)
 
     async def _mark_turn_seen(self, job: MergeJob) -> None:
-        """After a merge, mark its agent's last turn as seen, unless that turn ended after the merge was queued."""
+        """After a merge, mark the agent's last turn as seen by the user, unless it ended after the merge was queued."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         agent = rules.find_agent(fleet, job.progress.agent)
         if agent is None or not has_unseen_result(fleet, agent, now):

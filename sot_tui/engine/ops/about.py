@@ -119,7 +119,7 @@ async def record_user_presence(_context: OpContext, request: OpRequest) -> OpRep
 
 
 async def record_displayed_sessions(_context: OpContext, request: OpRequest) -> OpReply:
-    """Record which agent sessions the calling user interface (frontend) displays."""
+    """Record which agent sessions the calling client is showing to the user."""
     request.peer.sessions = _parse_displayed_sessions(request.as_dict().get("sessions"))
     return OpReply({"ok": True})
 

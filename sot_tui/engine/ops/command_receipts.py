@@ -16,7 +16,7 @@ RECEIPTS_LIMIT = 2000
 
 
 class CommandRunStatus(StrEnum):
-    """What became of a command whose reply was lost."""
+    """Whether a command from another machine has run, as reported to a caller that lost the reply."""
 
     RAN = "ran"
     NOT_RUN = "not_run"
@@ -31,7 +31,10 @@ class RemoteCommandOutcome(NamedTuple):
 
 
 class RemoteCommandResultCache:
-    """Remembers whether recent commands from other machines ran, and their results (receipts). In memory only."""
+    """Remembers in memory whether recent commands from other machines ran, and their results.
+
+    A caller that lost its connection before the reply can look up the outcome here.
+    """
 
     def __init__(self) -> None:
         self._receipts: dict[str, tuple[float, asyncio.Future[RemoteCommandOutcome]]] = {}

@@ -52,7 +52,7 @@ def encode_value(value: Any) -> Any:
 
 
 def encode_command(command: Any) -> dict[str, Any]:
-    """Encode a command's fields, except those at their defaults, which an older engine may not know."""
+    """Encode a command's fields as JSON. Fields at their default are omitted, as an older engine may not know them."""
     data = ((item, getattr(command, item.name)) for item in fields(command))
     return {item.name: encode_value(value) for item, value in data if value != item.default}
 

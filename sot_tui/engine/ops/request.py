@@ -162,10 +162,10 @@ class ConnectedClientRegistry(Protocol):
 
     @property
     def revision(self) -> int:
-        """The number of the latest broadcast event."""
+        """The sequence number of the last event that was broadcast to clients."""
 
     def list_clients(self) -> Sequence[ConnectedClient]:
-        """Return every admitted connection, oldest first."""
+        """Return all clients whose handshake was accepted, oldest first."""
 
     def list_disconnected_clients(self) -> Sequence[tuple[str, float]]:
         """Return the names of recently disconnected clients, each with the seconds since it left."""
@@ -174,7 +174,7 @@ class ConnectedClientRegistry(Protocol):
         """Notify subscribed clients that the agents' state has changed."""
 
     def report_connected_dashboard_count(self) -> None:
-        """Report the current number of connected windows to the engine."""
+        """Tell the engine how many dashboards are connected to the control socket."""
 
     def broadcast_event(self, op: str, payload: Mapping[str, object]) -> None:
         """Send an event to every connection."""

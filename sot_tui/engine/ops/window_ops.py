@@ -226,7 +226,10 @@ async def _encode_command_result_as_json(context: OpContext, outcome: object) ->
 async def _pause_or_resume_registry_writes(
     context: OpContext, peer: ConnectedClient, command: PauseRegistryWrites
 ) -> CommandOutcome:
-    """Pause or resume the engine's registry writes for a dashboard. It cannot end another dashboard's pause."""
+    """Pause or resume the engine's registry writes at a dashboard's request.
+
+    A request to resume is ignored unless the same dashboard has paused them.
+    """
     if not command.rest and not peer.write_pauses:
         return CommandOutcome(good=True)
     peer.write_pauses += 1 if command.rest else -1

@@ -7,7 +7,7 @@ from enum import Enum
 
 
 class DeliveryStatus(Enum):
-    """The outcome of a delivery attempt, which alone decides what the queue does next."""
+    """The outcome of an attempt to deliver a prompt. It decides whether the queue moves on, retries or pauses."""
 
     DELIVERED = "the agent has taken it"
     NOT_NOW = "nothing was sent, and a later attempt may work"

@@ -326,7 +326,10 @@ class PromptDispatcher:
             await self._convert_queue_to_drafts(key)
 
     async def _convert_queue_to_drafts(self, key: str, conversation: str = "") -> None:
-        """Turn a queue into drafts. The drafts are saved first, under the prompts' ids, so a crash loses nothing."""
+        """Save a queue's prompts as drafts, then remove them from the queue.
+
+        The drafts are saved first, under the prompts' ids, so a crash between the two steps loses nothing.
+        """
         queue = self._queues.queues[key]
         for prompt in queue.prompts:
             reason = "It may have been sent" if prompt.attempt else "Not sent"

@@ -44,7 +44,10 @@ class PluginRoute:
 
     @property
     def route_id(self) -> str:
-        """The id of this plugin instance. Only the same instance can later say whether it accepted a prompt."""
+        """The id of this running copy of the plugin.
+
+        It is saved with each delivery attempt, because only the same copy can later say whether it accepted the prompt.
+        """
         return ATTEMPT_PREFIX + get_nested_text(self.state, "instance")
 
     @property

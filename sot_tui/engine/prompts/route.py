@@ -37,7 +37,10 @@ class PromptRoute(Protocol):
 
     @property
     def route_id(self) -> str:
-        """The route's id, saved with a prompt before delivery so that an interrupted attempt can be recovered."""
+        """The id of this delivery method.
+
+        It is saved with a prompt before sending, to look up the result after a crash.
+        """
         ...
 
     async def check_readiness(self) -> PromptReadiness:
@@ -50,11 +53,11 @@ class PromptRoute(Protocol):
 def check_idle_agent_readiness(turns: Iterable[tuple[str, str, str]]) -> PromptReadiness:
     """Decide whether an idle agent should get its next queued prompt, or its queue should pause.
 
-    The queue pauses if a turn in `turns` was cut short. It also pauses if one ended with a question, because the agent
-    would take the next prompt as the answer.
+    The queue pauses if a turn in `turns` was cut short, or ended with a question (the agent would take the next prompt
+    as the answer).
 
-    `turns` holds two turns, each as (id, stop reason, answer): the agent's last turn, and the last one that the user
-    started. The second keeps the queue paused even if mail or a background task has started another turn since.
+    `turns` holds the agent's last turn and the last turn that the user started, each as (id, stop reason, answer). Both
+    are checked, so that a later turn started by mail or a background task does not end the pause.
     """
     for turn, stop, answer in turns:
         if stop or answer.rstrip("*_`\"')” \n").endswith(("?", "？", "؟")):

@@ -76,7 +76,7 @@ class TypingRoute:
 
 @dataclass(frozen=True, slots=True)
 class UnavailableRoute:
-    """Stands in for a prompt delivery method while an agent has none. Every delivery fails with `obstacle`."""
+    """A placeholder delivery method for an agent that has none. Every delivery fails with the reason `obstacle`."""
 
     obstacle: str
     route_id: str = "none"

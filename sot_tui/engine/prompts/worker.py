@@ -35,7 +35,10 @@ _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTE
 
 
 class PromptQueueWorker:
-    """Delivers one queue's prompts. It is kept while the queue is empty, to remember when the last prompt was sent."""
+    """Delivers one queue's prompts to its agent.
+
+    The worker outlives an empty queue, so that it remembers when it sent the last prompt.
+    """
 
     def __init__(
         self,

@@ -107,10 +107,10 @@ class PullRequestPoller:
                 self._to_look_up[folder], self._looked_up[folder] = checkout, cause
 
     def _get_push_fingerprint_if_unmatched(self, folder: str, checkout: Checkout) -> str:
-        """Link a folder to its cached pull request, and return a key for looking up its branch on GitHub.
+        """Return a fingerprint of a branch's pushed state if its pull request must be looked up on GitHub, else "".
 
-        The key is a fingerprint of the branch's pushes. It is "" if no lookup is needed: the branch was never pushed,
-        or its pull request is known and not closed.
+        No lookup is needed if the branch was never pushed, or its pull request is known and not closed. As a side
+        effect, the folder is linked to its cached pull request.
         """
         pull = self._tracker.link_folder_to_pull_request(folder, checkout).pull
         # An entry that an earlier version cached has no base, and its repository has no address to poll.

@@ -172,9 +172,9 @@ class AgentProcess:
         return self.exit_status
 
     def send_due_stop_signals(self, elapsed: float) -> float | None:
-        """Send the agent the stop signals that are due, given that the stop was requested `elapsed` seconds ago.
+        """Send the agent each stop signal whose time has come, `elapsed` seconds after the stop was requested.
 
-        Return when the next signal is due, in seconds after the stop request, or None if no signal follows.
+        Return the time of the next signal, in seconds after the stop request, or None if no signal follows.
         """
         while self._signals and self.exit_status is None and elapsed >= self._signals[0][0]:
             signum = self._signals.pop(0)[1]

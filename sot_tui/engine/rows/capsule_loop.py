@@ -115,7 +115,10 @@ class AgentRun:
         return self.emulation.has_queue_space and not self._hung_up and not self._is_drained
 
     def get_screen_snapshot(self) -> ScreenSnapshot:
-        """Return the terminal's last complete screen, never one that is half drawn."""
+        """Return a snapshot of the terminal's screen.
+
+        If the agent is midway through a redraw, return the one before it.
+        """
         return self.emulation.get_screen_snapshot(self.clock.monotonic())
 
     def is_mid_frame(self) -> bool:
@@ -172,10 +175,10 @@ class AgentRun:
     # -- loop steps ----------------------------------------------------------------------------------------------------
 
     def read_output(self, *, unseen: bool = False) -> bool:
-        """Read the agent's output and queue it for the terminal emulator. Return True if it was deferred instead.
+        """Read the agent's pending output, record it, and queue it for the terminal emulator.
 
-        Output can be deferred only if nobody is viewing the terminal (`unseen`) and it does nothing but draw on the
-        screen.
+        Return True if emulating the output was postponed. That happens only if nobody is viewing the terminal
+        (`unseen`) and the output does nothing but draw on the screen.
         """
         data = self.child.read_available_output(once=unseen)
         now = self.clock.monotonic()
@@ -245,7 +248,7 @@ class AgentRun:
                 self._run_writer.save_screen(self.get_screen_snapshot())
 
     def next_work_due_at(self) -> float | None:
-        """Return the monotonic time at which `feed_emulator_and_check_exit` is next due, or None if it is not."""
+        """Return when to call `feed_emulator_and_check_exit` next (monotonic time), or None if nothing is pending."""
         if self.emulation.has_queued_output:
             return self.clock.monotonic()
         deadlines = [

@@ -280,7 +280,7 @@ class CapsuleRequestHandler:
             yield self._continue_paste(viewer, part, text)
 
     def _continue_paste(self, viewer: CapsuleClientConnection, part: str, text: str) -> dict[str, object]:
-        """Handle the next or last part of a multi-part paste, or its cancellation."""
+        """Handle a later request of a long paste that is sent in parts: the next part, the last one, or a cancel."""
         pasting = self._pasting
         if pasting is None or pasting.viewer is not viewer:
             raise CapsuleRequestRefused("no_paste", "this paste was given up; no more of it was typed")

@@ -121,7 +121,7 @@ class CapsuleClientConnection:
 
 
 class CapsuleServer:
-    """The listening socket and its clients, registered in the caller's selector."""
+    """The socket server of the process that hosts an agent's terminal. The caller's selector watches its sockets."""
 
     def __init__(
         self,
@@ -155,7 +155,7 @@ class CapsuleServer:
         return any(not viewer.outgoing and b"\n" in viewer.incoming for viewer in self._viewers.values())
 
     def next_work_due_at(self) -> float | None:
-        """Return the monotonic time at which `resume_accepting_and_serve_clients` is next due, or None if it is not."""
+        """Return when to call `resume_accepting_and_serve_clients` next (monotonic time), or None if not needed."""
         stalls = [viewer.stalled_at for viewer in self._viewers.values() if viewer.stalled_at is not None]
         return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
 

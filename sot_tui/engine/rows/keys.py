@@ -77,7 +77,7 @@ def encode_key(key: KeyPress, modes: TerminalInputModes) -> bytes | None:
 
 
 def encode_mouse(mouse: MouseInput, modes: TerminalInputModes) -> bytes:
-    """Encode a mouse event. Empty if the program has not enabled such events or the position cannot be encoded."""
+    """Encode a mouse event as terminal input. Empty if mouse reporting is off or the position cannot be encoded."""
     if not modes.mouse:
         return _wheel_to_arrow_keys(mouse, modes)
     if not _is_mouse_event_enabled(mouse, modes.mouse):

@@ -67,7 +67,10 @@ class TerminalRemoved:
 
 
 class RowManager(CapsuleManager):
-    """Manages this machine's agent terminals (rows). Call `load` and `start_monitoring` first, and `close` last."""
+    """Manages this machine's agent terminals (rows).
+
+    Call `load_saved_terminals` and `start_monitoring` first, and `close` last.
+    """
 
     def __init__(
         self,

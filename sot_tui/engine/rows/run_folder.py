@@ -193,7 +193,10 @@ class RunFolderWriter:
         self._is_recorded = is_recording_enabled(disk) if recorded is None else recorded
 
     def open(self) -> TerminalAlreadyRunning | None:
-        """Create the folder and take its lock. Raises OSError."""
+        """Create and lock the folder for this run of the agent. Raises OSError.
+
+        Return `TerminalAlreadyRunning` if another process holds the lock, else None.
+        """
         path = run_folder_path(self.row, self._run)
         make_folder(self.disk, path)
         self._lock = self.disk.open(f"{path}/{_LOCK}", os.O_RDWR | os.O_CREAT)
@@ -212,7 +215,7 @@ class RunFolderWriter:
             self._lock = -1
 
     def write_record(self, run_record: AgentRunRecord) -> None:
-        """Write `run.json` durably. Raises OSError."""
+        """Write `run.json`, the record of the agent's start and exit, and flush it to disk. Raises OSError."""
         path = run_folder_path(self.row, self._run)
         JsonFile(self.disk, f"{path}/{_RECORD}").raise_if_newer_format()
         _write_atomically(

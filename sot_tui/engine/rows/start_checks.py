@@ -114,10 +114,10 @@ def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
 def _resolve_address_conflict(
     row: Row, others: Sequence[Row], engine_info: launch.EngineLocations, raw_host: str
 ) -> Row | TerminalRequestRefused:
-    """Make sure that a new agent does not get a mail address (handle) that was generated for another agent.
+    """Check that a new agent's mail address (handle) was not already generated for another agent.
 
-    Returns the terminal, with a different address if needed, or a refusal. This is done during validation because only
-    one start is validated at a time; the other steps run concurrently.
+    Return the new terminal, with a different address if needed, or a refusal. The check is part of validation, the only
+    step that never runs for two new agents at once.
     """
     tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
     if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):

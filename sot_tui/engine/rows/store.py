@@ -190,11 +190,10 @@ def extract_third_party_toml_tables(text: str) -> str:
 
 
 def resolve_duplicate_addresses(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
-    """Return the agent terminals, with each mail address (handle) left on at most one of them.
+    """Return the agent terminals, after resolving mail addresses (handles) that several of them claim.
 
-    `registered` maps each address to the terminal id that the registry records for it. If several terminals claim an
-    address, only that terminal keeps it. If the registry names none of them, they all lose it, since its owner is
-    unknown.
+    `registered` maps each address to the id of the terminal that owns it according to the registry. That terminal keeps
+    the address and the others lose it. If none of the claimants is the owner, they all lose it.
     """
     declared: dict[str, list[Row]] = {}
     for row in rows:

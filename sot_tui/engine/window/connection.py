@@ -37,7 +37,7 @@ class EngineTransport(Protocol):
 
     @property
     def fleet(self) -> Fleet:
-        """Return the newest snapshot of all agents. The UI thread may call this, but nothing else in this class."""
+        """Return the newest snapshot of all agents. This is the only member that is safe to use from the UI thread."""
 
     def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
         """Call `changed` after each visible change to the agents' state. Return the function that unsubscribes."""
@@ -108,7 +108,7 @@ class EngineConnection:
         return self._preview is not None
 
     async def load_session_preview(self) -> bool:
-        """Add the agents that run in other terminals to what is shown before `start`. Return whether there are any."""
+        """Add the agents that run outside sot-tui to the list shown during startup. Return whether any were found."""
 
         def read_sessions() -> Fleet | None:
             from sot_tui.fleet import scan  # noqa: PLC0415  (slow: after the registered agents are drawn)
@@ -156,7 +156,7 @@ class EngineConnection:
                 self._refresh_timer.cancel()
 
     async def __aenter__(self) -> Self:
-        """Start, and wait until there is an engine."""
+        """Start the engine thread, and wait until an engine is available."""
         self.start()
         await self.wait_ready()
         return self

@@ -41,9 +41,9 @@ RECONNECT_SECS = 1.0
 
 
 class EngineProvider:
-    """Gives a dashboard an engine to talk to: one in this process, or another process's over a socket.
+    """Connects a dashboard to an engine, which runs either in this process or in another one reached by socket.
 
-    It calls `use` each time the engine changes, until the `closed` event is set.
+    Whenever it switches engines, it passes the new one to the `use` callback. It stops when the `closed` event is set.
     """
 
     def __init__(
@@ -65,7 +65,10 @@ class EngineProvider:
         self._last_fleet: Fleet | None = None
 
     async def run(self, initial_fleet: Fleet | None) -> str:
-        """Run until closed, and return the exit message. `initial_fleet` is shown until an engine has read the disk."""
+        """Supply the dashboard with an engine until it closes, and return the message to print on exit.
+
+        `initial_fleet` is the list of agents to show until an engine has loaded the current one.
+        """
         self._last_fleet = initial_fleet
         with closing(self._pool):
             try:
