@@ -35,9 +35,9 @@ class CliArgument(NamedTuple):
         return self.words[1] if len(self.words) > 1 else self.words[0][len(self.option) :].removeprefix("=")
 
     def matches_any_option(self, names: str) -> bool:
-        """Return whether this option is one of the space-separated `names`.
+        """Return whether this argument is one of the options listed in the space-separated string `names`.
 
-        A name can select one setting: `-c=KEY` matches the arguments `-c KEY=VALUE`.
+        An item of the list may also name a key: `-c=KEY` matches only the arguments `-c KEY=VALUE`.
         """
         setting = f"{self.option}={self.value.partition('=')[0].strip()}"
         return bool(self.option) and not {self.option, setting}.isdisjoint(names.split())

@@ -60,7 +60,10 @@ _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
 def _build_regex_for_last_matching_line(entry: str, later: str) -> str:
-    """Return a regex for a screen line that starts with `entry` and has no line starting with `later` below it."""
+    """Return a regex that finds a screen line starting with the pattern `entry`.
+
+    The regex does not match if any line further down starts with the pattern `later`.
+    """
     return rf"(?m)^(?:{entry}).*(?:\n(?!{later}).*)*\Z"
 
 

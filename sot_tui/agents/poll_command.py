@@ -49,9 +49,10 @@ def list_auto_approvable_poll_commands(environ: Mapping[str, str], workspace: st
 
 
 def _find_program_on_trusted_path(name: str, environ: Mapping[str, str], writable: list[str]) -> str:
-    """Return a program's path from PATH, or "" if it is not found before a folder that the agent can write to.
+    """Search PATH for a program, stopping at the first folder that the agent can write to.
 
-    The agent could put its own program of that name in such a folder.
+    Returns the program's path, or "" if it was not found by then. The search stops because the agent could put its own
+    program of that name in such a folder.
     """
     for folder in environ.get("PATH", "").split(os.pathsep):
         if _is_writable_by_agent(f"{folder or '.'}/{name}", writable):

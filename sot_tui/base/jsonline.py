@@ -1,6 +1,6 @@
 """JSON encoding, and two decoders: a strict one, and one that is as lenient as jq.
 
-`decode` is strict. An inbox line counts as mail only if it accepts the line (FRM-14). It must never accept input that
+An inbox line counts as mail only if `decode_strict_json` accepts it (FRM-14). That decoder must never accept input that
 another parser could read differently, and it raises only `StrictJsonError`. It is built here because no JSON library
 rejects duplicate keys, and the standard one accepts a byte-order mark, NaN and lone surrogates.
 
@@ -60,7 +60,7 @@ def decode_strict_json(data: bytes, *, unique_keys: bool = False) -> Any:
 
 
 def decode_object(data: bytes, *, unique_keys: bool = False) -> dict[str, Any]:
-    """Like `decode`, but also raise StrictJsonError if the value is not an object."""
+    """Like `decode_strict_json`, but also raise StrictJsonError if the value is not an object."""
     value = decode_strict_json(data, unique_keys=unique_keys)
     if not isinstance(value, dict):
         raise StrictJsonError("not an object")

@@ -106,5 +106,5 @@ else:
         """A run-time placeholder for `typing.Protocol`. It checks nothing."""
 
     def NewType(name, base):  # noqa: N802, ARG001  (matches typing.NewType)
-        """Return the base type. The new type exists only for the type checker."""
+        """A fast replacement for `typing.NewType`. Returns `base`, since only the type checker needs the new type."""
         return base

@@ -143,7 +143,10 @@ def answer_socket_path(folder: str) -> str:
 
 
 def _socket_path(folder: str, name: str, key: str) -> str:
-    """Return `folder/name.sock`, or a short path hashed from `key` if that is too long (over 107 bytes on Linux)."""
+    """Return the socket path `folder/name.sock`, unless it exceeds the system's limit (107 bytes on Linux).
+
+    In that case, return a short path in the fallback socket folder, named after a hash of `key`.
+    """
     path = f"{folder}/{name}.sock"
     if len(os.fsencode(path)) <= MAX_SOCKET_PATH_BYTES:
         return path

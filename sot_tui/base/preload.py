@@ -17,15 +17,15 @@ _TYPES_ONLY = re.compile(r"\nif TYPE_CHECKING:\n(?:(?: .*)?\n)*")
 
 
 def import_reachable_modules(root: str) -> None:
-    """Import every module of this package that `root` can reach, including by imports inside functions."""
+    """Import every sot-tui module that the module `root` imports, directly or indirectly, even inside functions."""
     for _ in import_modules_one_by_one(root):
         pass
 
 
 def import_modules_one_by_one(root: str) -> Iterator[str]:
-    """Import every module of this package that the module `root` can reach, yielding each name once it is loaded.
+    """Import every sot-tui module that the module `root` imports, directly or indirectly, and yield each name.
 
-    The caller can stop early by ending the iteration.
+    A name is yielded once its module is loaded, so the caller can stop early by ending the iteration.
     """
     __import__(root)
     pending, seen = [root], {root}

@@ -65,7 +65,10 @@ def _select_backend() -> ProcessBackend:
 def _query_process_backend(
     pid: int, read: Callable[[ProcessBackend], _Answer], if_exited: _Empty
 ) -> _Answer | _Empty | UnknownProcessInfo:
-    """Call `read` on this system's backend. Return `if_exited` if the process has exited, `UNKNOWN` on other errors."""
+    """Look up information about process `pid` by calling `read` with the /proc or psutil backend.
+
+    Returns the value `if_exited` if the process has exited, and `UNKNOWN` if the lookup fails for another reason.
+    """
     if not 0 < pid < 1 << 31:
         return if_exited
     try:

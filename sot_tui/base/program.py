@@ -124,7 +124,7 @@ def find_on_path(name: str, environ: Mapping[str, str]) -> str:
 
 
 def find_executable_for_scripts(environ: Mapping[str, str]) -> tuple[str, str]:
-    """Return (command, path): the command with which the messaging shell scripts run sot-tui, and its executable.
+    """Return how the messaging shell scripts would run sot-tui, as (command name, path of its executable).
 
     The path is "" if the command is not found.
     """

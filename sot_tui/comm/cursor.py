@@ -24,7 +24,7 @@ _MAX_COUNT_DIGITS = 18
 
 
 class ReadPosition(NamedTuple):
-    """The line of an inbox at which reading resumes."""
+    """The position of the first unread line in an inbox."""
 
     lines: int
     """Number of lines already shown. The next one is the first unread line."""
@@ -45,7 +45,10 @@ def compute_read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
 
 
 def parse_cursor_line_count(cursor: bytes) -> int:
-    """Return a cursor's line count, which may be past the end of the inbox. An empty or timestamp cursor gives 0."""
+    """Return the number of lines that an inbox's read cursor claims were read, without checking it against the inbox.
+
+    An empty cursor, or one in the old timestamp format, gives 0.
+    """
     first_field = _strip_nuls_and_newlines(cursor).partition(b" ")[0]
     digits = first_field.lstrip(b"0")
     if not digits.isdigit():
@@ -71,7 +74,10 @@ def resolve_line_count_cursor(cursor: bytes, total: int, line: bytes) -> ReadPos
 
 
 def is_timestamp(cursor: bytes) -> bool:
-    """Return whether a cursor has the old timestamp format, which must be compared with every line of the inbox."""
+    """Return whether an inbox's read cursor is in the old format: a timestamp instead of a line count.
+
+    Such a cursor must be compared with every line of the inbox.
+    """
     content = _strip_nuls_and_newlines(cursor)
     return bool(content) and not content.partition(b" ")[0].isdigit()
 
@@ -81,7 +87,10 @@ def _strip_nuls_and_newlines(cursor: bytes) -> bytes:
 
 
 def format_cursor(count: int, line: bytes) -> str:
-    """Return the text of a read cursor which records that `count` lines were read. `line` is the last of them."""
+    """Return the text to store in an inbox's read cursor file after its first `count` lines were read.
+
+    `line` is the last line read, whose checksum is stored too.
+    """
     return f"{count} {compute_line_checksum(line)}"
 
 

@@ -92,9 +92,9 @@ def _acquire_write_lock(
 
 
 def _append_while_locked(home: CommHome, path: str, lines: bytes) -> MessagesAppended | AppendFailed:
-    """Truncate any partial last line, then append and flush `lines`. A failed append is rolled back.
+    """Append `lines` to an inbox and flush them. The caller must hold the inbox lock.
 
-    The caller holds the inbox lock.
+    A partial last line left by a crashed writer is removed first. A failed append is rolled back.
     """
     disk = home.disk
     cut_bytes = 0
@@ -246,7 +246,10 @@ class ReadPositionNotSaved(NamedTuple):
 
 
 def write_cursor(home: CommHome, handle: str, batch: UnreadMessageBatch) -> ReadPositionSaved | ReadPositionNotSaved:
-    """Advance the read cursor past `batch`, without reading the inbox again. An empty batch changes nothing."""
+    """Mark the messages in `batch` as read, by saving the inbox's read position (cursor) just after them.
+
+    The inbox is not read again. An empty batch changes nothing.
+    """
     if not batch.lines:
         return ReadPositionSaved()
     cursor_text = cursor.format_cursor(batch.start + len(batch.lines), batch.lines[-1])
@@ -323,12 +326,15 @@ def read_cursor(home: CommHome, handle: str) -> bytes:
 
 
 def read_inbox_and_cursor_fingerprint(home: CommHome, handle: str) -> tuple[object, ...]:
-    """Return a value that changes whenever an inbox's unread count may have changed. Costs two stat calls."""
+    """Return a fingerprint of an inbox and its read position, which changes whenever the unread count may have.
+
+    It costs only two stat calls.
+    """
     return (*_file_fingerprint(home, home.inbox_path(handle)), *_file_fingerprint(home, home.cursor_path(handle)))
 
 
 class _UnreadRange(NamedTuple):
-    """The byte range of the inbox lines after the read cursor."""
+    """The byte range of an inbox's unread lines."""
 
     position: ReadPosition
     start: int
@@ -417,7 +423,7 @@ def _lock_inbox_and_find_unread_range(
 
 
 def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, start: int = 0) -> _UnreadRange:
-    """Return the byte range of the lines after the cursor. Earlier lines are counted in blocks, not parsed."""
+    """Return the byte range of an inbox's unread lines. The lines already read are only counted, not parsed."""
     size = home.disk.size(descriptor)
     if cursor.is_timestamp(cursor_data):
         content = b"".join(_iter_file_range_in_blocks(home, descriptor, 0, size))

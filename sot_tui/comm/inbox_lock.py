@@ -120,9 +120,9 @@ def _open_lock_file(home: CommHome, handle: str) -> int:
 
 
 def _acquire_by_polling(home: CommHome, handle: str, mode: LockMode, deadline: float | None) -> HeldInboxLock | None:
-    """Try the lock without blocking: once, or repeatedly until `deadline`.
+    """Acquire an inbox lock by repeated non-blocking attempts until `deadline`, or by one attempt if that is None.
 
-    Returns None if it stays busy. Raises OSError for any other failure.
+    Returns None if the lock stays busy. Raises OSError for any other failure.
     """
     descriptor = _open_lock_file(home, handle)
     taken = False

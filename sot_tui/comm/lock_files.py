@@ -119,7 +119,10 @@ def _hard_link_result_from_error(home: CommHome, temp: str, target: str, error: 
 
 
 def _create_temp_file(home: CommHome, identity: LockHolderIdentity) -> tuple[str, int]:
-    """Create a temp file exclusively. Two processes that shared one would both believe that they hold the lock."""
+    """Create a temp file from which to hard-link a lock file, and return its path and descriptor.
+
+    The file must be new: two processes that shared one would both believe that they hold the lock.
+    """
     last_error: FileExistsError | None = None
     for _ in range(MAX_TEMP_ATTEMPTS):
         temp = f"{identity.temp_prefix}{home.procs.next_temp_file_number()}"

@@ -107,10 +107,10 @@ def inspect_lock(home: CommHome) -> RegistryLockSnapshot:
 
 
 def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> RegistryLockReclaimMarkers:
-    """Return the marker files that claim the right to remove the dead `holder`'s lock, and a count of all others.
+    """Return the reclaim markers for the registry lock of the dead process `holder`, and the number of other markers.
 
-    A process creates such a marker before it removes the lock. If it dies too, the next process adds another, so the
-    markers form a chain.
+    A reclaim marker is a file that a process creates before it removes a dead holder's lock. If that process dies too,
+    the next one adds another marker, so the markers form a chain.
     """
     own_record = get_own_lock_holder_identity(home).record
     visited, chain = [], []

@@ -292,9 +292,10 @@ def format_lock_manager_mismatch(home: CommHome, record: InboxLockManagerRecord 
 
 
 def _claim_or_verify_lock_manager_file(home: CommHome, own_manager: str) -> str:
-    """Write this machine's file locking system to the `inbox-lock-manager` file, unless it is already named.
+    """Make sure that the `inbox-lock-manager` file names this machine's file locking system, `own_manager`.
 
-    A file that another machine wrote is never replaced. Returns "" on success, or an error message for the user.
+    The file is written if it is missing, or if this machine wrote it with another name. A file that another machine
+    wrote is never replaced. Returns "" on success, or an error message for the user.
     """
     for _ in range(2):  # retry once if another daemon creates the record between our read and our link
         record = read_lock_manager_record(home)

@@ -61,13 +61,20 @@ class AgentToAgentQuestion(NamedTuple):
         return f"[question {self.id}{choices}] {self.text}{_ANSWER_HINT}{self.shell_command_to_answer})"
 
     def parse_answer(self, text: str) -> QuestionReply:
-        """Convert what the user typed into an answer. A choice's number selects that choice; the rest is free text."""
+        """Convert typed text into an answer to this question.
+
+        If the text is the number of one of the choices, that choice is the answer. Any other text is a free-text
+        answer.
+        """
         numbered = {str(number): QuestionReply(ANSWER, choice, number) for number, choice in enumerate(self.choices, 1)}
         return numbered.get(text.strip(), QuestionReply(ANSWER, text))
 
 
 class QuestionReply(NamedTuple):
-    """A reply to a question: an answer, or a notice that the recipient's turn ended without one."""
+    """A reply to a question that one agent asked another.
+
+    It is either an answer, or a notice that the asked agent ended its turn without answering.
+    """
 
     kind: str
     text: str

@@ -81,8 +81,8 @@ class RegistryWriteFailed(NamedTuple):
 def read_registry_bytes(home: CommHome) -> bytes | RegistryReadFailed:
     """Return the registry's bytes, retrying after a failed or empty read.
 
-    Another host's rename can make a read fail after its open succeeded (ESTALE). The partial data is then discarded,
-    the folder is revalidated, and the file is reopened by path.
+    On NFS, a read can fail with ESTALE if another machine replaces the file after it was opened. The partial data is
+    then discarded, the folder's cache is refreshed, and the file is opened again.
     """
     result = _read_registry_once(home)
     for pause in RETRY_DELAYS_S:

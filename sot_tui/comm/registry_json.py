@@ -94,7 +94,10 @@ class RegistryEntries(_Entries):
         return f"Agents({dict(self)!r})"
 
     def get_raw_json_of_unparsed_entries(self) -> dict[str, str]:
-        """Return the source text (`"handle": {...}`) of each entry that has not been accessed, by address (handle)."""
+        """Return the unparsed JSON text of each agent's registry entry that has not been accessed yet.
+
+        The result is keyed by the agent's address (handle). Each text has the form `"handle": {...}`.
+        """
         opened = self._opened
         return {name: text for name, text in self._members.items() if text is not None and name not in opened}
 
@@ -241,7 +244,9 @@ def _select_top_level_scalars(document: Mapping[str, Any]) -> dict[str, Any]:
 def _parse_object_members(
     text: str, offset: int, known: Mapping[str, str]
 ) -> tuple[dict[str, str], dict[str, Any], int]:
-    """Parse a JSON object from its first member at `offset`. Return the members' texts, their values and the end.
+    """Parse the members of a JSON object, starting with the one at `offset`.
+
+    Returns each member's source text by key, the parsed values by key, and the offset after the closing brace.
 
     `known` has each member's text from an earlier read. A member with the same text is not parsed again, and is left
     out of the values. This applies only to text that ends in a quote or bracket, since a number could have gained
@@ -278,7 +283,10 @@ def _parse_object_members(
 
 
 def _parse_json_value_at(text: str, offset: int, depth: int) -> tuple[Any, int]:
-    """Parse the JSON value at `offset` and return it with its end. Raises ValueError if nested deeper than `depth`."""
+    """Parse the JSON value at `offset`, and return it with the offset just after it.
+
+    Raises ValueError if it is nested deeper than `depth`.
+    """
     value, end = _DECODER.raw_decode(text, offset)
     if text.count("[", offset, end) + text.count("{", offset, end) > depth and exceeds_nesting_depth(value, depth):
         raise ValueError("nested too deep")
@@ -297,7 +305,7 @@ def _parse_json_key_at(text: str, offset: int) -> tuple[str, int]:
 
 
 def _parse_entry(member: str) -> Any:
-    """Parse the value from an entry's source text, `"handle": {...}`."""
+    """Parse one agent's registry entry from its source text, `"handle": {...}`, and return the part after the colon."""
     return _DECODER.raw_decode(member, _parse_json_key_at(member, 0)[1])[0]
 
 

@@ -68,31 +68,31 @@ class TerminalViewer(Protocol):
         ...
 
     def on_changed(self, changed: Callable[[], None]) -> None:
-        """Call `changed` when the screen differs from the last snapshot."""
+        """Register a callback for when the terminal's screen has changed since the last snapshot was fetched."""
         ...
 
     def on_copied(self, copied: Callable[[str], None]) -> None:
-        """Call `copied` with each string that the program copies to the clipboard."""
+        """Register a callback that receives each string that the program in the terminal copies to the clipboard."""
         ...
 
     def on_closed(self, closed: Callable[[], None]) -> None:
-        """Call `closed` when the connection ends."""
+        """Register a callback for when the connection to the agent's terminal ends."""
         ...
 
     async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
-        """Send keys; return the error, if any."""
+        """Send keystrokes to the agent's terminal. Return an error message, or "" on success."""
         ...
 
     async def send_mouse_event(self, mouse: MouseInput) -> str:
-        """Send a mouse event; return the error, if any."""
+        """Send a mouse event to the agent's terminal. Return an error message, or "" on success."""
         ...
 
     async def paste(self, text: str) -> str:
-        """Paste text of any length; return the error, if any."""
+        """Paste text of any length into the agent's terminal. Return an error message, or "" on success."""
         ...
 
     async def resize(self, columns: int, lines: int, who: str = "") -> str:
-        """Resize the terminal; return the error, if any."""
+        """Resize the agent's terminal. Return an error message, or "" on success."""
         ...
 
     async def close(self) -> None:

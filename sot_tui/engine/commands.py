@@ -1,7 +1,7 @@
 """Runs commands: checks access, calls the registered handler, and logs the result.
 
 Commands are declared in `engine/command_types/`. Each handler is defined in the package of its feature, such as
-`engine/mail/`, and registers with `@handles`. `engine/service.py` imports those modules.
+`engine/mail/`, and uses `@command_handler`. `engine/service.py` imports those modules.
 """
 
 from __future__ import annotations
@@ -128,7 +128,7 @@ class CommandContext:
         self.pull_request_jobs.close()
 
     def copy_for_caller(self, origin: CommandOrigin) -> CommandContext:
-        """Return a copy of this context for another caller. All parts of the engine are shared."""
+        """Return a shallow copy of this context, with `origin` as the sender of the command."""
         context = copy(self)
         context.origin = origin
         return context
@@ -140,9 +140,9 @@ class CommandContext:
         return rows
 
     async def run_command(self, command: Command[T]) -> T:
-        """Run a command and log its result.
+        """Run a command's handler, log the result and return it.
 
-        If a handler calls this, the nested command counts as sent by the caller of the outer one.
+        A handler may call this to run another command, which then counts as coming from the same sender.
         """
         handler = HANDLERS[type(command)]
         try:

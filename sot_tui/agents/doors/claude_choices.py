@@ -70,7 +70,7 @@ def build_deny_decision(event: Mapping[str, Any]) -> dict[str, object]:
 
 
 def is_last_option_refusal(labels: Sequence[str]) -> bool:
-    """Return whether a dialog's last option is a refusal, as it is once the dialog is fully drawn."""
+    """Return whether the last of a dialog's option labels is a "No". Until it is, the dialog is not fully drawn."""
     return bool(labels and _REFUSING_LABEL.match(labels[-1]))
 
 

@@ -28,7 +28,10 @@ _ONCE = re.compile(
 
 
 def classify_option_effect_by_label(label: str) -> str:
-    """Classify a dialog option by its label alone. A "Yes" with unrecognised wording counts as a lasting permission."""
+    """Return what choosing a dialog option would do, such as deny or allow once, judging by its label alone.
+
+    A "Yes" with unrecognised wording counts as a lasting permission.
+    """
     if _DENY.match(label):
         return DENY
     if _MODE.search(label):
@@ -41,9 +44,10 @@ def classify_option_effect_by_label(label: str) -> str:
 
 
 def classify_dialog_option_effect(kind: str, label: str) -> str:
-    """Classify an option's effect by its label and the kind of dialog.
+    """Return what choosing a dialog option would do, such as deny, allow once or allow permanently.
 
-    In some dialogs even a plain Yes has a lasting effect.
+    This depends on the option's label and on the kind of dialog. In a trust dialog, for example, even a plain Yes is
+    permanent.
     """
     effect = classify_option_effect_by_label(label)
     if kind == "question" or (kind, label) == ("trust", "Review hooks"):  # Codex only opens its list of hooks

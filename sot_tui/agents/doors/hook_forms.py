@@ -99,8 +99,8 @@ def _build_permission_choices(
 ) -> list[PermissionChoice]:
     """Return the options that the user can pick for an agent's permission request.
 
-    For Codex and Copilot these are one "Yes" followed only by refusals. Those agents show no dialog while a hook waits,
-    so their options cannot be read from the screen, and only the first ("Yes") is always the same.
+    Claude Code's options follow its own dialog. Codex and Copilot get one "Yes" followed only by refusals. They show no
+    dialog while a hook waits, so their real options are unknown, except that the first is always "Yes".
     """
     if agent == claude.TABLE.key:
         return claude_choices.build_permission_choices(event, dialog)

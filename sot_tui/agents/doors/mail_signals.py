@@ -40,9 +40,9 @@ class NewMailSignalFile(NamedTuple):
         return os.path.exists(self.path)
 
     def create(self, agent_pid: int) -> str:
-        """Create the file that notifies this session of mail, and record that `agent_pid` now runs the session.
+        """Create this session's mail signal file, and record that process `agent_pid` now runs the session.
 
-        Returns the id of the session that the process ran before, or "" if none was recorded. Raises OSError.
+        Returns the id of that process's previous session, or "" if none was recorded. Raises OSError.
         """
         (directory, session), disk, previous = os.path.split(self.path), self.home.disk, b""
         paths.make_folder(disk, directory)
@@ -60,7 +60,7 @@ class NewMailSignalFile(NamedTuple):
         return os.path.exists(f"{self.path}.{mark}")
 
     def create_flag_file(self, mark: str) -> None:
-        """Record a yes/no fact about the session as the empty file `<signal file>.<mark>`.
+        """Set the flag `mark` on this session, by creating an empty file named `<signal file>.<mark>`.
 
         Does nothing if the session's mail signal file does not exist.
         """
@@ -87,7 +87,7 @@ def get_mail_signal_file(home: CommHome, environ: Mapping[str, str], session: st
 def remove_ended_session_files(
     home: CommHome, environ: Mapping[str, str], open_sessions: Collection[str], directory: str = ""
 ) -> None:
-    """Delete the files of sessions that have ended, once they are older than `RETENTION_SECS`.
+    """Delete the per-session files in `directory` whose session has ended and that are older than `RETENTION_SECS`.
 
     `directory` defaults to the folder of the files that notify sessions of new mail.
     """

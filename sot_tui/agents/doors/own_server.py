@@ -29,7 +29,7 @@ trap '' TERM USR1; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0
 
 
 def build_private_server_argv_prefix(agent: str, path: str) -> tuple[str, ...]:
-    """Return the command prefix that runs an agent with a private server on the socket `path`."""
+    """Return the arguments to put before an agent's command line so that it gets its own server on socket `path`."""
     return (sys.executable, "-P", "-m", __name__, agent, path)
 
 

@@ -37,9 +37,10 @@ _YEAR_SECS = 365 * 86400.0
 
 
 def start_codex_server_helper(socket: str, pipe: int) -> None:
-    """Start this module as a background process for the Codex server at `socket`.
+    """Start the background process that registers skills and approves mail reads on the Codex server at `socket`.
 
-    The new process inherits the descriptor `pipe`, and keeps it open until the calling process exits.
+    The server is killed when the descriptor `pipe` closes. The new process inherits it, and keeps it open until the
+    calling process exits.
     """
     import subprocess  # noqa: PLC0415  (the helper process does not need it)
 

@@ -90,7 +90,10 @@ def _build_permission_form(
 def _build_deny_only_request_form(
     kind: str, title: str, details: Sequence[str], refusal: ReplyToAgentRequest
 ) -> RequestForm:
-    """Build a form that can only be refused from the dashboard. Any other answer must be given in the terminal."""
+    """Build a form for a Codex request that the user can deny, but not accept, from the dashboard.
+
+    To accept the request, the user must use the agent's terminal.
+    """
     return RequestForm(kind, title, (*title.split("\n"), *details), (), "", lambda *_: refusal, refusal=refusal)
 
 
@@ -173,7 +176,7 @@ def _build_file_edit_form(fields: Mapping[str, Any], changes: Sequence[Any], fol
 
 
 def get_created_or_overwritten_path(change: object) -> str:
-    """Return the path that a Codex file change adds a file at, or moves a file to. Return "" for any other change."""
+    """Return the destination path of a Codex file change that adds or moves a file; "" for any other change."""
     return string_or_empty(
         get_nested_value(change, "path")
         if get_nested_value(change, "kind", "type") == "add"

@@ -193,7 +193,10 @@ class CodexClient:
                 return message
 
     def _receive_message(self) -> dict[str, Any]:
-        """Return the server's next message. If it opens or resolves a request, or changes a thread, record that."""
+        """Receive and return the Codex server's next message.
+
+        The client's lists of open requests and changed threads are updated from it.
+        """
         message = self._websocket.receive()
         method, resolved_id = get_nested_text(message, "method"), get_nested_value(message, "params", "requestId")
         thread = get_nested_text(message, "params", "threadId") or get_nested_text(message, "params", "thread", "id")

@@ -111,7 +111,10 @@ class SessionScanner:
         return is_new or bool(self._unannounced)  # such an agent's log appears only with its first prompt
 
     def _list_agent_processes(self) -> tuple[list[int], list[tuple[str, str]]]:
-        """Return the pids of the agents found so far, and a list of (agent key, config folder path) pairs."""
+        """Return the pids of the running agents that were last found, and the known config folders.
+
+        Each folder is a pair of the agent's key, such as `claude`, and the folder's path.
+        """
         return [pid for pid, identity in self._running.items() if identity], self._folders
 
     def scan_sessions(self) -> list[Session]:
@@ -265,10 +268,10 @@ class SessionScanner:
     def _has_recent_surplus_of_codex_threads(
         self, key: tuple[str, str | int], threads: list[str], terminals: int
     ) -> bool:
-        """Return whether Codex has more open conversations (threads) than terminals, and may soon close the extra ones.
+        """Return whether Codex has more open conversations (threads) than terminals, and this changed only recently.
 
-        That is assumed for `THREAD_CLOSE_SECS` after the threads or the number of terminals last changed. `key` names
-        the folder or process to which they belong.
+        Codex may then still close the extra threads. "Recently" means that the threads or the number of terminals
+        changed in the last `THREAD_CLOSE_SECS`. `key` names the folder or process to which the threads belong.
         """
         now, signature = self._home.clock.monotonic(), (frozenset(threads), terminals)
         if self._doubts.get(key, (None,))[0] != signature:
@@ -390,9 +393,10 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
 
 
 def _do_all_codex_clients_show_thread(clients: list[int], thread: str) -> bool:
-    """Return whether these Codex client processes all appear to show the conversation `thread`.
+    """Return whether all of these Codex client processes seem to have the same conversation, `thread`, open.
 
-    They do if at most one lacks the thread's id on its command line. That one may have created the thread.
+    Each client must have the thread's id on its command line. One exception is allowed, because the client that created
+    the thread was started without the id.
     """
     return sum(thread not in processes.read_arguments_or_process_name(pid) for pid in clients) <= 1
 

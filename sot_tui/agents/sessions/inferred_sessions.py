@@ -55,7 +55,7 @@ class InteractiveAgentProcess(NamedTuple):
 
 
 class StoredConversation(NamedTuple):
-    """A conversation found on disk, not yet matched to a process."""
+    """A conversation found in an agent's log files or database, before it is known which process has it open."""
 
     id: str
     created: float
@@ -113,7 +113,10 @@ def _conversation_storage_path(table: AgentDefinition, variables: Mapping[str, s
 def match_conversations_to_processes(
     running: Sequence[InteractiveAgentProcess], stored: Iterable[StoredConversation]
 ) -> dict[InteractiveAgentProcess, StoredConversation]:
-    """Match the processes in one folder to their current conversations, omitting ambiguous cases."""
+    """Return the conversation that each agent process in one folder has open.
+
+    A process is left out if it is unclear which conversation is its own.
+    """
     owned: dict[InteractiveAgentProcess, StoredConversation] = {}
     for conversation in sorted(stored, key=lambda conversation: conversation.written):
         alive = [agent_process for agent_process in running if agent_process.started_at <= conversation.written]

@@ -93,7 +93,7 @@ class CachedFileReader:
         self._previous: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
 
     def evict_files_unused_in_last_scan(self) -> None:
-        """Drop the cached files that were not read since the last call. Call this at the start of each scan."""
+        """Start a new scan, and drop the cached results of files that the previous scan did not read."""
         self._previous, self._current = self._current, {}
 
     def list_folder(self, folder: str) -> list[str]:
@@ -123,9 +123,9 @@ class CachedFileReader:
         return value
 
     def get_cached_mtime(self, path: str) -> float:
-        """Return the modification time that a file had when `read_and_parse` last read it from its start, or 0.
+        """Return a file's modification time as `read_and_parse` saw it during the current scan, without disk access.
 
-        Only reads since the last call of `evict_files_unused_in_last_scan` count.
+        Returns 0 if this scan has not read the start of the file. A scan begins with `evict_files_unused_in_last_scan`.
         """
         cached = self._current.get((path, False))
         return parse_timestamp(cached[0][2], 10**9) if cached else 0.0

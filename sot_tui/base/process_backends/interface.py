@@ -35,7 +35,7 @@ if TYPE_CHECKING:
             """Return a process's parent, name and state. A zombie counts as exited."""
 
         def read_owner_uid(self, pid: int) -> int:
-            """Return the effective user id."""
+            """Return the effective user id of a process."""
 
         def read_process_age_secs(self, pid: int) -> float:
             """Return the seconds since the process started."""

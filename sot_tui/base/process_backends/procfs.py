@@ -127,7 +127,7 @@ def holds_exclusive_flock(pid: int, path: str) -> bool:
 
 
 def find_tcp_socket_owners(local: tuple[str, int], remote: tuple[str, int]) -> set[int]:
-    """Return the user ids that own the TCP socket with this `local` and `remote` IPv4 address and port."""
+    """Return the user ids that own the TCP socket connecting `local` to `remote`, each an (IPv4 address, port) pair."""
     ends = [
         f"{int.from_bytes(bytes(map(int, host.split('.'))), sys.byteorder):08X}:{port:04X}"
         for host, port in (local, remote)

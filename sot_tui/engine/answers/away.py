@@ -17,7 +17,7 @@ BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"
 
 
 async def load_away_mode(core: EngineCore) -> None:
-    """Set away mode in the engine's in-memory state, according to whether its marker file exists."""
+    """Read from disk whether the user has turned on away mode, and update the engine's state to match."""
     core.update_fleet(
         away=await core.run_in_thread("desk", lambda: os.path.exists(paths.away_marker_path(core.environ)))
     )

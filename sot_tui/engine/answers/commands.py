@@ -139,9 +139,10 @@ async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeWa
 
 
 def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:
-    """Return whether to keep an agent's snooze, which is the case while the agent is still snoozed.
+    """Return whether the stored record that the user snoozed an agent is still needed.
 
-    It is also kept while the agent's unread mail has not been counted yet, since the count could change the result.
+    It is needed while the snooze lasts. It is also kept until the agent's unread mail has been counted, because the
+    count can decide whether the snooze has ended.
     """
     agent = rules.find_agent(fleet, handle)
     if agent is None:

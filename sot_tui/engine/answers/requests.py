@@ -52,7 +52,7 @@ class PendingRequest:
 
     @property
     def form_to_display(self) -> RequestForm:
-        """The question and options to display. The options are left out if the request cannot be shown in full."""
+        """The question and options to show to the user. An oversized form is truncated and made read-only."""
         return self.form if self.form.fits_size_limits else self.form.as_read_only()
 
     @property

@@ -33,7 +33,7 @@ class CodexServerRequestTracker:
         """Keyed by `id()` of the unhashable `CodexRequest`. Each entry's `send` keeps that object alive."""
 
     def sync_with_open_requests(self, open_requests: Sequence[tuple[CodexClient, CodexRequest]]) -> None:
-        """Add and remove pending requests to match those that the Codex servers have open."""
+        """Update the dashboard's list of pending requests to match the requests that Codex servers are waiting on."""
         for settled in self._pending.keys() - {id(server_request) for _, server_request in open_requests}:
             self._requests.remove(self._pending.pop(settled))
         for server, server_request in open_requests:

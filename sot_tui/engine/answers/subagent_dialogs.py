@@ -48,6 +48,9 @@ class SubagentDialogCloser:
         return AnswerDialog(row, offer.option_number_keys[-1], offer.lines) if is_its_dialog else None
 
     async def press_key_to_close_dialog(self, keypress: AnswerDialog) -> None:
-        """Send the keypress from `find_keypress_to_close_dialog`, if the same dialog is still open."""
+        """Close a sub-agent's dialog by sending `keypress`, unless the screen now shows something else.
+
+        Get `keypress` from `find_keypress_to_close_dialog`.
+        """
         if rows := self._rows():
             await self._dialogs.answer_dialog(rows, keypress)

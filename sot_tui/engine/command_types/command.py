@@ -60,15 +60,21 @@ class Command(Generic[T]):
         cls.spec, COMMANDS[name] = CommandSpec(name, access, result, if_refused), cls
 
     def needs_write_access(self) -> bool:
-        """Return whether a read-only engine must refuse this command. An unknown access level counts as writing."""
+        """Return whether this command may change state, so that a read-only engine must refuse it.
+
+        This is True for every access level other than `READS`.
+        """
         return self.spec.access is not READS
 
     def is_user_only(self) -> bool:
-        """Return whether only the user may send this command. An unknown access level counts as user-only."""
+        """Return whether only the user, and not an agent, may send this command.
+
+        This is True for every access level other than `READS` and `WRITES`.
+        """
         return self.spec.access not in (READS, WRITES)
 
     def build_failure(self, reason: str) -> T:
-        """Return this command's result for a failure, after which it may have been partly run.
+        """Return a result saying that this command failed for `reason`, possibly after doing part of its work.
 
         Use `build_refusal` if it was not run at all.
         """
@@ -85,7 +91,10 @@ class CommandResult:
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        """Build a failure result. Raises RefusedError if the result type has no field for an error."""
+        """Return a result of this type that reports the error `reason`.
+
+        Raises RefusedError instead if the type has no field for an error.
+        """
         raise RefusedError(reason)
 
 

@@ -70,6 +70,6 @@ class EventLogPage(CommandResult):
 
 @frozen
 class ReadEventLog(Command[EventLogPage], name="read_events", access=READS):
-    """Return the event log's lines after line number `after`, as far as they are still in memory."""
+    """Return the event log's lines after line number `after`. Old lines that have left memory are omitted."""
 
     after: int = 0

@@ -48,7 +48,10 @@ class ReadConversationPage(Command[ConversationPage], name="read_conversation", 
 
 
 class ConversationSearchHit(NamedTuple):
-    """A past conversation in a list or in search results, with one message from it, such as the match."""
+    """A past conversation, as shown in the history list or in search results.
+
+    It includes the text of one of its messages. In search results, that is the message that matched.
+    """
 
     agent: str
     id: str
@@ -98,7 +101,10 @@ class SearchConversations(
 
 
 class FinishedTask(NamedTuple):
-    """One finished turn of an agent: a prompt and its answer. The prompt is in the `conversation` field."""
+    """A task that an agent has finished: one prompt from the user, and the agent's answer.
+
+    The prompt's text is in the `conversation` field.
+    """
 
     conversation: ConversationSearchHit
     answer: str

@@ -20,7 +20,10 @@ class InspectRegistryLock(Command[RegistryLockState], name="look_at_lock", acces
     """Inspect the registry lock without taking it."""
 
     def build_failure(self, reason: str) -> RegistryLockState:
-        """Raise RefusedError, because `RegistryLockState` has no field for an error."""
+        """Raise RefusedError with `reason` instead of returning a failure result.
+
+        This command's result type, `RegistryLockState`, has no field that could hold an error.
+        """
         raise RefusedError(reason)
 
 
@@ -52,7 +55,10 @@ class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WR
     rest: bool
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Return success even if the engine refuses this command. The UI sends it unasked, so no error should show."""
+        """Report success even when the engine refuses to run this command.
+
+        The dashboard sends it automatically, so the user should not see an error.
+        """
         return CommandOutcome(good=True)
 
 

@@ -159,7 +159,10 @@ class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRIT
     letter: InboxMessage
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Return success even if the engine refuses this command. The UI sends it unasked, so no error should show."""
+        """Report success even when the engine refuses to run this command.
+
+        The dashboard sends it automatically, so the user should not see an error.
+        """
         return CommandOutcome(good=True)
 
 
@@ -178,7 +181,7 @@ class MailSearchPosition:
 
 @frozen
 class MailSearchResult(CommandResult):
-    """The hits from one `SearchMail` call, newest first within an inbox."""
+    """The messages that one `SearchMail` call found, newest first within each inbox."""
 
     letters: tuple[InboxMessage, ...] = ()
     next: MailSearchPosition | None = None
@@ -314,5 +317,8 @@ class MarkMessageBatchRead(Command[CommandOutcome], name="listed", access=WRITES
     batch: int
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
-        """Return success even if the engine refuses this command. The UI sends it unasked, so no error should show."""
+        """Report success even when the engine refuses to run this command.
+
+        The dashboard sends it automatically, so the user should not see an error.
+        """
         return CommandOutcome(good=True)

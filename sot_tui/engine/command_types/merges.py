@@ -9,7 +9,10 @@ from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
 @frozen
 class UserConfirmedMergePlan:
-    """The details of a merge plan as the user confirmed them. The merge is refused if they change before it runs."""
+    """The details of a merge, such as its branch and target, that the user saw and confirmed.
+
+    The merge is refused if any of them has changed by the time it runs.
+    """
 
     agent: str
     name: str
@@ -44,7 +47,10 @@ class UserMergeOptions:
 
 @frozen
 class MergeVariantPreview:
-    """What a merge would do with one combination of options: method, clean-up, and committing uncommitted work."""
+    """A preview of a merge with one combination of the user's options.
+
+    The options are the merge method, whether to clean up afterwards, and whether to commit uncommitted work first.
+    """
 
     method: str
     clean: bool
@@ -86,7 +92,7 @@ class MergePreview:
 
 @frozen
 class MergePreviews(ResultWithErrorField):
-    """The plans for several agents, in the order in which they would be merged."""
+    """The merge previews for several agents' branches, in the order in which the branches would be merged."""
 
     previews: tuple[MergePreview, ...] = ()
     fault: str = ""
@@ -128,7 +134,7 @@ class CancelMerges(Command[CommandOutcome], name="cancel_merges", access=USER_ON
 
 @frozen
 class DismissFinishedMerge(Command[CommandOutcome], name="dismiss_merge", access=USER_ONLY):
-    """Remove a finished merge from the queue's list."""
+    """Remove a finished merge from the merge queue that the dashboard shows."""
 
     id: str
     handed_back: bool = False

@@ -95,9 +95,9 @@ class AnswerAgentRequest(
 
 @frozen
 class KeyboardOnlyDialogs(CommandResult):
-    """The agents' dialogs that can be answered only by pressing keys in their terminals.
+    """The open dialogs that can be answered only by pressing keys in an agent's terminal.
 
-    Each is paired with the id that its agent has in the dashboard's list.
+    `requests` holds (agent id, dialog) pairs, with the ids that the dashboard's agent list uses.
     """
 
     requests: tuple[tuple[str, PendingAgentRequest], ...] = ()
@@ -105,7 +105,7 @@ class KeyboardOnlyDialogs(CommandResult):
 
 @frozen
 class ReadKeyboardOnlyDialogs(Command[KeyboardOnlyDialogs], name="read_screens", access=READS):
-    """Read the on-screen dialogs of blocked agents that cannot be answered through a hook or a server."""
+    """Read the dialogs on agents' screens that can be answered only with keystrokes, not through a hook or a server."""
 
 
 @frozen

@@ -110,14 +110,17 @@ class ReadPullRequestFeedback(
 
 @frozen
 class WaitForPullRequestJob(Command[PullRequestJobProgress], name="wait_for_pull_request_job", access=WRITES):
-    """Return a job's progress as soon as it changes, or after a few seconds."""
+    """Wait until a background pull request job makes progress, or for a few seconds, and return its progress."""
 
     id: str
 
 
 @frozen
 class CancelPullRequestJob(Command[CommandOutcome], name="cancel_pull_request_job", access=WRITES):
-    """Stop a pull request job during the project's check command. A push or merge that has begun is completed."""
+    """Cancel a background pull request job while it runs the project's check command.
+
+    If the job has already begun to push or merge, that step still completes.
+    """
 
     id: str
 

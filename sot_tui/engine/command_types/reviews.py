@@ -10,7 +10,7 @@ from sot_tui.work.review.values import DiffRange, ReviewComment, ReviewDiff, Rev
 
 @frozen
 class RefreshGitStatus(Command[CommandOutcome], name="refresh_git_status", access=READS):
-    """Refresh the git status of the selected agent's folder, before any other folder that is due for a refresh."""
+    """Refresh the git status of `folder` ahead of all other folders. Sent for the agent that the user has selected."""
 
     folder: str
 
@@ -48,7 +48,7 @@ class DiffResult(ResultWithErrorField):
 
 @frozen
 class ReadDiff(Command[DiffResult], name="read_diff", access=READS):
-    """Compare a folder's working files with an earlier version."""
+    """Return the diff between a folder's working files and the earlier version that `range` selects."""
 
     folder: str
     range: DiffRange = DiffRange.SINCE_BASE
@@ -70,7 +70,7 @@ class FileLinesResult(ResultWithErrorField):
 
 @frozen
 class ReadFileLinesForDiff(Command[FileLinesResult], name="read_file_lines", access=READS):
-    """Return lines of one version of a file in a diff."""
+    """Return a range of lines from one version of a file, identified by its git blob id, for the diff view."""
 
     folder: str
     blob: str

@@ -76,7 +76,7 @@ class CreateRow(
     """With `worktree`: the local or remote branch to start from. Defaults to the main checkout's branch."""
 
     def is_user_only(self) -> bool:
-        """Return whether only the user may send this command, which is the case if it gives the agent a first task."""
+        """Return True if the new agent is given a first task, because only the user may prompt an agent."""
         return bool(self.task.strip())
 
 
@@ -131,7 +131,7 @@ class GetResumeCommand(UsesCallerEnvironment, Command[ResumeCommandLine], name="
 
 @frozen
 class FolderSuggestions(ResultWithErrorField):
-    """Suggestions for the form that starts an agent."""
+    """The folders and accounts to suggest in the form that starts an agent."""
 
     names: tuple[str, ...] = ()
     """Absolute paths that begin with the typed prefix, sorted; at most `FOLDERS_LIMIT`."""

@@ -69,11 +69,11 @@ class TranscriptReader:
         raise NotImplementedError
 
     def read_page_after(self, position: int) -> TranscriptPage:
-        """Return the page that starts at `position`."""
+        """Return the page of transcript entries that starts at `position`."""
         raise NotImplementedError
 
     def read_next_page_for_search(self, position: int | None, direction: int, query: str) -> TranscriptPage:
-        """Return the page after `position` or, if `direction` is -1, before it.
+        """Return the next page of transcript entries to search: after `position`, or before it if `direction` is -1.
 
         A subclass may leave out the entries that do not contain `query`.
         """
@@ -152,14 +152,21 @@ def build_tool_call_entry(call_id: str, tool: str, arguments: object) -> Transcr
 
 
 def update_entry(earlier: TranscriptEntry, later: TranscriptEntry) -> TranscriptEntry:
-    """Return the later version of an entry, in the position of the earlier one. A refused call stays refused."""
+    """Return `later`, the newer version of a transcript entry, with the sort key of the `earlier` version.
+
+    If the earlier version was a tool call marked as refused, the result is marked as refused too.
+    """
     if earlier.verb == REFUSED:
         later = later._replace(verb=REFUSED, failed=True)
     return later._replace(key=earlier.key)
 
 
 def mark_tool_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
-    """Change a tool call's verb to "Pending:" if it has no result yet, or to the reason why it did not succeed."""
+    """Return a tool call's entry with its leading verb, such as "Ran", changed to reflect the result.
+
+    The verb becomes "Pending:" if there is no result yet, and says what went wrong if the call failed. A successful
+    call is unchanged.
+    """
     if result is None:
         return call._replace(verb=PENDING) if call.id else call
     return call._replace(verb=result.verb or TRIED) if result.failed else call

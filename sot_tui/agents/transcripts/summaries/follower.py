@@ -37,7 +37,7 @@ class TranscriptFollower:
         self._previous: dict[str, _TranscriptReadState] = {}
 
     def evict_logs_unused_in_last_scan(self) -> None:
-        """Drop the cached summaries that were not requested since the last call. Call at the start of each scan."""
+        """Start a new scan, and drop the cached summaries of logs that the previous scan did not ask for."""
         self._previous, self._current = self._current, {}
 
     def read_summary(self, path: str, log: TranscriptSummaryRules) -> ConversationSummary | None:

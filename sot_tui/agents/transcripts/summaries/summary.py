@@ -88,9 +88,9 @@ class ConversationSummary(NamedTuple):
         )
 
     def with_turn_started_if_idle(self, now: float) -> ConversationSummary:
-        """Return the summary with a turn started, unless one is already running.
+        """Return the summary marked as being in a turn. It is unchanged if a turn is already running.
 
-        Only part of a log is read, so the record that started the turn may have been missed.
+        This is needed because only part of a log is read, so the record that started the turn may have been missed.
         """
         return self if self.turn == WORKING else self.with_turn_started(now)
 
@@ -119,7 +119,10 @@ class ConversationSummary(NamedTuple):
         return summary._replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="")
 
     def with_tool_result(self, call_id: str, now: float) -> ConversationSummary:
-        """Remove a finished tool call. A result that arrives after its turn has ended does not start a new turn."""
+        """Return the summary with a finished tool call removed from the calls that await a result.
+
+        A result that arrives after its turn has ended does not start a new turn.
+        """
         summary = self if self.turn else self.with_turn_started(now)
         return summary._replace(calls=tuple(call for call in summary.calls if call.id != call_id))
 

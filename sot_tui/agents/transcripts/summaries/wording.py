@@ -91,6 +91,6 @@ def extract_shell_command(arguments: object) -> str:
 
 
 def extract_question(arguments: object) -> str:
-    """Return the first question in the arguments of a tool that asks the user."""
+    """Return the text of the first question in the arguments of an agent's ask-the-user tool call, or ""."""
     questions = get_nested_value(arguments, "questions")
     return to_one_line(get_nested_text(questions[0], "question")) if isinstance(questions, list) and questions else ""
