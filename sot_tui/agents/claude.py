@@ -138,7 +138,7 @@ TABLE = AgentDefinition(
         ("stop-gently", "stop"),
         ("stop-gently --notify", "stop --notify"),
     ),
-    doors="can be answered and messaged in any terminal",
+    doors="can be answered in any terminal, and prompted and messaged there if it was started after setup",
     closed_doors="can be answered and messaged only if started from sot-tui",
     without_hooks="it cannot be answered or messaged",
     trial=("--permission-mode", "default", "--settings", '{"permissions":{"ask":["Bash"]}}'),

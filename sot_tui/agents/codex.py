@@ -80,9 +80,10 @@ TABLE = AgentDefinition(
     prompts_by="server",
     hook_hides_dialog=True,
     sandbox_rules="rules/sot-tui.rules",
-    doors="can be answered and messaged in any terminal; if you have turned off Codex's background server, "
-    "run sot-tui away on before you answer from here",
-    closed_doors="can be answered in any terminal, and gets messages once it is idle",
+    doors="can be answered and prompted in any terminal. It gets messages if you start it from sot-tui, or ask it to "
+    "run sot-tui join. To answer a codex --no-daemon from here, first turn on away mode (sot-tui away on)",
+    closed_doors="can be answered in any terminal. It gets messages once it is idle, if you start it from sot-tui or "
+    "ask it to run sot-tui join",
     without_hooks="it learns of messages only once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
     restart_advice="Codex needs no restart to be answered or prompted.",

@@ -46,6 +46,18 @@ def get_section_name_for_key_context(context: KeyContext) -> str:
     return "everywhere" if context is KeyContext.EVERYWHERE else f"in_{context.name.lower()}"
 
 
+def format_actions_as_comments() -> str:
+    """Return TOML comments that list every action's name, default keys and purpose, grouped by screen."""
+    lines = []
+    for context in KeyContext:
+        lines += ["", f"# {context.value.capitalize()}: [keys.{get_section_name_for_key_context(context)}]"]
+        lines += [
+            f"#   {action.name:<18} {' '.join(get_default_keys(action)):<19} {action.help}"
+            for action in table.actions_for_context(context)
+        ]
+    return "\n".join(lines) + "\n"
+
+
 def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
     """Return the keymap, and a warning (with the line number) for each `[keys]` entry that was ignored."""
     if not settings.key_bindings:
@@ -118,12 +130,14 @@ def _parse_key_binding_setting(path: tuple[str, ...], value: object, reserved: M
         )
     keys = _parse_keys(name, value)
     if not keys and name in _ALWAYS_BOUND:
-        raise _InvalidKeySettingError(f"{name} needs a key")
+        raise _InvalidKeySettingError(f"{name!r} needs a key")
     if actions[0].takes_key and len(keys) != len(actions[0].keys):
-        raise _InvalidKeySettingError(f"{name} needs ten different keys: for No, and then for answers 1 to 9")
+        raise _InvalidKeySettingError(f"{name!r} needs ten different keys: for No, and then for answers 1 to 9")
     for key in keys:
         if key in reserved and not any(key in get_default_keys(action) for action in actions):
-            raise _InvalidKeySettingError(f"{name} cannot have {names.format_key(key)}, which is your {reserved[key]}")
+            raise _InvalidKeySettingError(
+                f"{name!r} cannot have {names.format_key(key)}, which is your {reserved[key]}"
+            )
     return _KeyBindingSetting(path, _assign_keys_to_actions(actions, keys))
 
 
@@ -131,11 +145,11 @@ def _parse_keys(name: str, value: object) -> tuple[str, ...]:
     keys = []
     for item in value if isinstance(value, list) else [] if value == "" or value is False else [value]:
         if isinstance(item, bool) or not isinstance(item, str | int):
-            raise _InvalidKeySettingError(f'{name} needs a key in quotes, like "x", or a list of them')
+            raise _InvalidKeySettingError(f'{name!r} needs a key in quotes, like "x", or a list of them')
         try:
             keys.append(names.parse_key(str(item)))
         except names.UnknownKeyError as error:
-            raise _InvalidKeySettingError(f"{name}: {config.quote_and_truncate(str(item))} {error}") from error
+            raise _InvalidKeySettingError(f"{name!r}: {config.quote_and_truncate(str(item))} {error}") from error
     return tuple(dict.fromkeys(keys))
 
 
@@ -154,7 +168,7 @@ def _assign_keys_to_actions(actions: list[UserAction], keys: tuple[str, ...]) ->
             assigned[action] = usable
     if not assigned:
         raise _InvalidKeySettingError(
-            f"{actions[0].name} cannot have {names.format_key(keys[0])}, which is needed for typing there"
+            f"{actions[0].name!r} cannot have {names.format_key(keys[0])}, which is needed for typing there"
         )
     return assigned
 
@@ -184,8 +198,8 @@ def _find_key_conflict(entries: list[_KeyBindingSetting]) -> tuple[_KeyBindingSe
                     loser = max(newcomers, key=sources.__getitem__)
                     owner = pair[pair[0] is loser]
                     problem = (
-                        f"{loser.name} cannot have {names.format_key(key)}, "
-                        f"which is the key for {owner.name} {owner.where.value}"
+                        f"{loser.name!r} cannot have {names.format_key(key)}, "
+                        f"which is the key for the action {owner.name!r} {owner.where.value}"
                     )
                     return (
                         entries[sources[loser]],

@@ -290,7 +290,7 @@ _ACTIONS = (
     UserAction(KeyContext.QUEUE, "pause", ("z",), "pause", "Pause the queue, or resume it.", writes=True),
     UserAction(KeyContext.QUEUE, "edit", ("enter",), "edit", "Edit the selected prompt.", writes=True),
     UserAction(
-        KeyContext.QUEUE, "delete", ("delete", "D"), "remove", "Remove it from the queue. Asks first.", writes=True
+        KeyContext.QUEUE, "delete", ("delete", "D", "x"), "remove", "Remove it from the queue. Asks first.", writes=True
     ),
     UserAction(KeyContext.QUEUE, "move_up", ("K", "shift+up"), "up", "Move it up, to be sent earlier.", writes=True),
     UserAction(
@@ -425,10 +425,13 @@ _ACTIONS = (
         KeyContext.DRAFTS, "reply", ("r",), "prompt", "Make it a prompt for an agent of your choice.", writes=True
     ),
     UserAction(KeyContext.DRAFTS, "copy", ("y",), "copy", "Copy its text."),
-    UserAction(KeyContext.DRAFTS, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
+    UserAction(KeyContext.DRAFTS, "delete", ("delete", "D", "x"), "delete", "Delete it. Asks first.", writes=True),
     UserAction(KeyContext.DRAFTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
     UserAction(KeyContext.DRAFTS, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.CONFIRM, "confirm", ("y",), "", "Yes: press the button after Cancel."),
+    UserAction(
+        KeyContext.CONFIRM, "confirm_alternative", ("A",), "", "Press the third button, such as End and remove."
+    ),
     UserAction(KeyContext.CONFIRM, "back", ("escape", "n"), "cancel", "Cancel; nothing changes."),
     UserAction(KeyContext.CONFIRM, "down", ("down",), "more", "One line down, if the text is long."),
     UserAction(KeyContext.CONFIRM, "up", ("up",), "", "One line up."),

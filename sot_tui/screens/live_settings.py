@@ -7,7 +7,7 @@ import os
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.keys.settings import load_keymap
+from sot_tui.keys.settings import format_actions_as_comments, load_keymap
 from sot_tui.screens import actions
 from sot_tui.screens.terminal import reserved_keys
 
@@ -27,10 +27,13 @@ _TEMPLATE = """\
 # theme = "sot-light"
 # bell = true
 
-# To change a key, name its action below [keys]. docs/reference/keys.md lists the names.
+# To change a key, name its action below [keys]. All actions are listed further down.
 # [keys]
 # snooze = "s"
 # run_again = ["R", "f5"]
+
+# The actions and their default keys. An entry in [keys] applies wherever its action exists.
+# To change a key in one place only, put the entry in the table that is named in the heading.
 """
 
 
@@ -94,4 +97,4 @@ class LiveSettings:
 def _create_settings_file_if_missing(path: str) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with suppress(FileExistsError), open(path, "x", encoding="utf-8") as file:
-        file.write(_TEMPLATE)
+        file.write(_TEMPLATE + format_actions_as_comments())

@@ -20,6 +20,7 @@ from sot_tui.comm.home import PROTOCOL_VERSION, get_current_comm_home
 from sot_tui.fleet import from_registry
 from sot_tui.setup import probes, scripts
 from sot_tui.setup.checks import daemon_checks
+from sot_tui.setup.checks.finding import name_process
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import endpoints, topology
 
@@ -330,11 +331,13 @@ def _format_notifier_status(notifier: dict[str, Any]) -> list[str]:
     return [
         _format_label_and_value("phone notifications", "on" if notifier["sender"] else sender),
         _format_label_and_value("notification socket", notifier["socket"]),
-        _format_label_and_value("served by", f"the {server['what']} (pid {server['pid']})" if server else "nothing"),
+        _format_label_and_value(
+            "served by", f"the {name_process(server['what'])} (pid {server['pid']})" if server else "nothing"
+        ),
         *(
             _format_label_and_value(
                 "" if index else "senders",
-                f"the {process['what']} (pid {process['pid']}) "
+                f"the {name_process(process['what'])} (pid {process['pid']}) "
                 f"{_SENDER_DESCRIPTIONS[process['sends']]}{_format_process_settings_suffix(process)}",
             )
             for index, process in enumerate(notifier["serving"])

@@ -38,6 +38,8 @@ Usage: sot-tui list [--json] [--local]
 
 The agents on your other machines are included; --local leaves them out.
 """
+_TERMINAL_HEADING = "Agents by address, machine and project (live: seen recently; stale: not):"
+_ADDRESS_ADVICE = "Ask the agent to run that. For Claude Code, run sot-tui setup and restart it."
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
@@ -106,17 +108,19 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
     )
     print_stderr(*(f"note: {error.sentence}" for error in fleet.faults))
     marks = fleet_snapshot.read_user_given_agent_names(home)
-    lines = [f"sot-comm agents  ({home.registry_path}):"]
+    is_terminal = os.isatty(1)  # scripts rely on the exact format
+    lines = [_TERMINAL_HEADING if is_terminal else f"sot-comm agents  ({home.registry_path}):"]
     for handle in snapshot.entries_by_handle:
         entry = snapshot.entry(handle) or {}
-        lines.append(_format_registry_entry(handle, entry, now) + ("  <- me" if handle == me else ""))
+        line = _format_registry_entry(handle, entry, now)
+        lines.append((line.removesuffix("[]").rstrip() if is_terminal else line) + ("  <- me" if handle == me else ""))
         lines.append(_format_status_line(fleet, fleet.agents[handle], now))
         lines += _format_agent_title_and_location(labels.build_agent_label(fleet, fleet.agents[handle], marks))
     if not snapshot.entries_by_handle:
         lines.append("  (none)")
     others = [agent for agent in rules.list_agents(fleet) if agent.label]
     if others:
-        lines.append("on this machine, without an address (they get no messages):")
+        lines.append("on this machine, without an address (no messages until they run sot-tui join):")
     for agent in others:
         label = labels.build_agent_label(fleet, agent, marks)
         lines += [
@@ -124,6 +128,8 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
             _format_status_line(fleet, agent, now),
         ]
         lines += _format_agent_title_and_location(label)
+    if others and is_terminal:
+        lines.append(_ADDRESS_ADVICE)
     return "\n".join(map(sanitize_line_for_stdout, lines)) + "\n\n"
 
 

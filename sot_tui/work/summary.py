@@ -34,7 +34,7 @@ def describe_branch_status(status: GitStatus) -> list[str]:
     """Return phrases for how far a checkout is ahead of and behind its base, and whether everything is committed."""
     distance = [f"{status.ahead} ahead"] * bool(status.ahead) + [f"{status.behind} behind"] * bool(status.behind)
     phrases = [f"{', '.join(distance)}{'' if status.behind else ' of'} {status.base}"] if distance else []
-    return phrases if status.clean is None else [*phrases, "clean" if status.clean else "not committed"]
+    return phrases if status.clean is None else [*phrases, "all committed" if status.clean else "not committed"]
 
 
 def describe_conflict(conflict: PredictedConflict) -> str:
@@ -51,8 +51,10 @@ def format_age(at: float, now: float) -> str:
 
 
 def list_git_status_notes_for_display(status: GitStatus) -> list[str]:
-    """Return the notes on a checkout's git state, such as "rebase under way", worded for the user."""
-    return ["no branch to merge into" if note == NO_BASE else note for note in status.notes]
+    """Return a checkout's git status notes for display. Having no base branch is worth a note only in a worktree."""
+    is_main_checkout = status.common == f"{status.top}/.git"
+    notes = [note for note in status.notes if not (note == NO_BASE and is_main_checkout)]
+    return ["no base branch" if note == NO_BASE else note for note in notes]
 
 
 def build_git_summary_parts(status: GitStatus, now: float, pull_request: str = "") -> list[str]:

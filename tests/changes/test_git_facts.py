@@ -8,7 +8,8 @@ import tempfile
 
 import pytest
 
-from sot_tui.work import changes, checkout, diff, new_worktree
+from sot_tui.base.git.status import NO_BASE, GitStatus
+from sot_tui.work import changes, checkout, diff, new_worktree, summary
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.values import DiffRange
 from tests.changes.repos import CODE, commit, files_below, git, look, repository, sizes
@@ -178,7 +179,9 @@ def test_command_when_the_agent_runs_nowhere_then_it_and_the_list_tell_its_chang
     assert [(one["path"], one["added"], one["removed"]) for one in said["files"]] == [("fix.py", 1, 0)]
     listed = {one["handle"]: one["git"] for one in asked(box, "list")["agents"]}
     assert (listed["fix"]["files"], listed["plain"]["notes"], listed["far"]) == (said["files"], ["no repository"], None)
-    assert "wt/fix · 1 file changed +1 · 1 ahead, 1 behind work · clean" in box.run("changes", "fix")[1].decode()
+    assert (
+        "wt/fix · 1 file changed +1 · 1 ahead, 1 behind work · all committed" in box.run("changes", "fix")[1].decode()
+    )
     for name, why in {"plain": b"no repository", "far": b"is on far", "fox": b"perhaps @fix"}.items():
         code, out, err = box.run("changes", name)
         assert (code, out, why in err) == (1, b"", True)
@@ -230,3 +233,9 @@ def test_snapshot_when_only_git_status_fails_then_the_branch_is_known_and_the_ch
     snapshot = changes.read_git_snapshot(str(repo))
     assert (snapshot.base, snapshot.clean, snapshot.files) == ("main", None, None)
     assert snapshot.notes[-1].startswith("changes not known: ")
+
+
+@pytest.mark.parametrize(("top", "notes"), [("/src/shop", []), ("/src/cart", ["no base branch"])])
+def test_missing_base_when_described_then_only_a_worktree_gets_a_note(top, notes):
+    status = GitStatus(top=top, common="/src/shop/.git", notes=(NO_BASE,))
+    assert summary.list_git_status_notes_for_display(status) == notes

@@ -86,7 +86,7 @@ async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they
         await opened.pilot.press("f")
         await sees(opened, "two.py  new")
         commit(repo, three="3\n")
-        await sees(opened, "1 ahead of main · clean", "three.py  new")
+        await sees(opened, "1 ahead of main · all committed", "three.py  new")
 
 
 @pytest.mark.parametrize(

@@ -451,6 +451,15 @@ def test_list_when_read_then_all_agents_live_or_stale_and_the_own_mark(run: Verb
     assert lines[7] == "@none stale []"
 
 
+def test_list_when_on_a_terminal_then_its_heading_explains_the_columns(run: Verbs, monkeypatch) -> None:
+    """VRB-11: live and stale stay, and are explained."""
+    run.book({"h": run.entry(expertise=[])})
+    monkeypatch.setattr("os.isatty", lambda descriptor: descriptor == 1)
+    lines = [" ".join(line.split()) for line in run("list")[1].splitlines()]
+    assert lines[0].startswith("Agents by address, machine and project (live: seen recently")
+    assert lines[1] == "@h box alpha live <- me"
+
+
 def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run: Verbs) -> None:
     """The door's help names each verb that it opens, and nothing else."""
     code, out, _ = run("--help")

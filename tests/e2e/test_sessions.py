@@ -198,3 +198,8 @@ def test_turn_when_it_ends_in_the_focused_tmux_pane_then_it_is_seen(machine):
 
     expected = {"tmux 0:api": ("idle", "Limits apply."), "tmux 1:web": ("done", "Limits apply.")}
     until(lambda: by_place() == expected, by_place)
+
+
+def test_list_when_an_agent_has_no_address_then_it_gives_the_remedy(machine, process):
+    claude(machine, process().pid, status="idle")
+    assert "without an address (no messages until they run sot-tui join)" in machine.run("list")

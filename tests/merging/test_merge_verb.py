@@ -90,7 +90,7 @@ def test_check_when_it_fails_or_the_branch_moves_meanwhile_then_nothing_is_merge
     assert "has changed since you looked" in project.merge("a", code=1)
     project.write(tree, {"a": "edited"})
     assert project.tip("main") == before
-    assert "Skips the check Updates" in (said := project.merge("a", "--no-check"))
+    assert "Skips the check Updates The files in" in (said := project.merge("a", "--no-check"))
     assert "Left out 1 file not committed: a" in said
     assert (project.tip("main"), (tree / "a").read_text()) == (project.tip("wt/a"), "edited")
 

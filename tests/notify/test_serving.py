@@ -70,7 +70,7 @@ def test_daemon_when_the_topic_has_changed_since_then_info_and_doctor_say_so_and
 ) -> None:
     put(comm_home)
     with sotd(STEWARD_NTFY_URL=url(topic), STEWARD_NTFY_TOKEN=TOKEN) as daemon:
-        who = f"the daemon (pid {daemon.pid})"
+        who = f"the background service (pid {daemon.pid})"
         same = {"STEWARD_NTFY_URL": url(topic), "STEWARD_NTFY_TOKEN": TOKEN}
         assert unlike(**same) == []
         assert f"senders                   {who} uses the same topic as this shell\n" in ran("info", **same)
@@ -105,7 +105,7 @@ def test_daemon_when_it_has_no_sender_and_this_environment_has_then_that_is_said
         assert unlike() == []
         ((level, fact, _),) = unlike(STEWARD_NTFY_URL=url(topic))
         assert level == "warn"
-        assert f"the daemon (pid {daemon.pid}) has no topic, but this shell has one" in fact
+        assert f"the background service (pid {daemon.pid}) has no topic, but this shell has one" in fact
         assert info()["serving"] == [{"pid": daemon.pid, "what": "daemon", "sends": "as here", "settings": None}]
 
 

@@ -37,7 +37,7 @@ def describe(name, method, clean, commits):
     removes = clean and (commits or not has_leftovers)
     facts = [
         ("Check", "make test"),
-        ("Commits", "1 file first: notes.md" * commits),
+        ("First", "Commits 1 uncommitted file: notes.md" * commits),
         ("Adds", "1 commit, 3 files, +61 -18"),
         ("", WORK[name]),
         ("Conflicts", "rates.py" if conflicts else "None"),

@@ -62,7 +62,9 @@ class ConfirmDialog(YesNoDialog[int]):
                 yield ConfirmationButton("Cancel", "back", id="confirm-no")
                 yield ConfirmationButton(self._verb, "confirm", id="confirm-yes", variant="error")
                 if self._other_verb:
-                    yield Button(Content(self._other_verb), id="confirm-other", variant="error", compact=True)
+                    yield ConfirmationButton(
+                        self._other_verb, "confirm_alternative", id="confirm-other", variant="error"
+                    )
             yield KeyHintLine(KeyContext.CONFIRM)
 
     def on_mount(self) -> None:
@@ -121,6 +123,9 @@ class ConfirmDialog(YesNoDialog[int]):
     def action_confirm(self) -> None:
         """Take the main action, unless its button is disabled."""
         self.get_cached_child("confirm-yes", Button).press()
+
+    def action_confirm_alternative(self) -> None:
+        self.get_cached_child("confirm-other", Button).press()
 
     def action_press_button(self) -> None:
         if isinstance(self.focused, Button):

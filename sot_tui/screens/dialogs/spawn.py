@@ -30,6 +30,7 @@ from sot_tui.screens.dialogs.spawn_form import (
     explain_start_failure,
     find_name_of_agent_using_folder,
     get_known_env_vars_of_machine,
+    is_branch_name_taken,
 )
 from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions, paint_suggestion
 from sot_tui.screens.messages.compose import SanitizedTextArea
@@ -40,6 +41,8 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.wire.machines.status import FATE_FOLLOWS
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from textual.app import ComposeResult
     from textual.widget import Widget
 
@@ -54,6 +57,7 @@ AGENTS = (
 _PLAIN_FIELDS = ("command", "arguments", "branch", "name")
 """The text fields that have no suggestions."""
 _FOCUS_ORDER = ("folder", "task", "agent", "account", "command", "arguments", "where", "branch", "base", "name")
+_MAX_BRANCH_NAME_TRIES = 20
 _LOCATION_FIELD_IDS = ("spawn-where", "spawn-branch", "spawn-base")
 _LOCATION_OPTIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a new worktree"))
 
@@ -80,7 +84,11 @@ class StartAgentDialog(Dialog[str]):
         self._machines = {} if window_state.only_machine else dict(window_state.machines)
         self._terminal_size = size
         self._suggestions = StartFormSuggestions(
-            self, self._form, on_folders_loaded=self._handle_folders_loaded, focus_next_field=self._focus_next_field
+            self,
+            self._form,
+            on_folders_loaded=self._handle_folders_loaded,
+            on_branches_loaded=self._show_suggested_branch,
+            focus_next_field=self._focus_next_field,
         )
         self._shown_arguments = self._form.get_extra_arguments_text(self._folder_suggestions)
         self._starting = False
@@ -310,9 +318,14 @@ class StartAgentDialog(Dialog[str]):
         self.get_cached_child("spawn-base-line", Horizontal).display = where == WORKTREE
         if where == WORKTREE:
             self._suggestions.load_branches_in_background()
-        self.get_cached_child("spawn-branch", TextField).placeholder = self._form.suggest_branch_name(
-            self.window_state.fleet
-        )
+        self._show_suggested_branch()
+
+    def _show_suggested_branch(self) -> None:
+        self.get_cached_child("spawn-branch", TextField).placeholder = self._suggest_branch_name()
+
+    def _suggest_branch_name(self, refused: Iterable[str] = ()) -> str:
+        taken = self._suggestions.list_worktree_names().union(refused)
+        return self._form.suggest_branch_name(self.window_state.fleet, taken)
 
     @on(Input.Changed, "#spawn-name")
     def _handle_name_change(self, event: Input.Changed) -> None:
@@ -423,9 +436,22 @@ class StartAgentDialog(Dialog[str]):
             self._start_agent(replace(request, size=self._terminal_size)), group=OPENING, exit_on_error=False
         )
 
+    async def _request_start(self, request: CreateRow) -> StartRowResult:
+        """Ask the engine to start the agent. If a branch name that the form suggested is taken, try the next one.
+
+        The form cannot know every name: the branches may not have loaded yet, and a folder can outlive its branch.
+        """
+        is_suggested, refused = not self._form.branch.strip(), set()
+        while True:
+            result = await self.window_state.client.run_command(request)
+            refused.add(request.worktree)
+            if not (is_suggested and is_branch_name_taken(result)) or len(refused) >= _MAX_BRANCH_NAME_TRIES:
+                return result
+            request = replace(request, worktree=self._suggest_branch_name(refused))
+
     async def _start_agent(self, request: CreateRow) -> None:
         try:
-            result = await self.window_state.client.run_command(request)
+            result = await self._request_start(request)
             if result.good:
                 await self._handle_agent_started(result, result.worktree or request.root)
                 return

@@ -22,7 +22,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.wire.machines.status import format_failure
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
     from sot_tui.engine.client import FolderSuggestions, StartRowResult
     from sot_tui.fleet.values import Fleet
@@ -31,7 +31,10 @@ if TYPE_CHECKING:
 HERE, WORKTREE = "here", "worktree"
 FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
 """Error codes which mean that the folder already has an agent."""
-
+_NUMBERED_STEM_CHARS = 36
+"""Leaves room for a number within the 40 characters of a worktree's name."""
+_NAME_TAKEN = re.compile(r" is there already;|^there is a branch \S+ already,|^git still lists a worktree at ")
+"""The refusals of `work/new_worktree.py` that another name avoids. Released engines give them no code of their own."""
 
 REMOTE_HOME = "~/"
 """The folder that the form proposes on another machine if no agent there is selected."""
@@ -94,6 +97,8 @@ class StartAgentForm:
     """Whether the cursor has been in the fields about the worktree."""
     keeps_worktree: bool = False
     """Whether a proposed worktree stays selected, although the folder that it was proposed for has been changed."""
+    is_folder_from_draft: bool = dataclass_field(default=False, compare=False)
+    """Whether the form was reopened with its earlier folder, in place of the one that it would have proposed."""
 
     @property
     def is_chosen_program_an_agent(self) -> bool:
@@ -115,6 +120,7 @@ class StartAgentForm:
         if untouched or not self.folder:
             self.folder = self.prefilled = self._choose_default_folder(folder)
             self.visited_location = self.keeps_worktree = False
+        self.is_folder_from_draft = self.folder.rstrip("/") != self._choose_default_folder(folder).rstrip("/")
 
     def change_folder(self, folder: str) -> None:
         """Change the folder that the agent will start in.
@@ -124,7 +130,7 @@ class StartAgentForm:
         """
         has_accepted = self.visited_location or bool(self.task.strip() or self.name or self.branch or self.base)
         self.keeps_worktree |= has_accepted and self.shown_location == WORKTREE
-        self.folder = folder
+        self.folder, self.is_folder_from_draft = folder, False
 
     def choose_folder_or_worktree(self, *, is_in_git: bool | None, is_in_use: bool) -> str:
         """Return where the agent will work: `HERE` (in the folder itself) or `WORKTREE`.
@@ -150,7 +156,8 @@ class StartAgentForm:
         )
         place = f"{name}@{self.machine}" if name and self.machine else name
         title = Content.styled("Start an agent" + " in " * bool(place), "b")
-        return title + show.make_sanitized_content(place, "b $primary")
+        source = Content.styled(" (from your draft)" * self.is_folder_from_draft, "$warning")
+        return title + show.make_sanitized_content(place, "b $primary") + source
 
     def _choose_default_folder(self, folder: str) -> str:
         with suppress(OSError):  # the working directory was deleted
@@ -166,14 +173,22 @@ class StartAgentForm:
             self.prefilled_by_machine[self.machine], self.machine = self.prefilled, machine
             proposed = self._choose_default_folder(folder or self.prefilled_by_machine.get(machine, ""))
             self.folder, self.prefilled = proposed if self.folder in {"", self.prefilled} else self.folder, proposed
+            self.is_folder_from_draft = False
 
-    def suggest_branch_name(self, fleet: Fleet) -> str:
-        """Suggest a short branch name from the agent's name or task, or else from its kind, as in `codex-2`."""
-        words = re.findall(r"[a-z0-9]{1,12}", (self.name or self.task)[:200].lower())
-        used = {row.root.rpartition("-wt-")[2] for row in fleet.rows.values()}
-        kind = "shell" if self.agent == catalog.SHELL.key else "-".join(re.findall(r"[a-z0-9]{1,12}", self.agent)[:3])
-        numbered = (f"{kind or 'agent'}-{number}" for number in count(2))
-        return "-".join(words[:3]) or next(name for name in numbered if name not in used)
+    def suggest_branch_name(self, fleet: Fleet, taken: Collection[str]) -> str:
+        """Suggest a short branch name from the agent's name or task, or else from its kind, as in `codex-2`.
+
+        A name that is `taken` gets a number, as in `fix-the-tests-2`.
+        """
+        stem = "-".join(re.findall(r"[a-z0-9]{1,12}", (self.name or self.task)[:200].lower())[:3])
+        if stem and stem not in taken:
+            return stem
+        if not stem:
+            taken = {*taken, *(row.root.rpartition("-wt-")[2] for row in fleet.rows.values())}
+            kind = "-".join(re.findall(r"[a-z0-9]{1,12}", self.agent)[:3])
+            stem = "shell" if self.agent == catalog.SHELL.key else kind or "agent"
+        numbered = (f"{stem[:_NUMBERED_STEM_CHARS].rstrip('-')}-{number}" for number in count(2))
+        return next(name for name in numbered if name not in taken)
 
     def build_request(
         self, folders: FolderSuggestions, environ: Mapping[str, str] = os.environ
@@ -230,6 +245,11 @@ def find_name_of_agent_using_folder(machine: WindowState, project: str, *, count
     return ""
 
 
+def is_branch_name_taken(result: StartRowResult) -> bool:
+    """Return whether no worktree was created because its branch or folder exists already."""
+    return result.code == "no_worktree" and _NAME_TAKEN.search(result.sentence) is not None
+
+
 def explain_start_failure(
     result: StartRowResult, request: CreateRow, occupant: str, *, in_git: bool, machine: str = ""
 ) -> FormError:
@@ -255,6 +275,8 @@ def explain_start_failure(
         result.code,
         ("folder" if result.code in FOLDER_IN_USE_CODES else "", format_failure("started", result.sentence)),
     )
+    if is_branch_name_taken(result):
+        return FormError("branch", f"That name is taken, so choose another Branch: {result.sentence}")
     if result.worktree:
         return FormError(
             field,

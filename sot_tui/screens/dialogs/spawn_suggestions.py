@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from textual.containers import Horizontal
 
+from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.comm.names import is_file_safe_handle
 from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders
 from sot_tui.screens import show
@@ -55,10 +56,12 @@ class StartFormSuggestions:
         form: StartAgentForm,
         *,
         on_folders_loaded: Callable[[], None],
+        on_branches_loaded: Callable[[], None],
         focus_next_field: Callable[[], None],
     ) -> None:
         self._dialog, self._form = dialog, form
         self._on_folders_loaded, self._focus_next_field = on_folders_loaded, focus_next_field
+        self._on_branches_loaded = on_branches_loaded
         self.folders = FolderSuggestions()
         self.listed_path: str | None = None
         """The value of the folder field for which `folders` was fetched."""
@@ -134,6 +137,12 @@ class StartFormSuggestions:
         if self._dialog.is_open:
             self._get_text_field("base").placeholder = show.sanitize(self._branches.default)
             self.refresh_suggestion_lists()
+            self._on_branches_loaded()
+
+    def list_worktree_names(self) -> set[str]:
+        """Return the names of the project's worktree branches, without their prefix, as far as they are known."""
+        prefix = WORKTREE_BRANCH_PREFIX
+        return {name.removeprefix(prefix) for name in self._branches.names if name.startswith(prefix)}
 
     # -- display -------------------------------------------------------------------------------------------------------
 

@@ -28,12 +28,13 @@ T = TypeVar("T")
 
 NEXT_LETTER_SECS = 0.3
 """A `y` pressed just after the question appeared waits this long, and is dropped if another key follows."""
+_CONFIRMING_ACTIONS = frozenset({"confirm", "confirm_alternative"})
 _BUTTON_GAP_CELLS = 3
 """A button's padding and margin in a narrow window."""
 
 
 class ConfirmationButton(Button):
-    """The button for a dialog's `confirm` or `back` action. Its label ends in the action's key, as in `Cancel (n)`."""
+    """The button for one of a dialog's actions. Its label ends in the action's key, as in `Cancel (n)`."""
 
     def __init__(self, text: str, action_name: str, *, id: str, variant: ButtonVariant = "default") -> None:  # noqa: A002  (Textual's name)
         super().__init__(Content(text), variant, id=id, compact=True)
@@ -79,6 +80,8 @@ class YesNoDialog(Dialog[T]):
         self._letter_at = self._stray_text_at = -math.inf
         """When the last character was typed, and the last one that means nothing in this dialog or follows such."""
         self._delayed_yes: Timer | None = None
+        self._confirming_action = "confirm"
+        """The confirming action whose key was pressed last."""
 
     def observe_key_before_dispatch(self, event: Key) -> None:
         """Record when letters are typed, so that a `y` in the middle of a word is not taken as confirmation."""
@@ -89,8 +92,17 @@ class YesNoDialog(Dialog[T]):
         if event.is_printable and event.character and not self.is_text_field_focused:
             self._letter_at = event.time
             name = actions.find_action_name_for_character(event.character, self.WHERE)
-            if name is None or (name != "confirm" and event.time - self._stray_text_at < PAUSE_SECS):
+            is_unused = name is None or (name in _CONFIRMING_ACTIONS and self._find_button(name) is None)
+            if is_unused or (name not in _CONFIRMING_ACTIONS and event.time - self._stray_text_at < PAUSE_SECS):
                 self._stray_text_at = event.time
+
+    def _find_button(self, action_name: str) -> ConfirmationButton | None:
+        return next((button for button in self.query(ConfirmationButton) if button.action_name == action_name), None)
+
+    def explain_why_action_unavailable(self, name: str) -> str:
+        if name == "confirm_alternative" and self._find_button(name) is None:
+            return "There is no third button here"
+        return super().explain_why_action_unavailable(name)
 
     async def action_act(self, name: str, key: str = "") -> None:
         """Run an action, guarding against a `y` that was typed as part of a word.
@@ -98,10 +110,11 @@ class YesNoDialog(Dialog[T]):
         Such a key confirms only after a short pause with no further typing, or when it is pressed again.
         """
         state = self.window_state
-        if name != "confirm" or state.typed_at != self._letter_at or self.explain_why_action_unavailable(name):
+        button = self._find_button(name) if name in _CONFIRMING_ACTIONS else None
+        if button is None or state.typed_at != self._letter_at or self.explain_why_action_unavailable(name):
             await super().action_act(name, key)
             return
-        shown_at = next(button.shown_at for button in self.query(ConfirmationButton) if button.action_name == name)
+        shown_at, self._confirming_action = button.shown_at, name
         if state.typed_at - state.screen_lag < shown_at or state.typed_at - self._stray_text_at < PAUSE_SECS:
             self._stray_text_at = -math.inf  # so that pressing it again works at once
             self._ask_to_press_again()
@@ -117,10 +130,12 @@ class YesNoDialog(Dialog[T]):
 
     async def _run_confirm_action(self) -> None:
         self._set_border_subtitle("")
-        await super().action_act("confirm")
+        await super().action_act(self._confirming_action)
 
     def _ask_to_press_again(self) -> None:
-        self._set_border_subtitle(f"Typed ahead? Press {actions.format_shortest_key('confirm', self.WHERE)} again")
+        self._set_border_subtitle(
+            f"Typed ahead? Press {actions.format_shortest_key(self._confirming_action, self.WHERE)} again"
+        )
 
     def _set_border_subtitle(self, text: str) -> None:
         for frame in self.query("YesNoDialog > Vertical"):

@@ -74,9 +74,14 @@ class AgentList(LineList):
             self._labels, self._any_title = labels, any(label.title for label in labels)
             self._longest = max((show.cell_width(label.heading) for label in labels), default=0)
         self._arranger.uncounted = self._window_state.fleet.operator
+        was_held, self._arranger.held = self._arranger.held, self._find_entries_held_in_old_section()
         old_positions = self._layout_snapshot
         self.set_line_keys([slot.key for slot in self._ordered], first)
-        if previous != self._sort_keys or self._measure_multi_row_entries() != self._heights:
+        if (
+            previous != self._sort_keys
+            or was_held != self._arranger.held
+            or self._measure_multi_row_entries() != self._heights
+        ):
             self._scroll_to_selection()
             self._remember_previous_line_positions(old_positions)
             self.repaint()
@@ -88,6 +93,10 @@ class AgentList(LineList):
         if key is None or key not in previous:
             return []
         return [key] if previous[key][0] is AgentListSection.NEEDS or monotonic() - self._stepped_at < HOLD_SECS else []
+
+    def _find_entries_held_in_old_section(self) -> frozenset[str]:
+        lines = self._lines if self._is_user_marking_agents else {}
+        return frozenset(key for key, line in lines.items() if line.sort_key[0] is not self._sort_keys[key][0])
 
     @property
     def _is_user_marking_agents(self) -> bool:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors.effects import CHANGE_MODE, DENY
+from sot_tui.agents.doors.effects import DENY
 from sot_tui.agents.doors.request_form import PERMISSION
 from sot_tui.engine.client import ReadDialogInEnlargedTerminal, ReadTerminalDialog
 from sot_tui.fleet import state as rules
@@ -246,12 +246,8 @@ class QuestionAnswerer:
         from sot_tui.screens.dialogs.confirm import ConfirmDialog  # noqa: PLC0415  (not in the first frame)
 
         window_state, opened_at = self._window_state.machine_state_for_entry(line), monotonic()
-        if answer.effect == CHANGE_MODE:
-            title, verb = f"Change the mode of {line.name}?", "Change mode"
-            effect = "The mode decides what it may do without asking you."
-        else:
-            title, verb = f"Allow {line.name} from now on?", "Allow"
-            effect = "This answer also covers later requests."
+        text = answer.confirmation
+        title, verb, effect = text.question.format(line.name), text.verb, text.effect
         about = (
             question.request.title
             if question.request

@@ -151,6 +151,8 @@ class AgentListRowArranger:
         self._tops = {"needs": 0, "rest": 0}
         self.uncounted = ""
         """The key of the user's own entry, which is not counted as an agent."""
+        self.held: frozenset[str] = frozenset()
+        """The keys of the entries that stay in their old section while the user marks agents."""
 
     def arrange_rows(
         self, lines: Sequence[AgentListRow], height: int, selected: str | None, *, narrow: bool
@@ -158,10 +160,8 @@ class AgentListRowArranger:
         """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
         needs, working, quiet = ([line for line in lines if line.section is section] for section in AgentListSection)
         for part in (working, quiet):
-            if count := sum(line.key != self.uncounted for line in part):
-                part.insert(
-                    0, AgentListRow(ListRowKind.HEADING, part[0].section, text=f"{count} {part[0].section.label}")
-                )
+            if heading := self._format_heading(part):
+                part.insert(0, AgentListRow(ListRowKind.HEADING, part[0].section, text=heading))
         rest = working + quiet
         if len(needs) + len(rest) <= height:
             needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
@@ -172,6 +172,13 @@ class AgentListRowArranger:
         self._tops["needs"] = 0
         pinned = self._choose_visible_rows("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
         return pinned + self._choose_visible_rows("rest", rest, height - len(pinned), selected)
+
+    def _format_heading(self, lines: Sequence[AgentListRow]) -> str:
+        """Count a section's agents, as in "2 working". Those that no longer belong in it are counted separately."""
+        held = sum(line.key in self.held for line in lines)
+        count = sum(line.key != self.uncounted for line in lines) - held
+        parts = [f"{count} {lines[0].section.label}"] if count > 0 else []
+        return " · ".join(parts + [f"{held} held while you mark"] * bool(held))
 
     def _choose_visible_rows(
         self, part: str, slots: list[AgentListRow], room: int, selected: str | None

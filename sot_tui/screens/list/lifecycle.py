@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 async def start_agent(
     screen: BaseScreen[None], selection: AgentSelection, size: tuple[int, int], machine: WindowState | None = None
 ) -> None:
-    """Open the "Start an agent" form, preset to the project that the user last chose. Then select the new agent."""
+    """Open the "Start an agent" form, preset to the selected agent's project. Then select the new agent."""
     dialog = StartAgentDialog(*choose_start_folder(screen.window_state, selection, machine), size)
     if row := await screen.push_screen_and_await_result(dialog):
         selection.select_entry(dialog.window_state.prefix_key_with_machine(rules.make_agent_key_for_terminal(row)))

@@ -158,8 +158,6 @@ class AgentListScreen(BaseScreen[None]):
         self._cockpit.apply_layout_and_show_agent()
         self.get_cached_child("message", show.SanitizedTextWidget).set_class(self.pane.view.is_typing, "one-line")
         self.terminal.sync_focus_with_terminal_pane()
-        if not self.list_has_focus():
-            self.selection.remember_entry_as_user_choice()
         self.answerer.record_question_shown_in_pane()
 
     def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
@@ -244,7 +242,6 @@ class AgentListScreen(BaseScreen[None]):
     @on(LineList.Clicked, "#fleet")
     def _mark_clicked_entry_seen(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
-        self.selection.remember_entry_as_user_choice()
         self._seen.mark_seen(self.window_state.find_agent_list_entry(event.key))
 
     @on(LineList.Opened, "#fleet")

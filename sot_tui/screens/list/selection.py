@@ -45,8 +45,6 @@ class AgentSelection:
         """A stable id for the selected agent. It survives a change of key, as when a session joins in its terminal."""
         self.by_user = False
         """Whether the user chose this entry, as opposed to the selection moving by itself."""
-        self.last_chosen: AgentListEntry | None = None
-        """The entry that the user last picked or worked with, as it was then. It may no longer be listed."""
         self._last_step = NextAgentChoice()
         self._follows_top_until = float("inf")
         self._followed_key: str | None = None
@@ -180,7 +178,7 @@ class AgentSelection:
         line = self._window_state.find_agent_list_entry(self.selected_entry_key)
         if line is not None and line.identity != self.identity:
             if self.selected_entry_key != self._followed_key:
-                self.by_user, self.last_chosen = True, line
+                self.by_user = True
                 self.stop_auto_selecting_top_entry()
             if self.lines.has_postponed_reordering:
                 self.show_entries_matching_filter()
@@ -196,17 +194,12 @@ class AgentSelection:
                 self.show_entries_matching_filter()
             self.lines.select_key(line.key_with_machine_prefix)
             self.handle_list_cursor_move()
-            self.remember_entry_as_user_choice()
 
     def select_entry_named_by_filter(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""
         lines = self._window_state.all_agents.entries
         if named := [key for key in self.lines.line_keys if key in lines and lines[key].name == self.filter.text]:
             self.select_entry(named[0])
-
-    def remember_entry_as_user_choice(self) -> None:
-        """Remember the selected entry in `last_chosen`, because the user has picked it or is working with it."""
-        self.last_chosen = self.selected_entry or self.last_chosen
 
     def find_next_waiting_agent(self, *, shown_only: bool, after_this: bool = True) -> str:
         """Return the key of the next agent that needs the user, questions first. Empty if there is none."""
@@ -219,9 +212,9 @@ class AgentSelection:
 
     def select_next_agent_after_answer(self) -> None:
         """After an answer, select the next agent that needs the user. Questions come first, even skipped ones."""
-        chosen, self._last_step = self.last_chosen, NextAgentChoice()
+        self._last_step = NextAgentChoice()
         self.select_entry(self.find_next_waiting_agent(shown_only=True))
-        self.by_user, self.last_chosen = False, chosen
+        self.by_user = False
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
         lines = self._window_state.all_agents.entries

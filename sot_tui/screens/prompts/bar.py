@@ -101,7 +101,9 @@ class PromptBoxWithQueueSummary(Vertical):
             self._queue_line.set_content(Content(" · ").join(filter(None, parts)))
         if self._box and self.open_draft:
             self._box.set_border_title_and_hint(*self._format_title_and_hint(self.open_draft))
-            self._box.show_warning(self._format_open_question_warning(self.open_draft))
+            draft = self.open_draft
+            warnings = (self._format_setup_warning(draft), self._format_open_question_warning(draft))
+            self._box.show_warning("\n".join(filter(None, warnings)))
 
     def list_recipients_with_open_dialog(self) -> list[AgentListEntry]:
         """Return the draft's recipients that are waiting for an answer, and cannot take a prompt until they get it."""
@@ -111,6 +113,18 @@ class PromptBoxWithQueueSummary(Vertical):
                 machine = state.machine_state_for_entry(line)
                 asking += [line] * must_be_answered_before_prompt(machine.fleet, line.agent, machine.now())
         return asking
+
+    def _format_setup_warning(self, draft: Draft) -> str:
+        """Name those of several recipients that probably cannot be prompted. A single one gets a hint instead."""
+        state = self._window_state
+        entries = (find_recipient_entry(state, key) for key in draft.recipients if not is_mail_recipient(key))
+        names = [
+            line.name
+            for line in (entries if draft.recipients[1:] else ())
+            if line and lacks_our_hooks(state.machine_state_for_entry(line).fleet, line.agent)
+        ]
+        whom = "them" if names[1:] else "it"
+        return f"May not reach {', '.join(names)}: started before setup? Restart {whom} first." if names else ""
 
     def _format_open_question_warning(self, draft: Draft) -> str:
         if not (asking := self.list_recipients_with_open_dialog()):

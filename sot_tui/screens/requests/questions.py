@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.doors import effects
 from sot_tui.agents.doors.request_form import NO, QUESTION
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.screens.requests import confirmations
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalDialogContent
@@ -26,13 +27,17 @@ class AnswerOption(NamedTuple):
     key: str
     label: str
     effect: str
+    lasting_wording: confirmations.AnswerConfirmation = confirmations.ALLOW_LATER_REQUESTS
+
+    @property
+    def confirmation(self) -> confirmations.AnswerConfirmation:
+        """The wording to use if this answer must be confirmed."""
+        return confirmations.CHANGE_MODE if self.effect == effects.CHANGE_MODE else self.lasting_wording
 
     @property
     def reason_to_confirm(self) -> str:
         """Return why this answer must be confirmed. Empty if it need not be."""
-        if not effects.effect_needs_confirmation(self.effect):
-            return ""
-        return "changes its permissions" if self.effect == effects.CHANGE_MODE else "also allows later requests"
+        return self.confirmation.note if effects.effect_needs_confirmation(self.effect) else ""
 
 
 class AgentQuestion(NamedTuple):
@@ -102,7 +107,8 @@ def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
     """Build the question for a dialog in an agent's terminal. Every line is kept, as text or as an answer label."""
     lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_text_and_options(dialog)
     known = dialog.effects or [effects.classify_option_effect_by_label(label.partition("\n")[0]) for label in labels]
-    answers = map(AnswerOption, dialog.keys, labels, known)
+    wordings = (confirmations.describe_lasting_answer(dialog.lines, label) for label in labels)
+    answers = map(AnswerOption, dialog.keys, labels, known, wordings)
     return AgentQuestion(lines, (*answers, AnswerOption(NO_KEY, NO, effects.DENY)), None, dialog)
 
 

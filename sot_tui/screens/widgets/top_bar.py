@@ -72,6 +72,7 @@ class TopBar(show.ClickableButtonLine):
         if unsent:
             failed = any(draft.send_error for draft in unsent)
             text = f"{len(unsent)} not sent" if failed else show.pluralize(len(unsent), "draft")
+            text += f" ({key_label_for('drafts')})" * (failed and self._has_list())  # elsewhere the key may be typed
             parts.append((text, "b $error" if failed else "$second", "app.show('unsent')"))
         if connections and connections.not_shown:
             text = f"agents on {', '.join(connections.not_shown)} not shown ({key_label_for('machines')})"

@@ -10,7 +10,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import mounts
 from sot_tui.setup import probes, services
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, name_process, quote_for_shell
 from sot_tui.setup.services import ServiceFileState as ServiceState
 from sot_tui.wire import client as wire, daemon_lock, endpoints, topology, versions
 from sot_tui.wire.endpoints import SshEndpoint
@@ -216,7 +216,7 @@ def _assess_link_to_hub(hub: str, standing: LinkStatus, host: tuple[str, int]) -
         old_hub = f"the hub {standing.hub}" if standing.hub else "no hub"
         what, pid = host
         restart_hint = "close the dashboard (q) and open it again" if what == "dashboard" else "restart it"
-        started_with = f"the {what or 'daemon'} was started with {old_hub}"
+        started_with = f"the {name_process(what or 'daemon')} was started with {old_hub}"
         fact = f"the hub is now {hub}, but {started_with}: {restart_hint}"
         step = "sot-tui" if what == "dashboard" else f"kill {pid} && sot-tui" if pid else "sot-tui service status"
         return DoctorFinding(FindingLevel.FAULT, "link", fact, step)

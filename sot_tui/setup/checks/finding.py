@@ -100,3 +100,8 @@ def report_broken_symlink(what: str, path: str, link: str) -> DoctorFinding:
     """
     step = f"rm {quote_for_shell(link)}" if link == path else f"ls -l {quote_for_shell(link)}"
     return DoctorFinding(FindingLevel.FAULT, what, f"{link} is a broken link", step)
+
+
+def name_process(kind: str) -> str:
+    """Return the name that users know for one of our kinds of process: `daemon`, `dashboard` or `notifyd`."""
+    return "background service" if kind == "daemon" else kind

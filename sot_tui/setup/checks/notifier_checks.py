@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings as notifier
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, quote_for_shell
+from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, name_process, quote_for_shell
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config
@@ -54,7 +54,8 @@ def assess_notifier_settings_mismatch(process: NotifierWithDifferentSettings, *,
     if process.settings:
         facts.append(f"reads its quiet hours from {process.settings}")
     until = ", until you close it (q) and open it again" if process.what == "dashboard" else ""
-    fact = f"the {process.what} (pid {process.pid}) {' and '.join(facts)}; it keeps the settings it started with{until}"
+    who = f"the {name_process(process.what)} (pid {process.pid})"
+    fact = f"{who} {' and '.join(facts)}; it keeps the settings it started with{until}"
     if not (here or process.settings):
         return DoctorFinding(FindingLevel.OK, "pushes", fact)
     return DoctorFinding(FindingLevel.WARN, "pushes", fact, _format_notifier_restart_command(process))
@@ -79,7 +80,7 @@ class NotificationDiagnostics(NamedTuple):
     """Whether a topic is configured."""
     disabled: bool
     served_by: str
-    """The process that receives hook events, such as `daemon, pid 7`; empty if there is none. Untrusted text."""
+    """The process that receives hook events, such as `dashboard, pid 7`; empty if there is none. Untrusted text."""
     quiet_hours: str
     """The quiet hours; empty when there are none."""
     quiet_now: bool
@@ -145,7 +146,7 @@ def _gather_notification_diagnostics(home: CommHome, settings: Config) -> Notifi
     return NotificationDiagnostics(
         status.sender,
         status.disabled,
-        f"{server.what}, pid {server.pid}" if server else "",
+        f"{name_process(server.what)}, pid {server.pid}" if server else "",
         status.quiet_hours,
         status.quiet_now,
         status.held,

@@ -15,6 +15,7 @@ from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_
 from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans, records, target as targets
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.merge_log import log_merge_event
+from sot_tui.work.merge.wording import describe_updated_folder
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -104,7 +105,7 @@ def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
     details = [
         ("Merged", f"{merged_at} by {requester}"),
         ("Moves", f"{record.target} from {record.new[:12]} back to {record.old[:12]}"),
-        ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted),
+        ("Updates", describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted)),
         ("Restores", restored if plan.restores_branch else ""),
         ("", _RESUME_HINT if plan.restores_worktree else ""),
         ("Saves", f"The undone commit, under {UNDONE_REFS}/{record.target}"),

@@ -161,12 +161,13 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[t
         conflicts += ", unless git resolves them"
     if plan.result.tree and plan.will_commit_uncommitted_files(options):
         conflicts += ", not counting the uncommitted files"
-    files = f"{_pluralize(len(plan.uncommitted_files), 'file')} first: {join_names_with_limit(plan.uncommitted_files)}"
+    uncommitted = _pluralize(len(plan.uncommitted_files), "uncommitted file")
+    files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
     return [
         ("Set-up", plan.settings.setup if check or hooks else ""),  # the commands come first, to be always visible
         ("Check", check),
         ("Bypasses", plan.open_pull_request),
-        ("Commits", files if plan.will_commit_uncommitted_files(options) else ""),
+        ("First", files if plan.will_commit_uncommitted_files(options) else ""),
         ("Adds", f"{_pluralize(len(plan.commit_subjects), 'commit')}, {size}" if plan.commit_subjects else ""),
         ("", join_names_with_limit([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; ")),
         ("Conflicts", conflicts if plan.commit_subjects else ""),
@@ -176,8 +177,13 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[t
         ),
         ("Hooks", ", ".join(hooks)),
         ("Skips", "; ".join(_list_skipped_steps(plan, options))),
-        ("Updates", plan.target_folder + ", after undoing an interrupted merge" * plan.interrupted),
+        ("Updates", describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted)),
     ]
+
+
+def describe_updated_folder(folder: str, *, is_interrupted: bool) -> str:
+    """Say which checkout's files a merge or undo changes. Empty if the branch is not checked out."""
+    return folder and f"The files in {folder}" + ", after undoing an interrupted merge" * is_interrupted
 
 
 def list_checks_disabled_by_options(plan: MergePlan, options: MergeOptions) -> list[str]:

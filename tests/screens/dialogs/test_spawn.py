@@ -14,7 +14,15 @@ import pytest
 from textual.events import Key
 from textual.widgets import Input, TextArea
 
-from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders, StartRowResult
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.client import (
+    BranchSuggestions,
+    CreateRow,
+    FolderSuggestions,
+    ListBranches,
+    ListFolders,
+    StartRowResult,
+)
 from sot_tui.fleet import state as rules
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
@@ -24,6 +32,7 @@ from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup
+from sot_tui.work import new_worktree
 from tests.rows.supervised import capsules_below
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.list.scenes import cockpit, press
@@ -149,8 +158,8 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
         await opened.until(lambda: opened.says("#spawn-result") == "This folder is in use by Api")
         assert "● a new worktree" in opened.says("#spawn-where")
         await refused("Start in a new worktree", "where", "tab", "enter", *"nope", "enter", "left")
-        await refused("there is a branch wt/command-2 already", "branch", "right")
-        await refused("a branch name has up to", "branch", *"../x")
+        await refused("another Branch: there is a branch wt/command-2", "branch", "right", "enter", *"command-2")
+        await refused("a branch name has up to", "branch", "ctrl+u", *"../x")
         await refused("there is no branch v9 to start from", "base", "ctrl+u", *"x", "enter", *"v9")
         assert not tree.parent.exists()
         await opened.pilot.press("ctrl+u", "shift+tab")
@@ -241,16 +250,17 @@ async def test_where_is_unmarked_until_the_folder_is_known_and_a_new_worktree_na
 
     async with cockpit({name: "o"}) as opened:
         opened.engine.answers[ListFolders] = listed
+        opened.app.window_state.form = StartAgentForm(f"/src/{name}")
         opened.nav.select(f"{name}-box")
         await opened.pilot.press("n")
         await opened.until(lambda: "○ this folder ○ a new worktree" in " ".join(opened.screen_text().split()))
         go.set()
         await opened.until(lambda: "● a new worktree" in opened.says("#spawn-where"))
-        assert opened.says("#spawn-title") == "Start an agent in shop"
+        assert opened.says("#spawn-title") == "Start an agent in shop (from your draft)"
         assert "in use" not in opened.screen_text()
         form(opened).query_one("#spawn-where").focus()
         await press(opened, "left")
-        assert opened.says("#spawn-title") == "Start an agent in shop-wt-cart"
+        assert opened.says("#spawn-title") == "Start an agent in shop-wt-cart (from your draft)"
         await opened.until(lambda: "This folder is in use" in opened.screen_text())
 
 
@@ -509,3 +519,33 @@ async def test_task_when_the_form_opens_then_has_focus_and_is_kept() -> None:
         await pilot.press(*"hi")
         assert app.window_state.form is not None
         assert app.window_state.form.task == "hi"
+
+
+@pytest.mark.parametrize("typed", [False, True], ids=["suggested", "typed"])
+async def test_branch_when_its_name_is_taken_then_only_a_suggested_one_gets_a_number(tmp_path, typed):
+    """The form knows the first name. The others are taken by a leftover folder and by a branch that it has not seen."""
+    repo = tmp_path / "shop"
+    (tmp_path / "worktrees/shop-wt-go-2").mkdir(parents=True)
+    script = "git init -q shop; cd shop; git -c user.name=a -c user.email=a@b commit -q --allow-empty -m a"
+    await asyncio.to_thread(subprocess.check_call, ["sh", "-ec", f"{script}; git branch wt/go-3"], cwd=tmp_path)
+
+    async def create(request):
+        try:
+            new_worktree.create_worktree(str(repo), request.worktree)
+        except RefusedError as error:
+            return StartRowResult(good=False, sentence=error.message, code="no_worktree")
+        return StartRowResult(good=True, sentence="", row="a")
+
+    async with cockpit({"a": "o"}, (80, 24)) as opened:
+        opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
+        opened.engine.answers[ListBranches] = BranchSuggestions("main", ("main", "wt/go"))
+        opened.engine.answers[CreateRow] = create
+        await press(opened, "n", *"go")
+        branch = form(opened).query_one("#spawn-branch", Input)
+        await opened.until(lambda: branch.placeholder == "go-2")
+        branch.value = "go-3" * typed
+        await press(opened)
+        await press(opened, "ctrl+s")
+        await opened.until(lambda: ("choose another Branch" if typed else "Started a") in opened.screen_text())
+        asked = [request.worktree for request in opened.engine.asked_for(CreateRow)]
+        assert asked == (["go-3"] if typed else ["go-2", "go-3", "go-4"])

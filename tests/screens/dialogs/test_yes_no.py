@@ -109,3 +109,33 @@ async def test_merge_dialog_when_opened_then_it_offers_undo_only_if_there_is_a_m
             lambda: "Merge (y)" in one.screen_text() and not any(w.group == "plan" for w in one.app.workers)
         )
         assert ("undo" in one.says("#keys")) == (not fault)
+
+
+async def test_third_button_when_its_key_is_pressed_then_it_is_guarded_like_y():
+    async with cockpit({"api": "o"}, (50, 20)) as one:
+        for event in [Key(letter, letter) for letter in "xA"]:
+            one.app.post_message(event)
+        await one.until(lambda: "Typed ahead? Press A again" in one.screen_text())
+        assert "End and remove (A)" in one.screen_text()
+        assert not ended(one)
+        await press(one, "A")
+        await one.until(lambda: one.engine.asked_for(StopAgentTerminal) == [StopAgentTerminal("api", True)])
+
+
+async def test_third_button_when_there_is_none_then_its_key_counts_as_typed_text():
+    async with cockpit({"api": "-"}, (80, 24)) as one:
+        await press(one, "x")
+        await one.until(lambda: "Remove (y)" in one.screen_text())
+        await press(one, "A", "y")
+        assert "Typed ahead? Press y again" in one.screen_text()
+        assert not ended(one)
+
+
+async def test_x_when_pressed_in_the_prompt_queue_then_it_asks_to_remove_the_prompt():
+    scene = Scene({"api": "* Working"})
+    scene.queue("api", "first")
+    async with cockpit(scene, (80, 24)) as one:
+        await press(one, actions.key_label_for("queue"))
+        await one.until(lambda: "Queue of api" in one.screen_text())
+        await press(one, "x")
+        await one.until(lambda: "Remove this prompt from the queue?" in one.screen_text())

@@ -48,3 +48,14 @@ async def test_worktree_when_the_agent_above_is_on_another_machine_then_it_is_no
         repository, worktree, *_ = opened.app.window_state.all_agents.entries.values()
         assert worktree.is_worktree_or_shell_of(repository)
         assert not worktree._replace(machine="atlas").is_worktree_or_shell_of(repository)
+
+
+async def test_headings_when_entries_are_held_then_those_that_changed_are_counted_apart():
+    async with cockpit(AGENTS) as opened:
+        await mark_one_while_others_change(opened)
+        await opened.until(lambda: "1 working · 1 held while you mark" in opened.screen_text())
+        opened.engine.put("blog", "+ Done")
+        await opened.until(lambda: "2 held while you mark" in opened.screen_text())
+        assert "1 working" not in opened.screen_text()
+        await press(opened, "escape")
+        await opened.until(lambda: "held while" not in opened.screen_text())

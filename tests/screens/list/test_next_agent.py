@@ -4,6 +4,7 @@ from itertools import product
 
 import pytest
 
+from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.screens.list.next_agent import NextAgentCandidate, NextAgentChoice, choose_next_agent
 from tests.screens.list.scenes import Scene, cockpit, press
@@ -74,38 +75,49 @@ async def proposed_folder(opened):
     return folder
 
 
-async def test_start_form_when_an_answer_moved_the_selection_then_it_proposes_the_project_that_the_user_chose():
+async def test_start_form_when_the_selection_moved_by_itself_then_it_proposes_the_selected_project():
     async with cockpit(NEEDS) as opened:
+        assert await proposed_folder(opened) == "/src/ask1"
         await answer_second_question(opened)
-        assert await proposed_folder(opened) == "/src/ask2"
-        await press(opened, "v", "escape")
         assert await proposed_folder(opened) == "/src/ask1"
 
 
-async def test_start_form_when_nothing_was_chosen_then_it_proposes_the_working_folder_unless_that_is_above(
-    tmp_path, monkeypatch
-):
+async def test_start_form_when_no_agent_is_selected_then_it_proposes_the_working_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    async with cockpit(NEEDS) as opened:
+    async with cockpit({}) as opened:
         assert await proposed_folder(opened) == str(tmp_path)
-        monkeypatch.chdir("/")
-        assert await proposed_folder(opened) == "/src/ask1"
 
 
-async def test_start_form_when_the_chosen_agent_is_gone_then_it_proposes_the_repository_of_its_worktree():
-    name = "worktrees/shop-wt-cart"
-    async with cockpit({"notes": "o", name: "o"}) as opened:
-        opened.nav.select(f"{name}-box")
-        fleet = opened.engine.fleet
-        agents = {handle: agent for handle, agent in fleet.agents.items() if name not in handle}
-        opened.engine.show(fleet._replace(agents=agents, rows={"notes": fleet.rows["notes"]}))
-        await press(opened)
-        assert await proposed_folder(opened) == "/src/shop"
+@pytest.mark.parametrize(
+    ("name", "git_folder", "proposed"),
+    [
+        ("worktrees/shop-wt-cart", "", "/src/shop"),
+        ("made-by-hand", "/src/shop/.git", "/src/shop"),
+        ("worktrees/shop-wt-cart", "/src/shop.git", "/src/worktrees/shop-wt-cart"),
+    ],
+)
+async def test_start_form_when_the_agent_is_in_a_worktree_then_it_proposes_the_main_checkout_if_there_is_one(
+    name, git_folder, proposed
+):
+    scene, root = Scene({name: "o"}), f"/src/{name}"
+    scene.show(scene.fleet._replace(git={root: GitStatus(top=root, common=git_folder)} if git_folder else {}))
+    async with cockpit(scene) as opened:
+        assert await proposed_folder(opened) == proposed
 
 
-def show_startup_question(scene, name, heading):
+async def test_start_form_when_a_draft_supplies_another_folder_then_the_title_says_so():
+    async with cockpit({"blog": "o", "shop": "o"}, (50, 20)) as opened:
+        await press(opened, "n", "t", "escape", "n")
+        assert opened.says("#spawn-title") == "Start an agent in blog"
+        await press(opened, "escape", "j", "n")
+        assert "Start an agent in blog (from your draft)" in opened.screen_text()
+        await press(opened, "shift+tab", "end", "s")
+        assert opened.says("#spawn-title") == "Start an agent in blogs"
+
+
+def show_startup_question(scene, name, heading, yes="Continue"):
     """Draw one of the questions that Codex asks before its first turn."""
-    text = f"\x1b[H\x1b[2J\x1b[?25l  {heading}\n\n  Go on?\n\n› 1. Continue\n  2. Quit\n\n  enter continue · esc back"
+    text = f"\x1b[H\x1b[2J\x1b[?25l  {heading}\n\n  Go on?\n\n› 1. {yes}\n  2. Quit\n\n  enter continue · esc back"
     scene.viewers[name].terminal.feed(text.replace("\n", "\r\n").encode(), 0.0)
     scene.viewers[name].change()
 
@@ -135,3 +147,21 @@ async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_nei
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
         await press(opened, "1")
         assert opened.engine.asked_for(AnswerDialog) == []
+
+
+@pytest.mark.parametrize(
+    ("heading", "yes", "note", "title"),
+    [
+        ("Folder access", "Trust and continue", "trusts the folder", "Let ask2 trust this folder?"),
+        ("Hooks need review", "Trust all and continue", "trusts the hooks", "Let ask2 trust these hooks?"),
+        ("Folder access", "Yes, and don't ask again", "also allows later requests", "Allow ask2 from now on?"),
+    ],
+)
+async def test_trust_when_confirmed_then_the_words_name_what_is_trusted(heading, yes, note, title):
+    scene = Scene(NEEDS)
+    show_startup_question(scene, "ask2", heading, yes)
+    async with cockpit(scene) as opened:
+        await press(opened, "j")
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible and note in opened.screen_text())
+        await press(opened, "1")
+        await opened.until(lambda: title in opened.screen_text())

@@ -414,7 +414,7 @@ async def test_draft_when_the_dashboard_is_closed_while_it_is_written_then_it_is
         await opened.until(lambda: "FAILED -> @anna" in opened.screen_text())
         await opened.pilot.press("a", "g", "e")  # and out, before any pause
     async with joined(comm_home) as opened:
-        await opened.until(lambda: "1 not sent" in opened.says("#top"))
+        await opened.until(lambda: "1 not sent (u)" in opened.says("#top"))
         opened.nav.select("anna")
         await opened.pilot.press("r")
         await until_on(opened, ComposeScreen)

@@ -113,3 +113,10 @@ def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer
     assert [step(one) for one in (ASKING, FIRST, ASKING._replace(row="ws-1"), unknown_account)] == [SET_UP, "", "", ""]
     assert setup.main(["--yes"]) == 0
     assert [step(ASKING), step(ASKING._replace(door=BY_SIGNAL_FILE))] == [RESTART, ""]
+
+
+async def test_prompt_box_when_one_of_several_agents_predates_setup_then_it_is_named_before_sending():
+    async with cockpit({}, (80, 24)) as one:
+        await show(one, FIRST, SECOND._replace(door=BY_SIGNAL_FILE))
+        await press(one, "g", "plus", "j", "plus", "r")
+        await one.until(lambda: "May not reach notes~pts3: started before setup? Restart it" in one.screen_text())

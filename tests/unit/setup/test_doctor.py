@@ -434,7 +434,7 @@ BRIDGE = (
             LinkStatus(),
             "",
             FAULT,
-            "the hub is now hub, but the daemon was started with no hub: restart it",
+            "the hub is now hub, but the background service was started with no hub: restart it",
             "sot-tui service status",
         ),
         (
@@ -676,8 +676,8 @@ def test_daemon_and_relay_when_they_are_found_or_not_then_this() -> None:
 
 # -- the notifier -----------------------------------------------------------------------------------------------------
 
-PUSHES = NotificationDiagnostics(True, False, "daemon, pid 7", "", False, 0, "delivered", False)
-CONFIGURED = "on; sent by the daemon, pid 7; last one: "
+PUSHES = NotificationDiagnostics(True, False, "background service, pid 7", "", False, 0, "delivered", False)
+CONFIGURED = "on; sent by the background service, pid 7; last one: "
 HELD_BACK = NotificationDiagnostics(False, False, "", "22:00-07:00", True, 2, "", False)
 NO_SENDER = DoctorFinding(OK, "pushes", "off: no topic is configured", quiet=True)
 
@@ -735,12 +735,14 @@ BY_HAND = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, 
 @pytest.mark.parametrize(
     ("found", "here", "level", "fact", "step"),
     [
-        pytest.param(BY_HAND, True, WARN, f"the daemon (pid 7) {ANOTHER}{KEEPS}", "kill 7 && sot-tui", id="another"),
+        pytest.param(
+            BY_HAND, True, WARN, f"the background service (pid 7) {ANOTHER}{KEEPS}", "kill 7 && sot-tui", id="another"
+        ),
         pytest.param(
             BY_HAND,
             False,
             OK,
-            f"the daemon (pid 7) has a topic, but this shell has none{KEEPS}",
+            f"the background service (pid 7) has a topic, but this shell has none{KEEPS}",
             "",
             id="only-there",
         ),
@@ -765,7 +767,7 @@ BY_HAND = NotifierWithDifferentSettings(7, "daemon", managed=False, sends=True, 
             BY_HAND._replace(managed=True, settings="/o.toml"),
             True,
             WARN,
-            f"the daemon (pid 7) {ANOTHER} and reads its quiet hours from /o.toml{KEEPS}",
+            f"the background service (pid 7) {ANOTHER} and reads its quiet hours from /o.toml{KEEPS}",
             "sot-tui service install && systemctl --user daemon-reload && systemctl --user restart sotd.service",
             id="both-of-a-service",
         ),

@@ -1,0 +1,62 @@
+"""The wording for answers that have a lasting effect: the note beside the answer, and its confirmation."""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base.light_typing import NamedTuple
+
+
+class AnswerConfirmation(NamedTuple):
+    """How to describe an answer that must be confirmed."""
+
+    note: str
+    """Shown beside the answer."""
+    question: str
+    """`{}` stands for the agent's name."""
+    verb: str
+    effect: str
+
+
+CHANGE_MODE = AnswerConfirmation(
+    "changes its permissions",
+    "Change the mode of {}?",
+    "Change mode",
+    "The mode decides what it may do without asking you.",
+)
+ALLOW_LATER_REQUESTS = AnswerConfirmation(
+    "also allows later requests", "Allow {} from now on?", "Allow", "This answer also covers later requests."
+)
+_TRUST_FOLDER = AnswerConfirmation(
+    "trusts the folder",
+    "Let {} trust this folder?",
+    "Trust",
+    "The agent may work here and use this folder's own settings. Its permission rules still apply.",
+)
+_TRUST_HOOKS = AnswerConfirmation(
+    "trusts the hooks",
+    "Let {} trust these hooks?",
+    "Trust",
+    "The agent runs these hooks, in later sessions too. Its permission rules still apply.",
+)
+_BY_HEADING = {
+    "Folder access": _TRUST_FOLDER,
+    "Accessing workspace": _TRUST_FOLDER,
+    "Confirm folder trust": _TRUST_FOLDER,
+    "Do you trust the files in this folder": _TRUST_FOLDER,
+    "Hooks need review": _TRUST_HOOKS,
+}
+_TRUSTING_LABEL = re.compile(
+    r"(yes, (I )?)?trust\b|yes(, proceed|, continue)?$|yes, and remember this folder", re.IGNORECASE
+)
+
+
+def describe_lasting_answer(dialog_lines: tuple[str, ...], label: str) -> AnswerConfirmation:
+    """Return the wording for a lasting Yes in a terminal dialog.
+
+    A command quoted in a permission dialog can imitate a heading, so the answer's label must fit too.
+    """
+    if not _TRUSTING_LABEL.match(label.partition("\n")[0]):
+        return ALLOW_LATER_REQUESTS
+    heading = next(filter(None, (line.strip(" ╌") for line in dialog_lines)), "")
+    return next((text for start, text in _BY_HEADING.items() if heading.startswith(start)), ALLOW_LATER_REQUESTS)
