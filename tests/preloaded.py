@@ -51,6 +51,13 @@ def popen(argv, **options):
     return subprocess.Popen(argv, **options)
 
 
+def fork_into_namespaces(pid, argv, **options):
+    """Start a fork in the network, host name, pid and mount namespaces of `pid`. Return None if it cannot be forked."""
+    with _server_lock:
+        server = _can_fork(argv[0], argv, options["env"]) and _connect_to_server()
+    return _ForkedProcess(server, argv, namespaces_of=pid, **options) if server else None
+
+
 def run(argv, *, input=None, capture_output=False, timeout=None, check=False, **options):  # noqa: A002
     """Run a process to its end like `subprocess.run`, as a fork if possible."""
     if input is not None:
@@ -89,7 +96,7 @@ def _can_fork(program, argv, environ):
         sys.platform == "linux"
         and (is_command or is_module)
         and locale.upper().endswith(("UTF-8", "UTF8"))
-        and _select_startup_variables(environ) == _STARTUP_VARIABLES
+        and _select_startup_variables(environ).items() <= _STARTUP_VARIABLES.items()
         and len(json.dumps([argv, dict(environ)], default=os.fsdecode)) < MAX_REQUEST_BYTES // 2
     )
 
@@ -112,7 +119,8 @@ def _connect_to_server():
 class _ForkedProcess(subprocess.Popen):
     """A child of the fork server. Its pid, and later its exit code, arrive on a socket of its own."""
 
-    def __init__(self, server, argv, **options):
+    def __init__(self, server, argv, namespaces_of=None, **options):
+        self._namespaces_of = namespaces_of
         self._server, self._options, self._status_lock = server, options, threading.Lock()
         super().__init__(argv, **options)
 
@@ -122,6 +130,7 @@ class _ForkedProcess(subprocess.Popen):
         environ = self._options.get("env")
         request = {
             "argv": argv,
+            "namespaces_of": self._namespaces_of,
             "cwd": os.path.abspath(self._options.get("cwd") or "."),
             "env": dict(os.environ if environ is None else environ),
             "umask": int(Path("/proc/self/status").read_bytes().split(b"Umask:")[1].split()[0], 8),

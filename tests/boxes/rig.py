@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.clock import format_timestamp
+from tests import preloaded
 from tests.caller import hello, request
 
 if TYPE_CHECKING:
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
 DEADLINE_S = 60.0
 _BIN = os.path.dirname(sys.executable)
+_DAEMON = [f"{_BIN}/sotd", "run"]
 _NET = "10.77.0"
 _APART = ("unshare", "--net", "--uts", "--mount", "--pid", "--fork", "--kill-child")
 
@@ -268,7 +270,12 @@ class Box:
         """Start the daemon, and wait until it serves."""
         log = self.own / "sotd.out"
         with log.open("wb") as out:
-            started = self.start("sotd", "run", stdout=out, stderr=out)
+            streams = {"stdin": subprocess.DEVNULL, "stdout": out, "stderr": out}
+            env = {**self.env, "PWD": str(self.project)}
+            if started := preloaded.fork_into_namespaces(self.pid, _DAEMON, cwd=self.project, env=env, **streams):
+                self.started.append(started)
+            else:
+                started = self.start(*_DAEMON, **streams)
         serves = b"sotd: serving "
         until(lambda: serves in log.read_bytes() or started.poll() is not None, f"{self.name}'s daemon serves", 60)
         assert serves in log.read_bytes(), log.read_bytes()
@@ -405,6 +412,8 @@ def until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]]) -> N
 
 
 def _child_of(process: subprocess.Popen[Any]) -> int:
+    if process.args == _DAEMON:
+        return process.pid  # it was forked into the box, without `nsenter`
     children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text(encoding="ascii").split()
     return int(children[0])
 

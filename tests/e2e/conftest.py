@@ -19,12 +19,13 @@ __all__ = ["machine"]
 
 
 @pytest.fixture
-def open_dashboard(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
+def open_dashboard(comm_home: Path, request: pytest.FixtureRequest) -> Iterator[Callable[..., Terminal]]:
     """Return what opens the dashboard in a terminal; it is open when its operator has joined."""
     opened: list[Terminal] = []
+    fork = not request.node.get_closest_marker("live")
 
     def start(*size: int) -> Terminal:
-        terminal = Terminal(comm_home.parent, *size, name=f"window{len(opened)}")
+        terminal = Terminal(comm_home.parent, *size, name=f"window{len(opened)}", fork=fork)
         opened.append(terminal)
         terminal.until_joined()
         return terminal

@@ -4,22 +4,26 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
 import sys
 import time
 from contextlib import suppress
+from itertools import islice
 from typing import TYPE_CHECKING
 
 import pytest
 from rich.cells import cell_len
 
+from sot_tui.base import processes
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.screens.terminal.question import READ_SECS
 from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
 from sot_tui.wire import daemon_lock
+from tests import forked_dashboard
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -42,6 +46,9 @@ _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
 class Terminal:
     """A tmux pane with the dashboard in it; what comes after it says how it ended."""
 
+    _forked_parent = ""
+    """The pid of a forked dashboard's parent, which takes the place of the pane's shell."""
+
     def __init__(
         self,
         folder: Path,
@@ -52,12 +59,19 @@ class Terminal:
         name: str = "tmux",
         env: str = "",
         inside: str = "",
+        fork: bool = False,
     ) -> None:
-        """`inside` is the command that runs another one in another place than this machine's own."""
+        """`inside` is a command prefix that runs the program on another machine. `fork` skips its imports."""
         self._socket = str(folder / name)
         self._tmux = shutil.which("tmux") or "tmux"
-        command = f"{inside} {f'env {env} ' if env else ''}{sys.executable} {program}; echo ended with $?; cat"
-        self.tmux("-f", "/dev/null", "new-session", "-d", "-x", str(width), "-y", str(height), command)
+        new_session = ("-f", "/dev/null", "new-session", "-d", "-x", str(width), "-y", str(height))
+        if fork and not (env or inside) and forked_dashboard.can_fork(os.environ):
+            pane = self.tmux(*new_session, "-PF", "#{pane_pid} #{pane_tty}", forked_dashboard.PANE_PLACEHOLDER)
+            pid, tty = pane.split()
+            self._forked_parent = str(forked_dashboard.start_in_pane(pid, tty, shlex.split(program)))
+        else:
+            command = f"{inside} {f'env {env} ' if env else ''}{sys.executable} {program}; echo ended with $?; cat"
+            self.tmux(*new_session, command)
 
     def tmux(self, *words: str) -> str:
         """Run one tmux command."""
@@ -139,7 +153,7 @@ class Terminal:
 
     def dashboard(self) -> int:
         """Return the dashboard's process id."""
-        shell = self.flag("pane_pid")
+        shell = self._forked_parent or self.flag("pane_pid")
         return int(subprocess.run(["pgrep", "-P", shell], capture_output=True, text=True, check=True).stdout.split()[0])
 
     def is_open(self) -> bool:
@@ -183,8 +197,9 @@ class Terminal:
             self._wait_for(pid)
         left = daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
         if left.process_kind == "daemon" and SystemProcessInfo().read_process_start_time(int(left.pid)) is not None:
-            parent = subprocess.run(["ps", "-o", "ppid=", "-p", left.pid], capture_output=True, text=True, check=False)
-            if parent.stdout.strip() != str(os.getpid()):  # one that a test has started is that test's
+            # A daemon that the test has started is a child of this process or of its fork server.
+            is_tests_own = os.getpid() in islice(processes.iter_ancestors(int(left.pid)), 2)
+            if not is_tests_own:
                 with suppress(ProcessLookupError):
                     os.kill(int(left.pid), signal.SIGTERM)
 
@@ -194,7 +209,9 @@ class Terminal:
         shell = subprocess.run(listed, capture_output=True, text=True, check=False).stdout.strip()
         if not shell:
             return []
-        found = subprocess.run(["pgrep", "-P", shell, "python"], capture_output=True, text=True, check=False)
+        found = subprocess.run(
+            ["pgrep", "-P", self._forked_parent or shell, "python"], capture_output=True, text=True, check=False
+        )
         return [int(pid) for pid in found.stdout.split()]
 
     @staticmethod

@@ -22,8 +22,10 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
+from tests import preloaded
 from tests.boxes.rig import until_filed
 from tests.caller import hello, request
+from tests.e2e import forks
 from tests.e2e.test_sotd import SOTD, asked, heard, until
 
 if TYPE_CHECKING:
@@ -93,10 +95,9 @@ class There:
         )
 
     def run(self, *words: str) -> tuple[int, str, str]:
-        process = self.start(*words)
-        out, err = process.communicate(timeout=60)
-        assert "Traceback" not in err, err
-        return process.returncode, out, err
+        code, out, err = forks.run([COMMAND, *words], None, self.work, self.env)
+        assert b"Traceback" not in err, err
+        return code, out.decode(), err.decode()
 
     def send(self, to: str, words: str) -> str:
         """Send, and return the one result."""
@@ -115,7 +116,7 @@ class There:
         )
 
     def serve(self) -> subprocess.Popen[bytes]:
-        one = subprocess.Popen(
+        one = preloaded.popen(
             [SOTD, "run"], env=self.env, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
         )
         self.daemon = one

@@ -29,6 +29,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.hand_over import DAEMON_START_SECS
 from sot_tui.wake.prompt import WAKE_LINE
 from sot_tui.wire import daemon_lock
+from tests import preloaded
 from tests.caller import hello, request
 from tests.e2e.terminal import Terminal
 from tests.rows.supervised import end_below, scripted
@@ -94,14 +95,14 @@ class Windows:
 
     def open(self) -> Terminal:
         """Open a dashboard, and wait until it shows the person as joined."""
-        one = Terminal(self.comm.parent, 110, name=f"tmux{len(self.terminals)}")
+        one = Terminal(self.comm.parent, 110, name=f"tmux{len(self.terminals)}", fork=True)
         self.terminals.append(one)
         one.until_joined()
         return one
 
     def daemon(self, **more: str) -> subprocess.Popen[bytes]:
         environ = {**os.environ, "SOT_SELF_HOST": "box", "SHELL": "/bin/sh", **more}
-        one = subprocess.Popen([SOTD, "run"], env=environ, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        one = preloaded.popen([SOTD, "run"], env=environ, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE)
         self.daemons.append(one)
         return one
 
@@ -566,7 +567,7 @@ def test_read_only_window_when_a_daemon_runs_a_row_then_it_is_listed_and_goes_wh
     root.mkdir()
     made = asked(windows.socket, "workspace.create", {"label": "Docs", "project_root": str(root), "agent": "none"})
     assert made is not None
-    one = Terminal(windows.comm.parent, 110, program="-m sot_tui --readonly", name="tmux-only-looks")
+    one = Terminal(windows.comm.parent, 110, program="-m sot_tui --readonly", name="tmux-only-looks", fork=True)
     windows.terminals.append(one)
     one.until(lambda: one.says("Docs Shell"), "the row is listed")
     asked(windows.socket, "workspace.destroy", {"workspace_id": made["workspace_id"]})

@@ -58,7 +58,7 @@ def scribble(terminal):
 
 def test_log_when_the_terminal_is_resized_stalled_or_drawn_on_then_tmux_shows_it_exactly(comm_home, with_row):
     with_row(sys.executable, "-I", "-c", LOGS)
-    terminal = Terminal(comm_home.parent, 140, 30)
+    terminal = Terminal(comm_home.parent, 140, 30, fork=True)
     try:
         terminal.shows("api")
         terminal.until_joined()

@@ -19,11 +19,11 @@ from tests.windows.conftest import blocked, keep_drawing, wakes
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 
 
-def open_with(windows, plant):
+def open_with(windows, plant, *, fork=True):
     """Open a dashboard in whose process `plant` has run."""
     script = windows.comm.parent / "planted.py"
     script.write_text(f"import sys\nfrom sot_tui import cli\n{plant}\nsys.exit(cli.main([]))\n")
-    terminal = Terminal(windows.comm.parent, 160, program=str(script), name="planted")
+    terminal = Terminal(windows.comm.parent, 160, program=str(script), name="planted", fork=fork)
     windows.terminals.append(terminal)
     return terminal
 
@@ -125,7 +125,8 @@ SotApp.action_help = action_help
 
 def open_shell(windows):
     """Open a shell with job control; without one, the kernel discards the signals that stop a job."""
-    shell = open_with(windows, "import os; os.execvpe('bash', ['bash', '--norc'], {**os.environ, 'PS1': 'shell> '})")
+    plant = "import os; os.execvpe('bash', ['bash', '--norc'], {**os.environ, 'PS1': 'shell> '})"
+    shell = open_with(windows, plant, fork=False)
     shell.shows("shell>")
     return shell
 
@@ -176,7 +177,7 @@ def test_host_when_stopped_by_sigstop_then_windows_and_commands_name_it(windows)
         done = subprocess.run([COMMAND, "needs"], capture_output=True, text=True, check=False)
         assert (done.returncode, advice in done.stderr) == (1, True), done
         client.shows(advice)
-        late = Terminal(windows.comm.parent, 200, name="late")
+        late = Terminal(windows.comm.parent, 200, name="late", fork=True)
         windows.terminals.append(late)
         late.shows(advice)
     finally:

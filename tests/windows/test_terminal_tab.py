@@ -104,7 +104,7 @@ def test_tab_when_agents_change_then_each_state_is_sent_once_and_withdrawn_for_a
 
 def test_tab_when_the_dashboard_is_in_tmux_then_the_status_reaches_the_outer_terminal(comm_home, outer):
     put(comm_home, anna=WORKS)
-    pane = Terminal(comm_home.parent)
+    pane = Terminal(comm_home.parent, fork=True)
     try:
         pane.tmux("set", "-g", "allow-passthrough", "on")
         terminal = outer("tmux", "-S", pane.flag("socket_path"), "attach")
