@@ -32,7 +32,8 @@ Options:
   --help-all        show all commands
   --version         show the version
 
-sot-tui COMMAND --help explains a command. sotd stop stops the background service.
+sot-tui COMMAND --help explains a command.
+sotd stop stops the background service.
 Messages and the list of agents are in $SOT_COMM_HOME (default: ~/.sot-comm).
 """
 
