@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.wire.client import NOT_LISTENING
+from tests import preloaded
 from tests.caller import hello, request
 from tests.test_imports import HEAVY
 
@@ -60,8 +61,8 @@ class Daemons:
         self.log = box.comm.parent / "state" / "sot" / "sotd.log"
         self.started: list[subprocess.Popen[bytes]] = []
 
-    def start(self, *words: str, **environ: str) -> subprocess.Popen[bytes]:
-        one = subprocess.Popen(
+    def start(self, *words: str, popen=subprocess.Popen, **environ: str) -> subprocess.Popen[bytes]:
+        one = popen(
             [SOTD, "run", *words],
             env={**self.box.env, **environ},
             stdin=subprocess.DEVNULL,
@@ -72,8 +73,8 @@ class Daemons:
         return one
 
     def serve(self, *words: str, **environ: str) -> subprocess.Popen[bytes]:
-        """Start one, and wait until it serves."""
-        one = self.start(*words, **environ)
+        """Fork one from a process that has imported it, and wait until it serves."""
+        one = self.start(*words, popen=preloaded.popen, **environ)
         assert one.stderr is not None
         assert select.select([one.stderr], [], [], DEADLINE_S)[0], "it said nothing"
         said = one.stderr.readline().decode()
