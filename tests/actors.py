@@ -19,7 +19,7 @@ from typing import Any, Self
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.comm.mounts import is_message_folder_never_read_stale
+from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
 from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry
 from sot_tui.comm.registry_lock import HeldRegistryLock, acquire_registry_lock, clear_stale_lock, release_registry_lock
 
@@ -95,7 +95,7 @@ def make_reclaimable_home(folder: Path) -> CommHome:
         home = CommHome(str(path / "comm"))
         if path.parent.exists():
             ensure_comm_home(home)
-            if is_message_folder_never_read_stale(home):
+            if comm_home_guarantees_fresh_reads(home):
                 return home
     import pytest  # imported late, because every actor process loads this module
 

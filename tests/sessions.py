@@ -16,7 +16,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.session import identity, joining
 
 if TYPE_CHECKING:
-    from sot_tui.session.identity import FixedSelfFileAndProject, SessionIdentity
+    from sot_tui.session.identity import SessionIdentity, UserIdentityFileAndProject
 
 NOW = 1_767_323_045.0
 """2026-01-02T03:04:05Z, the current time in every fake session."""
@@ -130,19 +130,19 @@ class Session:
         found: dict[str, Any] = json.loads(Path(self.home.registry_path).read_text(encoding="utf-8"))["agents"]
         return found
 
-    def who_am_i(self, pin: FixedSelfFileAndProject | None = None) -> SessionIdentity:
+    def who_am_i(self, pin: UserIdentityFileAndProject | None = None) -> SessionIdentity:
         """Return the session's identity."""
         return identity.resolve_identity(self.home, self.environ, str(self.cwd), pin)
 
     def join(
-        self, name: str = "", *, repin: bool = False, pin: FixedSelfFileAndProject | None = None
+        self, name: str = "", *, repin: bool = False, pin: UserIdentityFileAndProject | None = None
     ) -> joining.JoinSuccess | joining.JoinFailure:
         return joining.register_session(
             self.home, self.environ, str(self.cwd), joining.JoinRequest(name, (), repin), pin
         )
 
     def joined(
-        self, name: str = "", *, repin: bool = False, pin: FixedSelfFileAndProject | None = None
+        self, name: str = "", *, repin: bool = False, pin: UserIdentityFileAndProject | None = None
     ) -> joining.JoinSuccess:
         """Join, and assert that it succeeds."""
         outcome = self.join(name, repin=repin, pin=pin)

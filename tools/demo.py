@@ -88,7 +88,7 @@ def _die_with_the_lock(folder: Path) -> None:
         held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
         if isinstance(held, registry_lock.HeldRegistryLock):
             (folder / "fallen").write_text(
-                f"{home.lock_path}\n{held.record.serialized_lock_file_line}", encoding="utf-8"
+                f"{home.registry_lock_path}\n{held.record.serialized_lock_file_line}", encoding="utf-8"
             )
         os._exit(0)
 
@@ -156,7 +156,7 @@ class Demo:
     def proves_deaths(self) -> bool:
         """Tell whether a dead holder's lock can be cleared here; where it cannot, nobody dies."""
         return build_record_for_this_process(
-            self.home.procs, fresh_reads=mounts.is_message_folder_never_read_stale(self.home)
+            self.home.procs, fresh_reads=mounts.comm_home_guarantees_fresh_reads(self.home)
         ).has_all_identity_fields
 
     # -- the processes -----------------------------------------------------------------------------------------------
@@ -265,7 +265,7 @@ _FOLDERS = {
 def _own_folder() -> Path:
     """Make the folder, where a death can be proved if that is anywhere."""
     bases = [base for base in BASES if os.access(base, os.W_OK)] or [tempfile.gettempdir()]
-    proved = [base for base in bases if mounts.is_message_folder_never_read_stale(CommHome(base))]
+    proved = [base for base in bases if mounts.comm_home_guarantees_fresh_reads(CommHome(base))]
     return Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-demo-", dir=(proved or bases)[0])))
 
 

@@ -126,7 +126,7 @@ def _session(folder: Path, name: str, turn: Turn) -> Session:
         transcript.call("Bash", command=turn.words)
     report = StatusReport({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.sign, IDLE), "", FILE, NOW - 95)
     session = Session("claude", name, f"/src/{name}", report=report, place=turn.place)
-    return follower.summarise_records(transcript.path.read_bytes(), claude_log.FORMAT).add_summary_fields_to_session(
+    return follower.summarise_records(transcript.path.read_bytes(), claude_log.FORMAT).fill_session_from_summary(
         session, 0
     )
 
@@ -223,7 +223,7 @@ class Stage:
             self._file(message)
         batch = inbox.read_unread_batch(self.home, ME)
         if isinstance(batch, inbox.UnreadMessageBatch):
-            inbox.write_cursor(self.home, ME, batch)
+            inbox.save_read_position(self.home, ME, batch)
         for message in UNREAD:
             self._file(message)
 
@@ -251,7 +251,7 @@ class Stage:
     def die_with_the_lock(self, age: float) -> None:
         """Have a process of this box take the registry lock and die, so many seconds ago."""
         registry_lock.acquire_registry_lock(self.home._replace(procs=Mortal()), registry_lock.RegistryLockTimeout.RULED)
-        os.utime(self.home.lock_path, (self.clock.now() - age, self.clock.now() - age))
+        os.utime(self.home.registry_lock_path, (self.clock.now() - age, self.clock.now() - age))
 
 
 class Staged(Engine):

@@ -73,9 +73,9 @@ def terminal_status_from_json(data: Any) -> TerminalStatus:
 def terminal_status_to_status_report(signs: TerminalStatus, table: AgentDefinition = ANY_AGENT) -> StatusReport:
     """Derive the agent's state from its status report, or else its window title, or else its progress value."""
     status = _apply_agent_rules_to_report(signs.report) if signs.report.source else NO_REPORT
-    if not status.state and (state := _find_state_matching_texts(table.titles, [signs.title])):
+    if not status.state and (state := _find_state_by_text_patterns(table.titles, [signs.title])):
         status = status._replace(state=state, source=TITLE, since=signs.since)
-    if not status.state and (state := _find_state_matching_texts(table.progress, [signs.progress])):
+    if not status.state and (state := _find_state_by_text_patterns(table.progress, [signs.progress])):
         status = status._replace(state=state, source=PROGRESS, since=signs.since)
     return status._replace(state=report.IDLE) if status.state == DONE and signs.viewed else status
 
@@ -90,7 +90,7 @@ def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
 
 def infer_agent_status_from_screen(lines: Sequence[str], table: AgentDefinition, now: float) -> StatusReport:
     """Derive a state from hints on the screen, for an agent that sends no status reports."""
-    state = _find_state_matching_texts(table.screen, [line for line in lines if line][-LAST_LINES:])
+    state = _find_state_by_text_patterns(table.screen, [line for line in lines if line][-LAST_LINES:])
     return StatusReport(state, "", SCREEN, now) if state else NO_REPORT
 
 
@@ -108,7 +108,7 @@ def _apply_agent_rules_to_report(status: StatusReport) -> StatusReport:
     return status._replace(state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == table.vague)
 
 
-def _find_state_matching_texts(patterns: Pairs, texts: Sequence[str]) -> str:
+def _find_state_by_text_patterns(patterns: Pairs, texts: Sequence[str]) -> str:
     return next((state for state, pattern in patterns if any(_text_matches_regex(pattern, text) for text in texts)), "")
 
 

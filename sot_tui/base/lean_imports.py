@@ -70,7 +70,7 @@ class _LazyCallable:
         return ()  # only Textual's theme palette subclasses a stub, and the dashboard has its own
 
 
-def evaluate_in_child_process(predicate: Callable[[], bool]) -> bool:
+def run_predicate_in_child_process(predicate: Callable[[], bool]) -> bool:
     """Call `predicate` in a forked child, so that the modules it imports are not loaded into this process.
 
     If the child fails, the predicate is called in this process instead.

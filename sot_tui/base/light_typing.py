@@ -18,11 +18,11 @@ if TYPE_CHECKING:
 else:
     # The field descriptor that `collections.namedtuple` uses. It is faster than a property.
     try:
-        from _collections import _tuplegetter as _field
+        from _collections import _tuplegetter as _make_field_property
     except ImportError:  # not CPython
         from operator import itemgetter
 
-        def _field(index: int, doc: str) -> property:
+        def _make_field_property(index: int, doc: str) -> property:
             return property(itemgetter(index), doc=doc)
 
     class _NamedTupleMeta(type):
@@ -38,7 +38,7 @@ else:
             if tuple(defaults) != fields[len(fields) - len(defaults) :]:
                 raise TypeError("a field without a default stands behind one that has one")
             for place, field in enumerate(fields):
-                namespace[field] = _field(place, field)
+                namespace[field] = _make_field_property(place, field)
             namespace.update(_METHODS)
             namespace.update(__slots__=(), __match_args__=fields, _fields=fields, _field_defaults=defaults)
             namespace.update(_places={field: place for place, field in enumerate(fields)}, _last=(*defaults.values(),))

@@ -137,7 +137,7 @@ class ProcessRecord(NamedTuple):
         return ":".join(self) + "\n"
 
     @property
-    def file_name_id(self) -> str:
+    def id_for_file_names(self) -> str:
         """This process record as used in file names, with dots instead of colons (LCK-06)."""
         return ".".join(self)
 

@@ -368,7 +368,7 @@ def may_be_orphan_of_agent_terminal(pid: int) -> bool:
         return True
     if any(read_session_leader_pid(member) == member and read_controlling_terminal(member) for member in lineage):
         return False
-    return not (_is_engine_process(top) or _is_older_than_all_capsules(top))
+    return not (_is_engine_process(top) or _is_older_than_all_agent_terminals(top))
 
 
 def _is_engine_process(pid: int) -> bool:
@@ -381,7 +381,7 @@ def _is_engine_process(pid: int) -> bool:
         return False
 
 
-def _is_older_than_all_capsules(pid: int) -> bool:
+def _is_older_than_all_agent_terminals(pid: int) -> bool:
     """Return whether a process is known to have started before every running agent terminal.
 
     Terminals of another account or with a different HOME are ignored.

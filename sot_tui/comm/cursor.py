@@ -37,11 +37,13 @@ class ReadPosition(NamedTuple):
 def compute_read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
     """Return how many lines of `inbox` the read cursor marks as read. An unfinished last line is ignored."""
     total = inbox.count(b"\n")
-    if is_timestamp(cursor):
+    if is_timestamp_cursor(cursor):
         before = _count_lines_up_to_timestamp(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
         return ReadPosition(before if before <= total else 0, total)
     count = parse_cursor_line_count(cursor)
-    return resolve_line_count_cursor(cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b"")
+    return read_position_from_line_count(
+        cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b""
+    )
 
 
 def parse_cursor_line_count(cursor: bytes) -> int:
@@ -56,7 +58,7 @@ def parse_cursor_line_count(cursor: bytes) -> int:
     return int(digits) if len(digits) <= _MAX_COUNT_DIGITS else 10**_MAX_COUNT_DIGITS
 
 
-def resolve_line_count_cursor(cursor: bytes, total: int, line: bytes) -> ReadPosition:
+def read_position_from_line_count(cursor: bytes, total: int, line: bytes) -> ReadPosition:
     """Return the line at which to resume reading an inbox of `total` lines, for a cursor that holds a line count.
 
     Pass the last line that the cursor marks as read as `line`, without its newline. If it does not match the cursor's
@@ -73,7 +75,7 @@ def resolve_line_count_cursor(cursor: bytes, total: int, line: bytes) -> ReadPos
     return ReadPosition(0, total)  # past the end, so the inbox was replaced
 
 
-def is_timestamp(cursor: bytes) -> bool:
+def is_timestamp_cursor(cursor: bytes) -> bool:
     """Return whether an inbox's read cursor is in the old format: a timestamp instead of a line count.
 
     Such a cursor must be compared with every line of the inbox.

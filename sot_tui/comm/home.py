@@ -57,7 +57,7 @@ class CommHome(NamedTuple):
         return f"{self.path}/registry.json"
 
     @property
-    def lock_path(self) -> str:
+    def registry_lock_path(self) -> str:
         return f"{self.path}/.registry.lock"
 
     @property

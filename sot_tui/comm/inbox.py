@@ -218,7 +218,7 @@ class UnreadCount(NamedTuple):
 def read_unread_batch(
     home: CommHome, handle: str, manager: str | None = None, wait_s: float | None = None
 ) -> UnreadMessageBatch | InboxBusy | InboxReadFailed:
-    """Read an inbox's unread lines under its shared lock. Call `write_cursor` afterwards to mark them as read.
+    """Read an inbox's unread lines under its shared lock. Call `save_read_position` afterwards to mark them as read.
 
     `manager` names this machine's file locking system, and `wait_s` is the lock timeout. See `count_unread` for their
     defaults.
@@ -245,7 +245,9 @@ class ReadPositionNotSaved(NamedTuple):
     message: str
 
 
-def write_cursor(home: CommHome, handle: str, batch: UnreadMessageBatch) -> ReadPositionSaved | ReadPositionNotSaved:
+def save_read_position(
+    home: CommHome, handle: str, batch: UnreadMessageBatch
+) -> ReadPositionSaved | ReadPositionNotSaved:
     """Mark the messages in `batch` as read, by saving the inbox's read position (cursor) just after them.
 
     The inbox is not read again. An empty batch changes nothing.
@@ -314,7 +316,7 @@ def format_unread_count_error(handle: str, failed: InboxReadFailed) -> str:
     return f"WARNING: the unread count for @{handle} failed ({failed.why}) — run comm-poll.sh to read your mail"
 
 
-def read_cursor(home: CommHome, handle: str) -> bytes:
+def read_cursor_file(home: CommHome, handle: str) -> bytes:
     """Return the contents of a cursor file, or b"" if it is missing or unreadable.
 
     An empty cursor means line 0, so messages may be shown again but none is lost.
@@ -380,7 +382,7 @@ def _lock_inbox_and_find_unread_range(
             else:
                 warning = _format_lock_warning(handle, lock)
         # Read the cursor first: if another poll advances it meanwhile, it must not point past the bytes read here.
-        cursor_data = read_cursor(home, handle)
+        cursor_data = read_cursor_file(home, handle)
         descriptor = home.disk.open(path, os.O_RDONLY)  # under the lock, so that NFS shows the current contents
         try:
             cached = (
@@ -396,7 +398,7 @@ def _lock_inbox_and_find_unread_range(
             # A timestamp cursor, or a count past the end, can refer to a different line once the inbox has grown.
             cacheable = (
                 use_cache
-                and not cursor.is_timestamp(cursor_data)
+                and not cursor.is_timestamp_cursor(cursor_data)
                 and cursor.parse_cursor_line_count(cursor_data) <= unread_range.position.total
             )
             fingerprint = (
@@ -425,7 +427,7 @@ def _lock_inbox_and_find_unread_range(
 def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, start: int = 0) -> _UnreadRange:
     """Return the byte range of an inbox's unread lines. The lines already read are only counted, not parsed."""
     size = home.disk.size(descriptor)
-    if cursor.is_timestamp(cursor_data):
+    if cursor.is_timestamp_cursor(cursor_data):
         content = b"".join(_iter_file_range_in_blocks(home, descriptor, 0, size))
         read_position = cursor.compute_read_position(cursor_data, content)
         return _UnreadRange(
@@ -445,7 +447,7 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
         total += newlines
         position += len(block)
     line = next(_iter_lines_in_byte_range(home, descriptor, last_start, end), b"") if 0 < count <= total else b""
-    read_position = cursor.resolve_line_count_cursor(cursor_data, total, line)
+    read_position = cursor.read_position_from_line_count(cursor_data, total, line)
     if not read_position.lines:
         return _UnreadRange(read_position, 0, end)
     return _UnreadRange(read_position, last_start + len(line) + 1 if read_position.lines == count else last_start, end)

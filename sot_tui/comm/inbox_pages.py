@@ -65,7 +65,7 @@ def read_inbox_page_without_marking_read(
     just before that line number. Earlier lines are only counted, not parsed.
     """
     disk = home.disk
-    cursor_data = inbox.read_cursor(home, handle)  # read first, so that it never points past the inbox
+    cursor_data = inbox.read_cursor_file(home, handle)  # read first, so that it never points past the inbox
     try:
         descriptor = disk.open(home.inbox_path(handle), os.O_RDONLY)
     except FileNotFoundError:
@@ -80,7 +80,7 @@ def read_inbox_page_without_marking_read(
             start, part = _read_last_inbox_lines(home, descriptor, newest, max_bytes)
             total = -1
         lines_before = _count_newlines(home, descriptor, start)
-        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp(cursor_data) else b""
+        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp_cursor(cursor_data) else b""
     except OSError as error:
         return InboxReadFailed(f"{error.strerror}")
     finally:
@@ -103,7 +103,7 @@ def search_inbox_backwards(
     so every call makes progress towards the start.
     """
     disk = home.disk
-    cursor_data = inbox.read_cursor(home, handle)
+    cursor_data = inbox.read_cursor_file(home, handle)
     try:
         descriptor = disk.open(home.inbox_path(handle), os.O_RDONLY)
     except FileNotFoundError:
@@ -119,7 +119,7 @@ def search_inbox_backwards(
             return InboxSearchMatches([], start)
         lines_before = _count_newlines(home, descriptor, start)
         total = _count_newlines(home, descriptor, size)
-        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp(cursor_data) else b""
+        full_inbox = disk.read(home.inbox_path(handle)) if cursor.is_timestamp_cursor(cursor_data) else b""
     except OSError as error:
         return InboxReadFailed(f"{error.strerror}")
     finally:

@@ -15,7 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import ProcessRecord, build_record_for_this_process, parse_process_record
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.base.text import sanitize_line
-from sot_tui.comm.mounts import is_message_folder_never_read_stale
+from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -157,7 +157,7 @@ def read_lock_file(home: CommHome, path: str) -> LockFileContent:
 def read_registry_lock_age(home: CommHome) -> float | None:
     """Return the registry lock's age in seconds, from its file's mtime, or None if there is no lock."""
     try:
-        return max(0.0, home.clock.now() - home.disk.stat(home.lock_path).st_mtime)
+        return max(0.0, home.clock.now() - home.disk.stat(home.registry_lock_path).st_mtime)
     except FileNotFoundError:
         return None
     except OSError:
@@ -175,7 +175,7 @@ def read_file_fingerprint(home: CommHome, path: str) -> tuple[int, int, int] | N
 
 def reclaim_marker_path(home: CommHome, record: ProcessRecord) -> str:
     """Return the path of the marker file that a process must create before it removes a dead holder's lock."""
-    return f"{home.path}/{MARKER_PREFIX}{record.file_name_id}"
+    return f"{home.path}/{MARKER_PREFIX}{record.id_for_file_names}"
 
 
 def unlink_quietly(home: CommHome, path: str) -> None:
@@ -211,14 +211,14 @@ def get_own_lock_holder_identity(home: CommHome) -> LockHolderIdentity:
     cached = _identity_cache.get(home)
     if cached is not None and now < cached.expires_at and cached.record.pid == str(home.procs.pid()):
         return cached
-    record = build_record_for_this_process(home.procs, fresh_reads=is_message_folder_never_read_stale(home))
+    record = build_record_for_this_process(home.procs, fresh_reads=comm_home_guarantees_fresh_reads(home))
     if len(_identity_cache) >= IDENTITY_CACHE_SIZE:
         _identity_cache.clear()
     identity = LockHolderIdentity(
         now + IDENTITY_CACHE_S,
         record,
         record.serialized_lock_file_line.encode(),
-        f"{home.lock_path}.tmp.{record.file_name_id}.",
+        f"{home.registry_lock_path}.tmp.{record.id_for_file_names}.",
     )
     _identity_cache[home] = identity
     return identity

@@ -70,7 +70,7 @@ class RegistryLockReclaimMarkers(NamedTuple):
 
 def inspect_lock(home: CommHome) -> RegistryLockSnapshot:
     """Return the registry lock's holder and age, and whether this machine can prove the holder dead."""
-    content = read_lock_file(home, home.lock_path)
+    content = read_lock_file(home, home.registry_lock_path)
     age = None if content.state is LockFileState.FREE else read_registry_lock_age(home)
     if age is None:
         return RegistryLockSnapshot(LockFileState.FREE)
@@ -91,7 +91,7 @@ def inspect_lock(home: CommHome) -> RegistryLockSnapshot:
         )
     own_record = get_own_lock_holder_identity(home).record
     judgement = check_process_liveness(content.record, own_record, home.procs.read_process_start_time)
-    if judgement.is_dead and read_lock_file(home, home.lock_path).record != content.record:
+    if judgement.is_dead and read_lock_file(home, home.registry_lock_path).record != content.record:
         return inspect_lock(home)  # the holder released the lock and exited after it was read
     blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
     leaked = is_current_process(content.record, own_record) and not is_lock_in_use_by_this_process()

@@ -47,7 +47,7 @@ def format_lock_failure(home: CommHome, blocked: LockFailure, age: float | None)
 
     `age` is the lock's age in seconds, or None if the lock no longer exists.
     """
-    holder, lock = blocked.holder, f"registry lock {home.lock_path}"
+    holder, lock = blocked.holder, f"registry lock {home.registry_lock_path}"
     if blocked.kind is LockFailureKind.HELD and holder is not None:
         who = f"{holder.name} pid {holder.pid} start {holder.start}"
         if age is None:
@@ -69,14 +69,14 @@ def format_lock_recovery_advice(home: CommHome, blocked: LockFailure) -> str:
     """Return the recovery advice that ends the error message for a registry lock failure (FLD-02 to FLD-06)."""
     blocker = blocked.blocker or blocked.holder
     if blocked.kind is LockFailureKind.UNPASSABLE:
-        return f"If its holder is dead, remove {home.lock_path} by hand and retry."
+        return f"If its holder is dead, remove {home.registry_lock_path} by hand and retry."
     if blocked.kind is not LockFailureKind.HELD or blocker is None:
         return "Retry."
     host = blocker.name
     if blocker.has_no_identity_fields:
         return (
             f"No box can prove {host} pid {blocker.pid} dead (its record has no proof fields): "
-            f"if it is, remove {home.lock_path} by hand."
+            f"if it is, remove {home.registry_lock_path} by hand."
         )
     if blocked.proof is ProcessLiveness.NAMESPACE:
         where, ended = f"{host} in its pid namespace", "nothing will run there again"
@@ -86,7 +86,7 @@ def format_lock_recovery_advice(home: CommHome, blocked: LockFailure) -> str:
         return f"If it is dead, run any comm command on {host}."
     return (
         f"If it is dead: run any comm command on {where}, or, if {ended} or a comm command there says it cannot "
-        f"prove a death, remove {home.lock_path} by hand."
+        f"prove a death, remove {home.registry_lock_path} by hand."
     )
 
 

@@ -140,7 +140,7 @@ _MOUNT_CACHE_SIZE = 8
 _mount_cache: dict[str, tuple[bytes, int, int, Mount | None]] = {}
 
 
-def is_message_folder_never_read_stale(home: CommHome) -> bool:
+def comm_home_guarantees_fresh_reads(home: CommHome) -> bool:
     """Return whether reads from the message folder are never stale, which is required to prove a lock holder dead."""
     if sys.platform != "linux":
         try:
@@ -234,7 +234,7 @@ def write_lock_manager_file_if_hub(home: CommHome, *, named_hub: bool) -> LockMa
     if own_manager == NO_MANAGER:
         return LockManagerCheckResult(own_manager, format_no_machine_id_error(home))
     try:
-        return LockManagerCheckResult(own_manager, _claim_or_verify_lock_manager_file(home, own_manager))
+        return LockManagerCheckResult(own_manager, _ensure_lock_manager_is_recorded(home, own_manager))
     except OSError as error:
         return LockManagerCheckResult(
             own_manager,
@@ -291,7 +291,7 @@ def format_lock_manager_mismatch(home: CommHome, record: InboxLockManagerRecord 
     return format_foreign_lock_manager_error(home, record, own_manager)
 
 
-def _claim_or_verify_lock_manager_file(home: CommHome, own_manager: str) -> str:
+def _ensure_lock_manager_is_recorded(home: CommHome, own_manager: str) -> str:
     """Make sure that the `inbox-lock-manager` file names this machine's file locking system, `own_manager`.
 
     The file is written if it is missing, or if this machine wrote it with another name. A file that another machine

@@ -280,7 +280,7 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
             return NOT_WRITTEN
         disk.rename(temp, home.registry_path)
     except OSError as error:
-        if _registry_file_has_content(home, data):
+        if _registry_file_equals(home, data):
             return ""
         unlink_quietly(home, temp)
         return failure.format(_describe_error(error))
@@ -288,7 +288,7 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
     return ""
 
 
-def _registry_file_has_content(home: CommHome, data: bytes) -> bool:
+def _registry_file_equals(home: CommHome, data: bytes) -> bool:
     """Return whether the registry file contains exactly `data`.
 
     Used after a failed rename, because NFS can report an error for a rename that succeeded.

@@ -215,7 +215,7 @@ def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_Regist
     values: dict[str, Any] = {}
     top: dict[str, str] = {}
     others: dict[str, Any] = {}
-    offset = _raise_if_no_match(_START.match(text)).end()
+    offset = _require_regex_match(_START.match(text)).end()
     while not text.startswith("}", offset):
         key, start = _parse_json_key_at(text, offset)
         agents = _START.match(text, start) if key == "agents" else None
@@ -224,7 +224,7 @@ def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_Regist
         else:
             others[key], end = _parse_json_value_at(text, start, MAX_DEPTH - 1)
         top[key] = "" if agents else text[start:end]
-        after = _raise_if_no_match(_NEXT.match(text, end))
+        after = _require_regex_match(_NEXT.match(text, end))
         if not after[1]:
             offset = after.end() - 1
             break
@@ -301,7 +301,7 @@ def _parse_json_key_at(text: str, offset: int) -> tuple[str, int]:
     if not text.startswith('"', offset):
         raise ValueError("a key was to come")
     key, end = _DECODER.raw_decode(text, offset)
-    return key, _raise_if_no_match(_COLON.match(text, end)).end()
+    return key, _require_regex_match(_COLON.match(text, end)).end()
 
 
 def _parse_entry(member: str) -> Any:
@@ -309,7 +309,7 @@ def _parse_entry(member: str) -> Any:
     return _DECODER.raw_decode(member, _parse_json_key_at(member, 0)[1])[0]
 
 
-def _raise_if_no_match(match: re.Match[str] | None) -> re.Match[str]:
+def _require_regex_match(match: re.Match[str] | None) -> re.Match[str]:
     if match is None:
         raise ValueError("another sign was to come")
     return match

@@ -157,7 +157,8 @@ def acquire_registry_lock(home: CommHome, wait: RegistryLockTimeout) -> HeldRegi
     deadline = home.clock.monotonic() + wait.seconds
     if not _acquire_thread_mutex(home, deadline):
         return LockNotAcquired(
-            f"registry lock {home.lock_path} was not tried: another thread of this daemon held its turn past the bound"
+            f"registry lock {home.registry_lock_path} was not tried: "
+            "another thread of this daemon held its turn past the bound"
         )
     outcome: HeldRegistryLock | LockNotAcquired | None = None
     try:
@@ -190,7 +191,7 @@ def release_registry_lock(home: CommHome, held: HeldRegistryLock) -> None:
     """
     try:
         if is_lock_still_held(home, held):
-            unlink_quietly(home, home.lock_path)
+            unlink_quietly(home, home.registry_lock_path)
     finally:
         _thread_mutex.release()
     notify_test_of_race_point("lock.released")
@@ -208,14 +209,14 @@ def is_lock_still_held(home: CommHome, held: HeldRegistryLock) -> bool:
     quickly). Otherwise the file is read, to see whether it still names this process.
     """
     try:
-        status = home.disk.stat(home.lock_path)
+        status = home.disk.stat(home.registry_lock_path)
     except FileNotFoundError:
         return False
     except OSError:
         return True
     if held.identity == (status.st_dev, status.st_ino, status.st_mtime_ns):
         return True
-    content = read_lock_file(home, home.lock_path)
+    content = read_lock_file(home, home.registry_lock_path)
     return content.state is LockFileState.UNREADABLE or content.record == held.record
 
 
@@ -226,7 +227,8 @@ def clear_stale_lock(home: CommHome) -> StaleLockCleared | LockAlreadyFree | Reg
     """
     if not _acquire_thread_mutex(home, home.clock.monotonic() + MUTEX_TIMEOUT_S):
         return RegistryLockNotCleared(
-            f"NOT cleared: registry lock {home.lock_path} was not tried: another thread of this daemon held its turn "
+            f"NOT cleared: registry lock {home.registry_lock_path} was not tried: "
+            "another thread of this daemon held its turn "
             "past the bound"
         )
     try:
@@ -248,14 +250,14 @@ class _RegistryLockAcquirer:
         """Retry until the lock is acquired or the deadline passes."""
         blocked: LockFailure | None = None
         while True:
-            link = create_lock_by_hard_link(self.home, self.identity, self.home.lock_path)
+            link = create_lock_by_hard_link(self.home, self.identity, self.home.registry_lock_path)
             if link.created:
                 notify_test_of_race_point("lock.taken")
                 return HeldRegistryLock(self.own_record, link.identity)
             notify_test_of_race_point("lock.failed")
             if blocked is None or not self._is_past_deadline():
                 if link.exists:
-                    result = self._reclaim_and_acquire()
+                    result = self._remove_stale_lock_and_acquire()
                     if isinstance(result, HeldRegistryLock):
                         return result
                     blocked = result
@@ -270,7 +272,7 @@ class _RegistryLockAcquirer:
                 break
         return self._build_failure(blocked)
 
-    def _reclaim_and_acquire(self) -> HeldRegistryLock | LockFailure:
+    def _remove_stale_lock_and_acquire(self) -> HeldRegistryLock | LockFailure:
         """Remove the registry lock if its holder is dead, and then try at once to acquire it."""
         result = self.remove_lock_if_stale()
         if isinstance(result, LockFailure):
@@ -278,12 +280,12 @@ class _RegistryLockAcquirer:
         notify_test_of_race_point("lock.removed")
         _unreported_reclaims.append((get_ident(), result.holder))
         del _unreported_reclaims[:-_MAX_UNREPORTED_RECLAIMS]
-        link = create_lock_by_hard_link(self.home, self.identity, self.home.lock_path)
+        link = create_lock_by_hard_link(self.home, self.identity, self.home.registry_lock_path)
         if link.created:
             notify_test_of_race_point("lock.taken")
             return HeldRegistryLock(self.own_record, link.identity)
         if link.exists:
-            return self._build_lock_taken_by_other_failure(read_lock_file(self.home, self.home.lock_path))
+            return self._build_lost_race_failure(read_lock_file(self.home, self.home.registry_lock_path))
         return LockFailure(LockFailureKind.FAULT, link.error)
 
     def remove_lock_if_stale(self) -> _StaleLockRemoved | LockFailure:
@@ -291,7 +293,7 @@ class _RegistryLockAcquirer:
 
         A reclaim marker file is created first, to claim the right to remove it.
         """
-        content = read_lock_file(self.home, self.home.lock_path)
+        content = read_lock_file(self.home, self.home.registry_lock_path)
         holder = content.record
         if holder is None:
             return build_invalid_lock_failure(content)
@@ -307,18 +309,18 @@ class _RegistryLockAcquirer:
         notify_test_of_race_point("lock.marked")
         self.home.clock.sleep(SETTLE_S)
         notify_test_of_race_point("lock.settled")
-        content = read_lock_file(self.home, self.home.lock_path)
+        content = read_lock_file(self.home, self.home.registry_lock_path)
         if content.record == holder:
             notify_test_of_race_point("lock.reread")
             try:
-                self.home.disk.unlink(self.home.lock_path)
+                self.home.disk.unlink(self.home.registry_lock_path)
             except FileNotFoundError:
                 pass  # NFS can report this for a retried unlink; continuing is safe, as a link replaces nothing
             except OSError as error:
                 why = f"{chain.stale_reason}, but the lock could not be removed ({format_os_error(error)})"
                 return LockFailure(LockFailureKind.HELD, why, holder, holder, None)
         elif content.state is not LockFileState.FREE:
-            return self._build_lock_taken_by_other_failure(content)
+            return self._build_lost_race_failure(content)
         if chain.records == [self.own_record]:
             # This is the only marker that is ever removed (RCL-06). Remove it before acquiring the lock again, since a
             # holder that dies with a marker naming itself wedges the lock.
@@ -370,7 +372,7 @@ class _RegistryLockAcquirer:
                 why = f"{stale_reason}, but its reclaim chain was still being walked at the deadline"
                 return LockFailure(LockFailureKind.HELD, why, holder, content.record, judgement.liveness)
 
-    def _build_lock_taken_by_other_failure(self, content: LockFileContent) -> LockFailure:
+    def _build_lost_race_failure(self, content: LockFileContent) -> LockFailure:
         if content.record is None:
             return build_invalid_lock_failure(content)
         return LockFailure(
@@ -387,8 +389,8 @@ class _RegistryLockAcquirer:
         """
         home = self.home
         if blocked.kind is LockFailureKind.FAULT:
-            return LockNotAcquired(f"registry lock {home.lock_path} was not taken: {blocked.why}")
-        content = read_lock_file(home, home.lock_path)
+            return LockNotAcquired(f"registry lock {home.registry_lock_path} was not taken: {blocked.why}")
+        content = read_lock_file(home, home.registry_lock_path)
         age = read_registry_lock_age(home)
         if content.state is LockFileState.FREE or age is None:
             return LockNotAcquired(format_lock_failure(home, blocked, None), blocked.holder)
@@ -425,14 +427,14 @@ def _acquire_thread_mutex(home: CommHome, deadline: float) -> bool:
 def _clear_stale_lock_under_mutex(home: CommHome) -> StaleLockCleared | LockAlreadyFree | RegistryLockNotCleared:
     acquirer = _RegistryLockAcquirer(home, float("inf"))
     deadline = home.clock.monotonic() + OTHER_RECLAIM_WAIT_S
-    first = read_lock_file(home, home.lock_path)
+    first = read_lock_file(home, home.registry_lock_path)
     if first.state is LockFileState.FREE:
-        return LockAlreadyFree(f"registry lock {home.lock_path} is free")
+        return LockAlreadyFree(f"registry lock {home.registry_lock_path} is free")
     while True:
         result = acquirer.remove_lock_if_stale()
         if isinstance(result, _StaleLockRemoved):
             return StaleLockCleared(
-                f"cleared registry lock {home.lock_path}, held by {result.holder.name} pid {result.holder.pid}"
+                f"cleared registry lock {home.registry_lock_path}, held by {result.holder.name} pid {result.holder.pid}"
             )
         other_is_reclaiming = result.proof is ProcessLiveness.RUNNING and result.blocker != result.holder
         if not other_is_reclaiming or home.clock.monotonic() >= deadline:
@@ -448,12 +450,12 @@ def _clear_stale_lock_under_mutex(home: CommHome) -> StaleLockCleared | LockAlre
             "" if released or not result.holder else f"; {result.holder.name} pid {result.holder.pid} holds it now"
         )
         return StaleLockCleared(
-            f"registry lock {home.lock_path} was cleared by another writer{holder_note}", by_another=True
+            f"registry lock {home.registry_lock_path} was cleared by another writer{holder_note}", by_another=True
         )
     if released:
-        return LockAlreadyFree(f"registry lock {home.lock_path} is free")
+        return LockAlreadyFree(f"registry lock {home.registry_lock_path} is free")
     return RegistryLockNotCleared(
-        f"NOT cleared: registry lock {home.lock_path}: {result.why}. "
+        f"NOT cleared: registry lock {home.registry_lock_path}: {result.why}. "
         f"{format_advice_for_failed_lock_clear(home, result)}"
     )
 

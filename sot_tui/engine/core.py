@@ -116,17 +116,17 @@ class EngineCore:
             return await self.run_in_thread("registry", write_and_collect_cleared_locks)
         finally:
             self._writing -= 1
-            self._log_reclaimed_locks(cleared, description)
+            self._log_cleared_stale_locks(cleared, description)
 
-    def log_unreported_lock_reclaims(self) -> None:
+    def log_unreported_stale_lock_removals(self) -> None:
         """Log each stale registry lock (one left by a dead process) that this process has removed but not yet logged.
 
         Does nothing while a `run_registry_write` call is running, because that call logs such removals itself.
         """
         if not self._writing:
-            self._log_reclaimed_locks(registry_lock.pop_holders_of_removed_stale_locks(), "a write of our own")
+            self._log_cleared_stale_locks(registry_lock.pop_holders_of_removed_stale_locks(), "a write of our own")
 
-    def _log_reclaimed_locks(self, holders: list[ProcessRecord], description: str) -> None:
+    def _log_cleared_stale_locks(self, holders: list[ProcessRecord], description: str) -> None:
         for holder in holders:
             message = f"the registry lock of {holder.name} pid {holder.pid} was cleared by {description}"
             self.apply_event(LogOnlyEvent(EventTopic.LOCK, message))

@@ -90,14 +90,14 @@ def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLi
                 else None
             )
         case RegistryLockInspected():
-            return _describe_lock_change(before, after)
+            return _describe_registry_lock_change(before, after)
         case EngineRoleDecided(role, reason) if (role, reason) != (before.stance, before.stance_why):
             return EventLogLineContent(EventTopic.ENGINE, reason or f"started, watching {after.home}")
         case _:
             return None
 
 
-def _describe_lock_change(before: Fleet, after: Fleet) -> EventLogLineContent | None:
+def _describe_registry_lock_change(before: Fleet, after: Fleet) -> EventLogLineContent | None:
     previous, current = before.lock, after.lock
     if current.is_stuck and (not previous.is_stuck or previous.record != current.record):
         who = f" by {current.holder}" if current.holder else ""
@@ -167,7 +167,7 @@ class EventLogBuffer:
     def get_unwritten_lines(self) -> tuple[EventLogEntry, ...]:
         return tuple(self._unwritten)
 
-    def mark_written(self, number: int) -> None:
+    def mark_lines_written_to_file(self, number: int) -> None:
         """Record that all lines up to this number have been written to the file."""
         while self._unwritten and self._unwritten[0].number <= number:
             self._unwritten.popleft()

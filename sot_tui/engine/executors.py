@@ -69,7 +69,7 @@ class GrowingThreadPool:
 
     async def run(self, function: Callable[[], T]) -> T:
         """Run `function` in a pool thread and return its result, or raise its exception."""
-        work, future = _make_thread_job(function, self._count_job_done)
+        work, future = _make_thread_job(function, self._decrement_unfinished_job_count)
         self._in_flight += 1
         if self._in_flight > self._thread_count and self._thread_count < self._limit:
             name = f"sot-{self.name}-{self._thread_count + 1}"
@@ -90,7 +90,7 @@ class GrowingThreadPool:
         for _ in range(made):
             self._work.put(None)
 
-    def _count_job_done(self) -> None:
+    def _decrement_unfinished_job_count(self) -> None:
         self._in_flight -= 1
 
 

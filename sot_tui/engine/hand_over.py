@@ -117,7 +117,7 @@ class DaemonHandover:
             return
         await self._blocking(partial(self._start_daemon, () if on_leave == "always" else ("--while-rows",)))
 
-    async def set_exit_message_if_daemon_runs(self, fleet: Fleet) -> None:
+    async def set_agents_still_running_message(self, fleet: Fleet) -> None:
         """Set an exit message that says how many agents keep running, if a background daemon is running any."""
         running = count_agents_needing_daemon(fleet, self._home.clock.now())
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))

@@ -60,11 +60,11 @@ class MailboxChangeTracker:
         self._unchanged: set[str] = set()
         self._rotation_offset = 0
 
-    def reset(self, *, reliable: bool) -> None:
+    def mark_all_mailboxes_changed(self, *, reliable: bool) -> None:
         """Make the next scan check all mailboxes. `reliable` says whether file events can be trusted from now on."""
         self._events_reliable, self._unchanged = reliable, set()
 
-    def mark_changed(self, paths: Collection[str]) -> None:
+    def mark_mailboxes_changed(self, paths: Collection[str]) -> None:
         """Make the next scan check the mailboxes that these files belong to."""
         self._unchanged -= {os.path.basename(path).rpartition(".")[0] for path in paths}
 
@@ -83,7 +83,7 @@ class MailboxChangeTracker:
         return due
 
 
-async def watch_comm_home(
+async def watch_mail_folder(
     home: CommHome,
     disk: SingleThreadExecutor,
     changed: Callable[[], None],
@@ -114,11 +114,11 @@ async def watch_comm_home(
             async for paths in batches:
                 if not started:
                     started = True
-                    mailboxes.reset(reliable=local)
+                    mailboxes.mark_all_mailboxes_changed(reliable=local)
                 if paths:
-                    mailboxes.mark_changed(paths)
+                    mailboxes.mark_mailboxes_changed(paths)
                     changed()
-                    if paths != {home.lock_path}:
+                    if paths != {home.registry_lock_path}:
                         await asyncio.sleep(PAUSE_SECS)
                 if paths.intersection(folders) or await disk.run(lambda: _read_folder_inodes(folders)) != folder_ids:
                     break
@@ -127,7 +127,7 @@ async def watch_comm_home(
             lambda: _read_folder_inodes(folders)
         )  # raises if a folder is gone, which is an error, unlike a replaced one
     finally:
-        mailboxes.reset(reliable=False)
+        mailboxes.mark_all_mailboxes_changed(reliable=False)
         changed()
 
 

@@ -14,7 +14,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.session import identity, joining, operators
-from sot_tui.session.identity import FixedSelfFileAndProject
+from sot_tui.session.identity import UserIdentityFileAndProject
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -27,7 +27,7 @@ class UserMailIdentity(NamedTuple):
     """The user's address (handle), with the identity file and project folder that it is tied to."""
 
     handle: str
-    pin: FixedSelfFileAndProject
+    pin: UserIdentityFileAndProject
 
 
 def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_handle: str) -> UserMailIdentity:
@@ -40,7 +40,7 @@ def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_han
     return UserMailIdentity(
         names.resolve_users_own_handle(host, configured_handle),
         # Use the real path, so that the same folder reached through a symlink is the same project.
-        FixedSelfFileAndProject(
+        UserIdentityFileAndProject(
             f"{home.session_identity_files_folder}/{operators.PREFIX}{host_part}.txt",
             identity.build_project_for_folder(home.disk.real_path(home.path)),
         ),

@@ -237,7 +237,7 @@ class PushService:
     async def remove_notification(self, sequence: str) -> bool:
         """Remove a notification from the phone, if the rate limit allows. Return False if this should be retried."""
         return await self._push_thread.run(
-            lambda: self.budget.try_take_push_token(need=False) and self.sender.remove_push_from_phones(sequence)
+            lambda: self.budget.try_use_push_allowance(need=False) and self.sender.remove_push_from_phones(sequence)
         )
 
     # -- engine events, and the end of quiet hours ---------------------------------------------------------------------
@@ -298,7 +298,7 @@ class PushService:
         """Load the file of queued and sent pushes, once. Return warnings to log about interrupted pushes."""
         if self._record is not None:
             return []
-        stored = self._read_push_queue_file().get(self._get_comm_home_real_path())
+        stored = self._read_push_queue_file().get(self._get_mail_folder_real_path())
         try:
             self._record, lost = engine_pushes.drop_interrupted_pushes(
                 engine_pushes.decode_push_queue_state(stored) if stored is not None else engine_pushes.PushQueueState()
@@ -328,7 +328,7 @@ class PushService:
             fleet,
             self.host,
             now,
-            cache(self._do_agent_hooks_push_event),
+            cache(self._is_event_pushed_by_agent_hooks),
             dialogs=not self._are_answer_buttons_enabled,
             read_marks=read_marks,
             started=self._started,
@@ -349,7 +349,7 @@ class PushService:
         if counted:
             self._seen = (handle, mail)
 
-    def _do_agent_hooks_push_event(self, event: str) -> bool:
+    def _is_event_pushed_by_agent_hooks(self, event: str) -> bool:
         """Return whether Claude Code's hooks send a push for this event, in any account."""
         for _, folder in launch.list_accounts(self._environ):
             with suppress(RefusedError, UnreadableError):  # the agent cannot use such a file either
@@ -432,7 +432,7 @@ class PushService:
     def _get_push_queue_path(self) -> str:
         return f"{paths.tui_state_folder(self._environ)}/{RECORD_FILE}"
 
-    def _get_comm_home_real_path(self) -> str:
+    def _get_mail_folder_real_path(self) -> str:
         return self._home.disk.real_path(self._home.path)
 
     def _read_push_queue_file(self) -> dict[str, object]:
@@ -450,6 +450,6 @@ class PushService:
         The file has one entry per mail folder. The entries of other mail folders are kept.
         """
         path, by_home = self._get_push_queue_path(), self._read_push_queue_file()
-        by_home[self._get_comm_home_real_path()] = engine_pushes.encode_push_queue_state(record)
+        by_home[self._get_mail_folder_real_path()] = engine_pushes.encode_push_queue_state(record)
         JsonFile(self._home.disk, path).write_or_raise_user_error(by_home)
         self._record = record

@@ -37,7 +37,7 @@ class RegistryAndLockReader:
         now = self._home.clock.now()
         data = registry_file.read_registry_bytes(self._home)
         if isinstance(data, registry_file.RegistryReadFailed):
-            no_home = self._check_home_exists()
+            no_home = self._check_mail_folder_exists()
             return RegistryLoadFailed(data.missing, no_home or data.why, bool(no_home))
         if self._last_read is not None and self._last_read[0] == data:
             return RegistryLoaded(self._last_read[1].agents, self._last_read[1].version, now)
@@ -49,7 +49,7 @@ class RegistryAndLockReader:
         self._last_read = (data, event)
         return event
 
-    def _check_home_exists(self) -> str:
+    def _check_mail_folder_exists(self) -> str:
         """Return an error message if the registry's folder (comm home) is missing or not a folder; otherwise ""."""
         try:
             mode = self._home.disk.stat_following_links(self._home.path).st_mode

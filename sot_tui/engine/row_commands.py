@@ -54,7 +54,7 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
     home, environ = context.home, context.environ
     if command.past:
         complete = partial(
-            past_conversation.complete_resume_request,
+            past_conversation.validate_and_fill_resume_request,
             home,
             environ,
             rows.engine_info,
@@ -202,7 +202,7 @@ async def _suggest_folders_for_new_agent(
         callers_path = (login or processes.read_selected_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
-        return new_row.add_project_and_free_worktrees(home, environ, fleet, folders, command.prefix)
+        return new_row.suggest_project_and_unused_worktrees(home, environ, fleet, folders, command.prefix)
 
     try:
         async with asyncio.timeout(new_row.LIST_SECS):

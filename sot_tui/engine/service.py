@@ -31,7 +31,7 @@ from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import MailService
 from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory, machine_setup, stay_awake
-from sot_tui.engine.maintenance.comm_home import CommHomeInitializer
+from sot_tui.engine.maintenance.comm_home import MailFolderInitializer
 from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.maintenance.home_scan import MessageFolderScanner
 from sot_tui.engine.maintenance.notifications import NotificationServices
@@ -157,13 +157,13 @@ class Engine:
         self._observer = RegistryAndLockReader(home)
         self._store = WindowStateStore(home, paths.tui_state_folder(environ))
         self._mailroom = MailService(home, environ, self._store)
-        self._keeper = CommHomeInitializer(self.core, self._store, self._home_ready, tick_s)
+        self._keeper = MailFolderInitializer(self.core, self._store, self._home_ready, tick_s)
         self._stamps = RegistryHeartbeatSender(self.core, self.config, self._mailroom, self._home_ready, stamp_s)
         self._scanner = MessageFolderScanner(
             self.core, self._observer, self._mailroom, self._home_ready, tick_s, self._check_settings_and_user_address
         )
         self._terminals = TerminalServices(
-            self.core, self._scanner, self._stamps, self._hosting, self._give_terminals_to_server
+            self.core, self._scanner, self._stamps, self._hosting, self._register_terminals_with_server
         )
         self._requests = PendingRequests(self.core)
         dialogs = TerminalDialogController(home.clock)
@@ -287,7 +287,7 @@ class Engine:
         hosts = self.fleet.stance is EngineRole.HOST
         self._mailroom.read_only = self._store.read_only = not hosts
         if hosts:
-            self._services.start("home", self._keeper.keep_comm_home_initialized)
+            self._services.start("home", self._keeper.keep_mail_folder_initialized)
             self._services.start("log", self._write_event_log_forever)
             self._services.start("rows", self._terminals.supervise)
             self._services.start("wake", self._terminals.wake_agents_with_mail)
@@ -297,7 +297,7 @@ class Engine:
             self._services.start("prompts", self._deliver_prompts)
             self._services.start("merges", self._run_merge_queue)
             self._services.start("notices", self._notify_agents_of_new_mail)
-            self._start_on_change_service_if_set()
+            self._start_user_commands_if_configured()
             if sys.platform == "darwin":
                 self._services.start("stay awake", partial(stay_awake.prevent_sleep_while_away, self.core))
             self._services.start("socket", self._serve_control_socket)
@@ -349,7 +349,7 @@ class Engine:
             await self.core.run_in_thread(
                 "log", lambda: event_log.append_to_event_log(self._home, self._environ, lines)
             )
-            self.core.event_buffer.mark_written(lines[-1].number)
+            self.core.event_buffer.mark_lines_written_to_file(lines[-1].number)
 
     # -- services ------------------------------------------------------------------------------------------------------
 
@@ -363,7 +363,7 @@ class Engine:
         """The manager of this machine's agent terminals, or None while their supervising service is not running."""
         return self._terminals.rows
 
-    def _give_terminals_to_server(self, rows: RowManager) -> None:
+    def _register_terminals_with_server(self, rows: RowManager) -> None:
         if self.server is not None:
             self.server.replace_row_supervisor(rows)
 
@@ -376,7 +376,7 @@ class Engine:
         self.core.update_fleet(doubt_secs=self.config.get_seconds("doubt_secs"))
         self._report_settings_warnings()
         if self.fleet.stance is EngineRole.HOST:
-            self._start_on_change_service_if_set()
+            self._start_user_commands_if_configured()
 
     def _report_settings_warnings(self) -> None:
         """Replace the warnings shown about the user's settings with the current ones."""
@@ -388,7 +388,7 @@ class Engine:
             name = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
             self.core.apply_event(ServiceFailed(name, warning, self._home.clock.now()))
 
-    def _start_on_change_service_if_set(self) -> None:
+    def _start_user_commands_if_configured(self) -> None:
         if not self._services.is_started("your commands") and any(map(self.config.get_str, config.ON_CHANGE)):
             self._services.start("your commands", partial(self._terminals.run_on_change_commands, self._settings))
 

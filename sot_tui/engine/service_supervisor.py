@@ -85,7 +85,7 @@ async def wait_for_event(event: asyncio.Event, seconds: float | None) -> bool:
         return False
 
 
-def shorten_to_shared_tick(seconds: float, now: float) -> float:
+def align_delay_with_other_pollers(seconds: float, now: float) -> float:
     """Shorten a delay so that it ends on a multiple of `SHARED_TICK_SECS`, when other polling services wake up too.
 
     A delay of less than `SHARED_TICK_SECS` is returned unchanged.
@@ -98,7 +98,7 @@ async def wait_for_next_poll(seconds: float, event: asyncio.Event | None = None)
 
     The sleep is shortened so that all polling services wake up at the same moments.
     """
-    delay = shorten_to_shared_tick(seconds, asyncio.get_running_loop().time())
+    delay = align_delay_with_other_pollers(seconds, asyncio.get_running_loop().time())
     await (asyncio.sleep(delay) if event is None else wait_for_event(event, delay))
 
 

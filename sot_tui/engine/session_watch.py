@@ -134,7 +134,7 @@ class SessionWatcher:
                 if has_changed or linked != core.fleet.links:
                     core.update_fleet(sessions=by_line, links=linked)
                 self._server_channel.sync_with_open_requests(requests)
-                await self._sync_pending_codex_plans(sessions)
+                await self._sync_codex_plans_awaiting_approval(sessions)
                 if self._machine.error:
                     core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._machine.error, core.home.clock.now()))
                 elif core.fleet.faults:
@@ -154,7 +154,7 @@ class SessionWatcher:
             await _cancel_folder_watcher(watcher)
             self._machine.close()
 
-    async def _sync_pending_codex_plans(self, sessions: list[Session]) -> None:
+    async def _sync_codex_plans_awaiting_approval(self, sessions: list[Session]) -> None:
         core = self._core
         may_have_one = core.fleet.stance is EngineRole.HOST and any(session.finished for session in sessions)
         plans = (

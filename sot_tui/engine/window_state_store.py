@@ -55,7 +55,7 @@ class WindowStateStore:
         self._home = home
         self._disk = home.disk
         self._base = own_state
-        self.folder = f"{own_state}/{_hash_home_path(home)}"
+        self.folder = f"{own_state}/{_hash_mail_folder_path(home)}"
         self._lock = threading.Lock()
         self._marks: dict[tuple[str, int, str], None] | None = None
         self._unopened: dict[str, dict[tuple[int, str], UnopenedMessage]] | None = None
@@ -364,7 +364,7 @@ class WindowStateStore:
         self._disk.replace(temp_path, path, data)
 
 
-def _hash_home_path(home: CommHome) -> str:
+def _hash_mail_folder_path(home: CommHome) -> str:
     """Return the name of the folder that stores the user's drafts and opened messages for a mail folder.
 
     The name is a hash of the mail folder's real path, so every symlink to it gives the same name.

@@ -12,7 +12,7 @@ from sot_tui.fleet import explanation, labels, prompts, state as rules, usage
 from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.status.attention import (
     collect_attention_items,
-    compute_fleet_counts,
+    compute_dashboard_header_counts,
     get_reason_agent_needs_user,
     is_snoozed,
     sorted_agent_keys,
@@ -37,7 +37,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
 
     Agents are in list order, with those that need the user first.
     """
-    counts = compute_fleet_counts(fleet, now)
+    counts = compute_dashboard_header_counts(fleet, now)
     agents = [agent for key in sorted_agent_keys(fleet, now) if (agent := rules.find_agent(fleet, key))]
     version = fleet.registry.version
     is_valid_version = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT

@@ -221,7 +221,7 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
     session = evidence.session
     state = (
         State.DONE
-        if (report.state == DONE or session.unseen) and not _is_last_turn_in_registry(evidence)
+        if (report.state == DONE or session.unseen) and not _have_hooks_recorded_latest_turn(evidence)
         else State.IDLE
     )
     summary = session.answer or ("" if report.parts else report.says) or evidence.status_note
@@ -235,7 +235,7 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
     return verdict._replace(summary=" · ".join(filter(None, (verdict.summary, *servers, *rest))))
 
 
-def _is_last_turn_in_registry(evidence: AgentStateInputs) -> bool:
+def _have_hooks_recorded_latest_turn(evidence: AgentStateInputs) -> bool:
     """Return whether the agent's registry entry is up to date, that is, its hooks have recorded its latest turn."""
     entry = evidence.entry
     if entry.state is not State.IDLE:

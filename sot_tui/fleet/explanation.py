@@ -106,7 +106,7 @@ def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[StateEx
     return tuple(reasons)
 
 
-def get_user_facing_label(label: str) -> str:
+def translate_explain_label_for_display(label: str) -> str:
     """Return the text that users see for an internal line label of `sot-tui explain`.
 
     The internal labels cannot simply be renamed, because `--json` prints them.

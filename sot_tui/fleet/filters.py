@@ -73,7 +73,7 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)
     names = (
-        entry.label.heading,
+        entry.label.name_and_title,
         entry.label.kind_and_location,
         entry.label.agent,
         "" if agent.label else f"@{agent.handle}",

@@ -30,7 +30,9 @@ HOME_FILE = "comm-home"
 _PATH_BYTES = 1 << 13
 
 
-def find_data_left_under_old_names(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[tuple[str, str]]:
+def find_data_under_old_host_or_path(
+    home: CommHome, environ: Mapping[str, str], host: str
+) -> Iterator[tuple[str, str]]:
     """Yield each kind of data left under an old host name or path, with the shell command that recovers it."""
     for old in _find_previous_host_names(home, environ, host):
         problem = f"the agents from when this machine was called {old} are not shown, and may still run"
@@ -47,14 +49,14 @@ def find_data_left_under_old_names(home: CommHome, environ: Mapping[str, str], h
     state = paths.tui_state_folder(environ)
     marked = [
         old
-        for path in _map_state_files_to_mail_folder_key(home, environ)
-        for old in _read_entries_by_mail_folder(home, path)
+        for path in _list_snooze_and_unopened_mail_files(home, environ)
+        for old in _read_snooze_or_unopened_mail_file(home, path)
     ]
     for old in sorted({*find_dashboard_state_folders(home, state).values(), *marked}):
         if any(old.startswith(f"{old_home}/") for old_home in homes):
             continue  # `sotd moved` recovers these too
         if _is_missing_path(
-            home, _use_symlink_path_if_home_moved(home, state, old)
+            home, _get_redirect_if_mail_folder_moved(home, state, old)
         ) and not resolves_to_current_mail_folder(home, state, old):
             problem = f"drafts or marks are kept for {old}, which is gone"
             command = f"ln -sfn {shell_quote(home.path)} {shell_quote(get_mail_folder_redirect_path(state, old))}"
@@ -82,7 +84,7 @@ def resolves_to_current_mail_folder(home: CommHome, state: str, old: str) -> boo
     """
     with suppress(OSError, ValueError):
         return old.startswith("/") and home.disk.real_path(
-            _use_symlink_path_if_home_moved(home, state, old)
+            _get_redirect_if_mail_folder_moved(home, state, old)
         ) == home.disk.real_path(home.path)
     return False
 
@@ -93,8 +95,8 @@ def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]
     Both are stored by the path of the mail folder (comm home). Returns whether anything changed. Raises OSError.
     """
     migrated = False
-    for path, current_key in _map_state_files_to_mail_folder_key(home, environ).items():
-        by_home = _read_entries_by_mail_folder(home, path)
+    for path, current_key in _list_snooze_and_unopened_mail_files(home, environ).items():
+        by_home = _read_snooze_or_unopened_mail_file(home, path)
         earlier = [
             old
             for old in by_home
@@ -162,7 +164,7 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
                     break
 
 
-def _map_state_files_to_mail_folder_key(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
+def _list_snooze_and_unopened_mail_files(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
     """Return {file path: key of the current mail folder's entry} for the snooze file and the unopened-mail file.
 
     Both files hold one entry per mail folder (comm home), but they spell its path differently.
@@ -171,7 +173,7 @@ def _map_state_files_to_mail_folder_key(home: CommHome, environ: Mapping[str, st
     return {paths.snoozed_agents_file_path(environ): home.path, unopened: home.disk.real_path(home.path)}
 
 
-def _read_entries_by_mail_folder(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
+def _read_snooze_or_unopened_mail_file(home: CommHome, path: str) -> dict[str, dict[str, Any]]:
     """Read a snooze or unopened-mail file, keyed by mail folder (comm home).
 
     A damaged file yields nothing, so migration never overwrites it.
@@ -180,7 +182,7 @@ def _read_entries_by_mail_folder(home: CommHome, path: str) -> dict[str, dict[st
     return file.read_or_default(lambda fields: {key: expect_type(dict, marks) for key, marks in fields.items()}, {})
 
 
-def _use_symlink_path_if_home_moved(home: CommHome, state: str, old: str) -> str:
+def _get_redirect_if_mail_folder_moved(home: CommHome, state: str, old: str) -> str:
     return get_mail_folder_redirect_path(state, old) if old != home.path and _is_missing_path(home, old) else old
 
 

@@ -73,7 +73,7 @@ def build_fleet_from_registry(
     )
 
 
-def build_startup_fleet(home: CommHome, environ: Mapping[str, str], settings: Config) -> Fleet | None:
+def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], settings: Config) -> Fleet | None:
     """Build the snapshot of all agents that the dashboard shows while the engine starts.
 
     Returns None if an engine is already running, or on any error, which the engine will report.

@@ -48,7 +48,7 @@ class AgentLabel(NamedTuple):
     """Empty for the local machine."""
 
     @property
-    def heading(self) -> str:
+    def name_and_title(self) -> str:
         """The name and title, such as "api · Rate limiter"."""
         return SEPARATOR.join(filter(None, (self.name, self.title)))
 
@@ -71,10 +71,10 @@ def build_agent_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None
     A name that the user assigned is only used if `marks` is given.
     """
     own_name = marks.get_agent_annotations(find_user_marks_key(fleet, agent, marks)).name if marks else ""
-    return build_label_with_name(fleet, agent, display_name(fleet, agent), own_name)
+    return build_agent_label_from_unique_name(fleet, agent, display_name(fleet, agent), own_name)
 
 
-def build_label_with_name(fleet: Fleet, agent: Agent, name: str, title_from_user: str) -> AgentLabel:
+def build_agent_label_from_unique_name(fleet: Fleet, agent: Agent, name: str, title_from_user: str) -> AgentLabel:
     """Build an agent's label from a display name that the caller has already made unique.
 
     This avoids a scan of all agents.
@@ -163,14 +163,14 @@ def get_name_before_disambiguation(fleet: Fleet, agent: Agent) -> str:
     if row:
         handle = row.handle if agent.label else agent.handle
         is_chosen = handle and _strip_host_suffix(handle, hosts) == handle
-        return _prefix_repository_name(handle if is_chosen else row.label or row.slug, row.root)
+        return _format_worktree_name_with_repository(handle if is_chosen else row.label or row.slug, row.root)
     session = rules.find_session(fleet, agent)
     if session and (agent.label or _is_generated_handle(agent.handle, hosts, agent.root)):
         folder = session.folder or agent.root
-        return _prefix_repository_name(os.path.basename(folder) or session.agent, folder)
+        return _format_worktree_name_with_repository(os.path.basename(folder) or session.agent, folder)
     if _is_generated_handle(agent.handle, hosts, agent.root):
-        return _prefix_repository_name(os.path.basename(agent.root), agent.root)
-    return _prefix_repository_name(_strip_host_suffix(agent.handle, hosts), agent.root)
+        return _format_worktree_name_with_repository(os.path.basename(agent.root), agent.root)
+    return _format_worktree_name_with_repository(_strip_host_suffix(agent.handle, hosts), agent.root)
 
 
 @lru_cache(8192)
@@ -205,7 +205,7 @@ def _is_generated_handle(handle: str, hosts: tuple[str, ...], root: str) -> bool
 
 
 @lru_cache(8192)
-def _prefix_repository_name(name: str, root: str) -> str:
+def _format_worktree_name_with_repository(name: str, root: str) -> str:
     inner = _INNER_WORKTREE.search(root)
     return f"{inner[1]}/{name}" if inner and name.startswith(inner[2]) else name.replace("-wt-", "/", 1)
 

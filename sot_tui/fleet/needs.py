@@ -61,7 +61,7 @@ def list_items_needing_user(
     for need in collect_attention_items(fleet, now):
         agent = rules.find_agent(fleet, need.handle)
         requests = (
-            _merge_dialog_into_matching_request(rules.all_pending_requests(fleet, agent), by_keys.get(need.handle))
+            _merge_dialog_into_matching_request(rules.list_all_pending_requests(fleet, agent), by_keys.get(need.handle))
             if agent
             else []
         )

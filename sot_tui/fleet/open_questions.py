@@ -63,7 +63,7 @@ def convert_mailed_question_to_request(question: questions.AgentToAgentQuestion)
     )
 
 
-def read_answer_log_revision(home: CommHome, operator: str) -> int:
+def read_reply_log_size(home: CommHome, operator: str) -> int:
     """Return a number that changes whenever the user answers a question that an agent has mailed."""
     try:
         return home.disk.stat(questions.reply_log_path(home, operator)).st_size

@@ -108,13 +108,13 @@ class AgentListEntry(NamedTuple):
         return self.label.name
 
     @property
-    def repository(self) -> tuple[str, str, str]:
+    def repository_key(self) -> tuple[str, str, str]:
         """A key for the agent's repository: its machine and project name. All worktrees of a repository share it."""
         return self.machine, self.label.machine, self.sort_key[3].partition("\0")[0]
 
     def is_worktree_or_shell_of(self, parent: AgentListEntry) -> bool:
         """Return whether this entry is a worktree agent or a shell in the same project as the agent `parent`."""
-        return self.repository == parent.repository and self.name.startswith(f"{parent.name}/")
+        return self.repository_key == parent.repository_key and self.name.startswith(f"{parent.name}/")
 
 
 class AgentListSnapshot(NamedTuple):
@@ -135,12 +135,15 @@ def build_agent_list_snapshot(fleet: Fleet, marks: UserMarks, now: float, machin
     of the returned entries never have a machine prefix.
     """
     names = labels.get_display_names_by_key(fleet)
-    return sort_into_overview(
-        build_entry(fleet, agent, names[agent.handle], marks, now, machine) for agent in rules.list_agents(fleet)
+    return sort_entries_into_agent_list(
+        build_agent_list_entry(fleet, agent, names[agent.handle], marks, now, machine)
+        for agent in rules.list_agents(fleet)
     )
 
 
-def build_entry(fleet: Fleet, agent: Agent, name: str, marks: UserMarks, now: float, machine: str) -> AgentListEntry:
+def build_agent_list_entry(
+    fleet: Fleet, agent: Agent, name: str, marks: UserMarks, now: float, machine: str
+) -> AgentListEntry:
     """Build one agent's list entry. `name` is its unique name on its own machine.
 
     The dashboard reuses the result while the inputs that `screens/list/overview_cache.py` lists are unchanged.
@@ -151,7 +154,7 @@ def build_entry(fleet: Fleet, agent: Agent, name: str, marks: UserMarks, now: fl
     why = need.why if need else None
     if mark.unseen and why is None and state not in _BUSY and not is_snoozed(fleet, agent):
         state, why = State.DONE, AttentionReason.DONE
-    label = labels.build_label_with_name(fleet, agent, f"{name}@{machine}" if machine else name, mark.name)
+    label = labels.build_agent_label_from_unique_name(fleet, agent, f"{name}@{machine}" if machine else name, mark.name)
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
     # key changes when a session gets an address.
     project = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
@@ -170,7 +173,7 @@ def build_entry(fleet: Fleet, agent: Agent, name: str, marks: UserMarks, now: fl
     return AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key, is_starting)
 
 
-def sort_into_overview(entries: Iterable[AgentListEntry]) -> AgentListSnapshot:
+def sort_entries_into_agent_list(entries: Iterable[AgentListEntry]) -> AgentListSnapshot:
     """Sort one machine's entries into display order, and count those that need the user."""
     ordered = sorted(entries, key=attrgetter("sort_key"))
     return AgentListSnapshot({entry.agent.handle: entry for entry in ordered}, count_agents_needing_user(ordered))
@@ -210,7 +213,7 @@ def describe_why_user_is_needed(why: AttentionReason) -> str:
     return "it has finished" if why is AttentionReason.DONE else why.value
 
 
-def format_need_you_count(count: int) -> str:
+def format_waiting_agent_count(count: int) -> str:
     """Format the number of agents waiting for the user as "2 need you", or "Nobody needs you"."""
     return f"{count} need{'s' if count == 1 else ''} you" if count else "Nobody needs you"
 
@@ -226,7 +229,7 @@ def format_window_title(
     if reading is RegistryReadStatus.UNREADABLE:
         counts.insert(0, "the address book cannot be read")
     if overview.needs or not (counts or reading is RegistryReadStatus.NOT_YET):
-        counts.insert(0, format_need_you_count(overview.needs).lower())
+        counts.insert(0, format_waiting_agent_count(overview.needs).lower())
     if messages:
         counts.append(f"{messages} message{'s' * (messages > 1)}")
     if working := sum(entry.sort_key[0] is AgentListSection.WORKING for entry in overview.entries.values()):

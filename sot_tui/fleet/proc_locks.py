@@ -128,7 +128,7 @@ def _find_held_locks(
         by_file.setdefault((line.device, line.inode), []).append(line)
     locks = []
     for name in sorted(_list_lock_files(home)):
-        lines = _locks_on_file(home, f"{home.inbox_folder}/{name}", mount, by_file)
+        lines = _find_kernel_locks_on_file(home, f"{home.inbox_folder}/{name}", mount, by_file)
         if lines:
             holders = tuple(_inspect_lock_process(home, line) for line in lines if not line.waiting)
             waiters = tuple(_inspect_lock_process(home, line) for line in lines if line.waiting)
@@ -143,7 +143,7 @@ def _list_lock_files(home: CommHome) -> list[str]:
         return []
 
 
-def _locks_on_file(
+def _find_kernel_locks_on_file(
     home: CommHome, path: str, mount: Mount | None, by_file: dict[tuple[tuple[int, int], int], list[KernelLockEntry]]
 ) -> list[KernelLockEntry]:
     try:

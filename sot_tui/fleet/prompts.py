@@ -64,7 +64,7 @@ def lacks_our_hooks(fleet: Fleet, agent: Agent) -> bool:
     return session is not None and not session.door and is_queue_tied_to_process(get_prompt_queue_key(fleet, agent))
 
 
-def must_be_answered_before_prompt(fleet: Fleet, agent: Agent, now: float) -> bool:
+def has_dialog_blocking_prompts(fleet: Fleet, agent: Agent, now: float) -> bool:
     """Return whether the agent shows a dialog that must be answered before it can be sent a prompt.
 
     A question that the agent asked in plain text does not count as a dialog.

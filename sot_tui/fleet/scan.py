@@ -126,7 +126,7 @@ def read_snapshot_of_all_agents(
         )
     return scanned._replace(
         mail=MappingProxyType(counts),
-        lock=_read_lock_with_recheck(home),
+        lock=_inspect_registry_lock_twice_if_stuck(home),
         pull_requests=MappingProxyType(PullRequestCache(home, environ).read().get_pull_request_status_by_folder()),
         aside=snoozes.read_snoozes(home, environ).by_handle,
         unwoken=MappingProxyType(wake_reasons.read_mail_notice_failures(home, environ)),
@@ -187,7 +187,9 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     )
 
 
-def add_sessions_to_startup_fleet(home: CommHome, environ: Mapping[str, str], fleet: Fleet | None) -> Fleet | None:
+def add_external_agents_to_startup_snapshot(
+    home: CommHome, environ: Mapping[str, str], fleet: Fleet | None
+) -> Fleet | None:
     """Add the agents that run outside sot-tui to the snapshot that the dashboard shows while its engine starts.
 
     `fleet` is that snapshot, or None if the registry could not be read. Returns None if there are no such agents or an
@@ -252,7 +254,7 @@ def _parse_legacy_terminal(payload: Any) -> RowSnapshot:
     return RowSnapshot._make(str(payload[key]) for key in keys)
 
 
-def _read_lock_with_recheck(home: CommHome) -> RegistryLockState:
+def _inspect_registry_lock_twice_if_stuck(home: CommHome) -> RegistryLockState:
     """Inspect the registry lock. If it looks stuck, look again, in case it was held only for a brief write."""
     state = update_lock_state_from_inspection(
         RegistryLockState(), read_registry_lock_state(home), home.clock.monotonic()

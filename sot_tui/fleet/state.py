@@ -174,7 +174,7 @@ def describe_pull_request_updates(fleet: Fleet, agent: Agent, state: State) -> s
         return ""
     if status.pull.new_feedback:
         return status_text.describe_new_feedback(status.pull)
-    if status.pull.is_ready_to_merge and status.is_at_local_head:
+    if status.pull.is_ready_to_merge and status.is_for_checked_out_commit:
         return status_text.describe_pull_request(status.pull)
     return f"PR #{status.pull.number} merged" if status.pull.state == MERGED else ""
 
@@ -184,13 +184,13 @@ def list_pending_non_dialog_requests(fleet: Fleet, agent: Agent) -> list[Pending
 
     This omits the permission requests that sot-tui answers by pressing keys in the agent's terminal.
     """
-    requests = all_pending_requests(fleet, agent)
+    requests = list_all_pending_requests(fleet, agent)
     if requests and find_terminal(fleet, agent):
         return [request for request in requests if request.door or request.kind != "permission"]
     return requests
 
 
-def all_pending_requests(fleet: Fleet, agent: Agent) -> list[PendingAgentRequest]:
+def list_all_pending_requests(fleet: Fleet, agent: Agent) -> list[PendingAgentRequest]:
     """Return all pending requests that an agent has sent through a hook or a server, oldest first."""
     session = find_session(fleet, agent) if fleet.requests else None
     if session is None:

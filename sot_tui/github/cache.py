@@ -88,7 +88,7 @@ class PullRequestCache:
             else contents
         )
 
-    def read_file_change_token(self) -> tuple[int, int] | None:
+    def read_inode_and_mtime(self) -> tuple[int, int] | None:
         """Return a value that changes whenever the file is written, or None if there is no file."""
         try:
             status = os.stat(self._file.path)
@@ -121,15 +121,20 @@ class PullRequestCache:
     def _write_without_expired(self, contents: PullRequestCacheContents) -> None:
         now = self._clock.now()
         repositories = {
-            git_dir: cached._asdict() | {"address": [*cached.address], "pulls": [*map(_encode_record, cached.pulls)]}
+            git_dir: cached._asdict()
+            | {"address": [*cached.address], "pulls": [*map(_encode_pull_request_or_link, cached.pulls)]}
             for git_dir, cached in contents.repositories.items()
             if now - (max(cached.polled_at, cached.fetched_at) or now) < EXPIRY_S
         }
-        links = {folder: _encode_record(link) for folder, link in contents.links.items() if os.path.isdir(folder)}
+        links = {
+            folder: _encode_pull_request_or_link(link)
+            for folder, link in contents.links.items()
+            if os.path.isdir(folder)
+        }
         self._file.write({"repositories": repositories, "links": links})
 
 
-def _encode_record(record: PullRequest | FolderPullRequestLink) -> dict[str, object]:
+def _encode_pull_request_or_link(record: PullRequest | FolderPullRequestLink) -> dict[str, object]:
     return {key: list(value) if isinstance(value, tuple) else value for key, value in record._asdict().items()}
 
 

@@ -34,7 +34,7 @@ def describe_pull_request_status(status: PullRequestStatus, now: float, *, detai
     error = status.error if detailed else ""
     if status.pull is None:
         return error and f"Pull request not known: {error}"
-    text = describe_pull_request(status.pull, name_checks=detailed, is_at_local_head=status.is_at_local_head)
+    text = describe_pull_request(status.pull, name_checks=detailed, is_at_local_head=status.is_for_checked_out_commit)
     if (age := now - status.fetched_at) >= 60:
         text += f" ({format_age(age)} ago)"
     elif detailed:
@@ -62,10 +62,10 @@ def format_pull_request_badge(status: PullRequestStatus) -> str:
     if not pull.is_open:
         return f"#{pull.number} {pull.state}"
     symbol = "✗" if pull.failed else "◌" if pull.running else "✓" if pull.passed else ""
-    return f"#{pull.number}{'?' if status.error else symbol * status.is_at_local_head}"
+    return f"#{pull.number}{'?' if status.error else symbol * status.is_for_checked_out_commit}"
 
 
-def status_as_json(status: PullRequestStatus) -> dict[str, object] | None:
+def serialize_pull_request_status(status: PullRequestStatus) -> dict[str, object] | None:
     """Return a folder's pull request in the format of docs/reference/json.md, or None if it has none."""
     if (pull := status.pull) is None:
         return None
@@ -74,7 +74,7 @@ def status_as_json(status: PullRequestStatus) -> dict[str, object] | None:
         "failed": list(pull.failed),
         "at": format_timestamp(status.fetched_at),
         "review": pull.review or None,
-        "ready": pull.is_ready_to_merge and status.is_at_local_head,
+        "ready": pull.is_ready_to_merge and status.is_for_checked_out_commit,
         "auto_merge": pull.auto_merge,
         "new_feedback": len(pull.new_feedback),
         "error": status.error or None,

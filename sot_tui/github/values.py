@@ -97,7 +97,7 @@ class PullRequestStatus(NamedTuple):
     error: str = ""
 
     @property
-    def is_at_local_head(self) -> bool:
+    def is_for_checked_out_commit(self) -> bool:
         """Whether the pull request's checks ran on the commit that is checked out."""
         return self.pull is not None and self.pull.head in {"", self.local_head}
 

@@ -31,7 +31,9 @@ class DisabledHooksReason(NamedTuple):
     fix: str
 
 
-def find_hook_blockers(home: CommHome, environ: Mapping[str, str], table: AgentDefinition) -> list[DisabledHooksReason]:
+def find_settings_that_disable_hooks(
+    home: CommHome, environ: Mapping[str, str], table: AgentDefinition
+) -> list[DisabledHooksReason]:
     """Return every setting that disables an agent's hooks for a session started in the current folder."""
     from glob import glob  # noqa: PLC0415  (only this check needs it)
 

@@ -26,18 +26,18 @@ def serve_requests(run_hook: Callable[[str, bytes], object]) -> None:
 
     It also stops when sot-tui is upgraded. Hooks import modules on demand, so continuing would mix two versions.
     """
-    requests, installed_at = sys.stdin.buffer, _read_install_time()
+    requests, installed_at = sys.stdin.buffer, _read_sot_tui_install_time()
     # The plugin waits for each answer, so no request can be hidden in the buffer while `select` waits.
     while select.select([requests], [], [], IDLE_SECS)[0] and (header := requests.readline()):
         request, hook_input = json.loads(header), requests.readline()
-        if _read_install_time() != installed_at:
+        if _read_sot_tui_install_time() != installed_at:
             return
         os.environ.update(request["env"])  # the session id changes with /clear
         run_hook(request["event"], hook_input)
         os.write(sys.stdout.fileno(), b"\n")
 
 
-def _read_install_time() -> int | None:
+def _read_sot_tui_install_time() -> int | None:
     """Return when this module's source file was last replaced, as by an upgrade; None if it was removed."""
     try:
         return os.stat(__file__).st_ctime_ns

@@ -49,7 +49,7 @@ def mark_mail_announced_if_notice_due(home: CommHome, handle: str, event: HookIn
         or event.is_field_true("is_interrupt")
     ):
         return False
-    count = announced_mail.count_unread_if_notice_is_due(home, handle, event.session_id)
+    count = announced_mail.count_unread_if_not_yet_notified(home, handle, event.session_id)
     if (
         count is None
         or _was_started_by_another_agent(home.procs.pid())

@@ -129,7 +129,7 @@ def edit_settings(
         try:
             real = home.disk.real_path(path)
             restored = None if create else _find_matching_backup(home, real, edited)
-            backup = _replace_with_backup(
+            backup = _back_up_and_replace_file(
                 home, real, current.data, serialize_settings(edited, current.data) if restored is None else restored
             )
         except OSError as error:
@@ -166,7 +166,7 @@ def serialize_settings(settings: dict[str, Any], original: bytes | None) -> byte
     return bom + (data.replace(b"\n", b"\r\n") if original and b"\r\n" in original else data)
 
 
-def _replace_with_backup(home: CommHome, path: str, original: bytes | None, data: bytes) -> str | None:
+def _back_up_and_replace_file(home: CommHome, path: str, original: bytes | None, data: bytes) -> str | None:
     """Back up and replace a file. Returns the backup's path, or None if the file no longer contains `original`."""
     disk = home.disk
     folder = os.path.dirname(path)
@@ -187,7 +187,7 @@ def _replace_with_backup(home: CommHome, path: str, original: bytes | None, data
         disk.rename(temp_path, path)
     except OSError:
         # A file server may retry a rename that succeeded, and report the retry's error.
-        if not _file_equals(home, path, data):
+        if not _does_file_content_equal(home, path, data):
             _remove_quietly(home, temp_path)
             _remove_quietly(home, backup)
             raise
@@ -227,7 +227,7 @@ def _read_if_exists(home: CommHome, path: str) -> bytes | None:
         return None
 
 
-def _file_equals(home: CommHome, path: str, data: bytes) -> bool:
+def _does_file_content_equal(home: CommHome, path: str, data: bytes) -> bool:
     try:
         return home.disk.read(path) == data
     except OSError:

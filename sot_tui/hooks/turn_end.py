@@ -122,7 +122,7 @@ def decide_whether_turn_may_end(
         if end.is_other_agents_handle
         else [
             question
-            for question in _unanswered_questions(home, context.name)
+            for question in _read_unanswered_mail_questions(home, context.name)
             if question.read or question.line <= mail.announced_up_to
         ]
     )
@@ -140,7 +140,7 @@ def decide_whether_turn_may_end(
     return AllowTurnEndDecision(notes)
 
 
-def _unanswered_questions(home: CommHome, handle: str) -> list[questions.AgentToAgentQuestion]:
+def _read_unanswered_mail_questions(home: CommHome, handle: str) -> list[questions.AgentToAgentQuestion]:
     """Return the questions to `handle` that have had no reply of any kind."""
     try:
         received = questions.read_questions(home, handle, recent=True)
@@ -206,7 +206,7 @@ def record_that_turn_was_extended(home: CommHome, hold: ContinueTurnDecision) ->
         scratch.rename_staged_file_into_place(home, staged)
 
 
-def discard_turn_extension(home: CommHome, hold: ContinueTurnDecision) -> None:
+def discard_unsent_notice_files(home: CommHome, hold: ContinueTurnDecision) -> None:
     """Delete the temporary files that would have recorded the Stop hook's notice as sent.
 
     Call it if the notice could not be printed, since the agent then never saw it.

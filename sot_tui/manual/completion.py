@@ -106,11 +106,11 @@ def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
         return _complete_placeholder(choices, word)
     handles = {name.lower() for name in _complete_placeholder("ADDRESS", "")}
     has_handle = any(item.startswith("@") or item.lower() in handles for item in before[1:])
-    placeholders = (item for item in syntax.placeholders if not (has_handle and _takes_address(item)))
+    placeholders = (item for item in syntax.placeholders if not (has_handle and _is_address_placeholder(item)))
     return [value for item in placeholders for value in _complete_placeholder(item, word)]
 
 
-def _takes_address(placeholder: str) -> bool:
+def _is_address_placeholder(placeholder: str) -> bool:
     return placeholder.endswith("ADDRESS") or placeholder == "@AGENT"
 
 
@@ -119,7 +119,7 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
     if placeholder.startswith(("FILE", "PATH", "FOLDER")):
         return [":folders" if placeholder == "FOLDER" else ":files"]
     values = placeholder.split("|") if placeholder.islower() else []
-    if _takes_address(placeholder):
+    if _is_address_placeholder(placeholder):
         sessions = registry.read_registry(get_current_comm_home())
         values = sorted(sessions.entries_by_handle) if isinstance(sessions, registry.Registry) else []
     elif placeholder == "ACCOUNT":
@@ -129,5 +129,5 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
         with suppress(OSError):
             custom_files = os.listdir(catalog.custom_agents_folder(os.environ))
             values += [name.removesuffix(".toml") for name in custom_files if name.endswith(".toml")]
-    prefix = "@" * (_takes_address(placeholder) and (word or placeholder)[0] == "@")
+    prefix = "@" * (_is_address_placeholder(placeholder) and (word or placeholder)[0] == "@")
     return [prefix + name for name in values if names.is_file_safe_handle(name)]

@@ -283,8 +283,8 @@ def decode_push_queue_state(data: Any) -> PushQueueState:
         raise jsonline.StrictJsonError("it is no book of pushes") from error
     marks = (mark for marks in mail.values() for mark in marks)
     if not (
-        _all_rows_match_column_types(marks, (int, str))
-        and _all_rows_match_column_types(ledger.waiting, _PUSH_FIELD_TYPES)
+        _do_records_have_expected_types(marks, (int, str))
+        and _do_records_have_expected_types(ledger.waiting, _PUSH_FIELD_TYPES)
         and isinstance(ledger.lock, str)
     ):
         raise jsonline.StrictJsonError("it is no book of pushes")
@@ -294,7 +294,7 @@ def decode_push_queue_state(data: Any) -> PushQueueState:
 _PUSH_FIELD_TYPES: tuple[type | tuple[type, ...], ...] = (str, str, str, str, (int, float), int, bool, (int, float))
 
 
-def _all_rows_match_column_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
+def _do_records_have_expected_types(rows: Iterable[Sequence[Any]], kinds: Sequence[type | tuple[type, ...]]) -> bool:
     return all(isinstance(value, kind) for row in rows for value, kind in zip(row, kinds, strict=True))
 
 

@@ -64,7 +64,7 @@ def build_pushes_for_waiting_agents(
             and _should_push_without_hook(fleet, agent, need, now, hooks_push)
         ):
             summary = build_display_status(fleet, agent, now).summary or need.why.value
-            heading = text.strip_markdown(labels.build_agent_label(fleet, agent, read_marks()).heading)
+            heading = text.strip_markdown(labels.build_agent_label(fleet, agent, read_marks()).name_and_title)
             title = f"{text.truncate_end(heading, 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is AttentionReason.DONE else engine_pushes.NEED
             body = text.truncate_end(text.strip_markdown(summary), text.COMPOSED_BYTES)

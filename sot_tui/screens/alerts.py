@@ -112,7 +112,7 @@ def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: 
         if agent is not None and need.why not in {AttentionReason.MAIL, AttentionReason.DEAF}
         else ""
     )
-    heading = heading or (labels.build_agent_label(fleet, agent).heading if agent else "")
+    heading = heading or (labels.build_agent_label(fleet, agent).name_and_title if agent else "")
     prefix = heading and f"{heading}: "
     return sanitize_line(
         f"{prefix}{overview.describe_why_user_is_needed(need.why)}{f' · {summary}' if summary else ''}",
@@ -135,7 +135,7 @@ class MachineAlertDetector:
         for need in self._needs.take_newly_waiting_agents(machine.fleet, machine.now()):
             entry = machine.find_agent_list_entry(need.handle)
             if entry is None or entry.key_with_machine_prefix in machine.all_agents.entries:
-                heading = entry.label.heading if entry else machine.machine
+                heading = entry.label.name_and_title if entry else machine.machine
                 texts.append(format_notification(machine.fleet, need, machine.now(), heading))
         return texts
 
@@ -144,7 +144,7 @@ class MachineAlertDetector:
         previous, self._event_count = self._event_count, self.machine.fleet.events
         return previous != self._event_count
 
-    async def read_push_toasts_and_has_notice(self) -> tuple[list[tuple[str, bool]], bool]:
+    async def read_push_toasts_and_check_for_notice(self) -> tuple[list[tuple[str, bool]], bool]:
         """Return the toasts for new push notifications, and whether the engine has logged a new `NOTICE` event.
 
         After such an event the caller should reload the drafts, because the engine may have turned queued prompts into

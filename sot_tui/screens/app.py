@@ -185,7 +185,7 @@ class SotApp(App[None]):
     def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
         """Draw through sot-tui's own driver, which sends only the changed cells and never waits for the terminal."""
         if renderable is not None:
-            self._redraws.record_paint()
+            self._redraws.record_that_screen_was_painted()
         if isinstance(self._driver, TerminalDriver) and isinstance(renderable, ScreenUpdate):
             if self._running and not self._closed and not self._batch_count:  # Textual's own conditions
                 self._driver.draw_frame(renderable)
@@ -329,7 +329,7 @@ class SotApp(App[None]):
             self.window_state.sync_agent_marks_with_disk()
         cleared = self.window_state.fleet.lock_cleared
         if (
-            self._redraws.advance_one_second()
+            self._redraws.count_second_and_check_redraw_due()
             or previous is not self._last_overview
             or len(self.screen_stack) > 1
             or (cleared is not None and self.window_state.now() - cleared.at < ACTIVE_SECS)
@@ -403,7 +403,7 @@ class SotApp(App[None]):
                 )
 
     async def _show_push_toasts(self, source: alerts.MachineAlertDetector) -> None:
-        toasts, may_have_new_drafts = await source.read_push_toasts_and_has_notice()
+        toasts, may_have_new_drafts = await source.read_push_toasts_and_check_for_notice()
         if may_have_new_drafts:
             self.run_worker(self._reload_drafts(source.machine.machine), group="drafts", exit_on_error=False)
         for text, good in toasts:
@@ -473,7 +473,7 @@ class SotApp(App[None]):
         if self.settings is None:
             self.window_state.show_error("The settings cannot be opened from this window")
         else:
-            self.run_worker(self.settings.open_in_editor(self), group=OPENING, exit_on_error=False)
+            self.run_worker(self.settings.open_settings_file_in_editor(self), group=OPENING, exit_on_error=False)
 
     def action_help(self) -> None:
         from sot_tui.screens.dialogs.help import HelpScreen

@@ -25,7 +25,7 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
-from sot_tui.screens.quiet_terminal import redirect_diagnostics
+from sot_tui.screens.quiet_terminal import redirect_python_warnings_to_log
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config
@@ -53,7 +53,7 @@ def main(*, readonly: bool = False, on: str = "") -> int:
     for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
         # A size exported by the shell goes stale on resize, so ask the terminal instead.
         os.environ.pop(name, None)
-    redirect_diagnostics()
+    redirect_python_warnings_to_log()
     sys.setswitchinterval(_SWITCH_SECS)
     return asyncio.run(_run_dashboard(readonly=readonly, on=on))
 
@@ -130,7 +130,7 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
     """After the first frame, start the engine and then load the remaining screens."""
     await app.shown.wait()
     try:
-        await _paint_agents_early(app, connection)
+        await _paint_agent_list_before_engine_loads(app, connection)
         connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
         await connection.wait_ready()
         if connection.upgrade_news:
@@ -151,14 +151,14 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
     gc.enable()
 
 
-async def _paint_agents_early(app: SotApp, connection: EngineConnection) -> None:
+async def _paint_agent_list_before_engine_loads(app: SotApp, connection: EngineConnection) -> None:
     """Show a preview of the agent list before the slow import of the engine starts.
 
     Registered agents are drawn first, then agents running outside the dashboard. Gives up after `_PREVIEW_SECS`.
     """
     with suppress(TimeoutError):
         async with asyncio.timeout(_PREVIEW_SECS):
-            for load_preview in (connection.preload_agents_from_registry, connection.load_session_preview):
+            for load_preview in (connection.preload_agents_from_registry, connection.preload_external_agent_sessions):
                 painted = asyncio.Event()
                 if app.is_running and await load_preview() and app.call_after_refresh(painted.set):
                     await painted.wait()

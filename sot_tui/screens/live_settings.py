@@ -75,7 +75,7 @@ class LiveSettings:
             state.show_success("Settings applied" + f", except {', '.join(waiting)}: restart for that" * bool(waiting))
         self._on_change(config)
 
-    async def open_in_editor(self, app: App[None]) -> None:
+    async def open_settings_file_in_editor(self, app: App[None]) -> None:
         """Open the settings file in the editor. If it is missing, first create it with commented examples."""
         from sot_tui.screens.messages.editor import edit_file  # noqa: PLC0415  (not in the first frame)
 

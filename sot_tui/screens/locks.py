@@ -178,7 +178,7 @@ class LocksScreen(BaseScreen[None]):
     # -- user actions --------------------------------------------------------------------------------------------------
 
     @on(LineList.Opened, "#locks")
-    def _recover_selected_lock(self) -> None:
+    def _open_clear_lock_dialog_if_allowed(self) -> None:
         if self.check_action_allowed("clear_lock"):
             self.action_clear_lock()
 

@@ -22,7 +22,7 @@ class _WarningsLogHandler(logging.Handler):
         crash_log.log_warning(os.environ, source, record.exc_info[1] if record.exc_info else None)
 
 
-def redirect_diagnostics() -> None:
+def redirect_python_warnings_to_log() -> None:
     """Send log records, warnings and uncaught thread exceptions to the warnings log until the process exits."""
     logging.getLogger().addHandler(_WarningsLogHandler(logging.WARNING))
     warnings.showwarning = lambda message, category, filename, lineno, file=None, line=None: crash_log.log_warning(  # noqa: ARG005

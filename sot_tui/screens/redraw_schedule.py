@@ -20,10 +20,10 @@ class RedrawSchedule:
         """Switch to redrawing every second for a while. Called when the user does something or is shown a message."""
         self._active_secs_left = ACTIVE_SECS
 
-    def record_paint(self) -> None:
+    def record_that_screen_was_painted(self) -> None:
         self._has_painted = True
 
-    def advance_one_second(self) -> bool:
+    def count_second_and_check_redraw_due(self) -> bool:
         """Record that one second has passed, and return whether time-dependent text should be redrawn now."""
         self._active_secs_left -= 1
         self._secs_since_redraw += 1

@@ -191,7 +191,7 @@ def wrap_text(text: str, max_width: int) -> Iterator[str]:
     """Wrap sanitised text into lines of at most `max_width` cells, at spaces if possible."""
     max_width = max(2, max_width)  # a wide character takes two cells
     if not text.isascii():
-        yield from _wrap_by_cells(text, max_width)
+        yield from _wrap_non_ascii_text(text, max_width)
         return
     at = 0
     while len(text) - at > max_width:
@@ -202,7 +202,7 @@ def wrap_text(text: str, max_width: int) -> Iterator[str]:
     yield text[at:]
 
 
-def _wrap_by_cells(text: str, max_width: int) -> Iterator[str]:
+def _wrap_non_ascii_text(text: str, max_width: int) -> Iterator[str]:
     """Wrap non-ASCII text in a single pass, since a message may be one line of 100,000 characters."""
     start, space, used, since_space = 0, -1, 0, 0
     for at, char in enumerate(text):

@@ -72,13 +72,13 @@ def choose_status_for_terminal_tab(agents: AgentListSnapshot, *, sees_all_agents
     if first is not None and first.why is not None:
         message = overview.describe_why_user_is_needed(first.why)
         if first.why is not AttentionReason.MAIL:
-            message = f"{overview.format_need_you_count(agents.needs)} · {first.label.heading}: {message}"
+            message = f"{overview.format_waiting_agent_count(agents.needs)} · {first.label.name_and_title}: {message}"
         failed = first.why in overview.STOPPED_REASONS
         state = report.BLOCKED if first.why is AttentionReason.BLOCKED else report.ERROR if failed else report.DONE
         return TabStatusReport(state, sanitize_line(message, MAX_NOTIFICATION_CHARS))
     if working := sum(entry.sort_key[0] is AgentListSection.WORKING for entry in agents.entries.values()):
         return TabStatusReport(report.WORKING, f"{working} working")
-    return TabStatusReport(report.IDLE, overview.format_need_you_count(0)) if sees_all_agents else NO_STATUS
+    return TabStatusReport(report.IDLE, overview.format_waiting_agent_count(0)) if sees_all_agents else NO_STATUS
 
 
 def encode_title(title: str) -> str:

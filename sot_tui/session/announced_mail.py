@@ -33,7 +33,7 @@ def has_mail_since_last_notice(home: CommHome, session: str, count: inbox.Unread
     return bool(count.unread) and not (announced.isdecimal() and count.newest <= int(announced) <= count.total)
 
 
-def count_unread_if_notice_is_due(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
+def count_unread_if_not_yet_notified(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
     """Return the inbox's unread count if it has mail that `session` has not been notified of.
 
     None if there is no such mail, or if the inbox is locked.

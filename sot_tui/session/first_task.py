@@ -41,14 +41,14 @@ def send_task_as_mail(
         )
     clock = daemon.home.clock
     deadline = clock.monotonic() + timeout
-    while _is_awaiting_join(daemon.home, handle) and clock.monotonic() < deadline:
+    while _is_preregistered_but_not_started(daemon.home, handle) and clock.monotonic() < deadline:
         clock.sleep(_POLL_SECS)
     outcome = routes.send_message(daemon.home, context.name, context.project.repo, handle, task)
     if isinstance(outcome, routes.SendFailure):
         raise SotError(outcome.message)
 
 
-def _is_awaiting_join(home: CommHome, handle: str) -> bool:
+def _is_preregistered_but_not_started(home: CommHome, handle: str) -> bool:
     snapshot = registry.read_registry(home)
     entry = None if isinstance(snapshot, registry.RegistryReadFailed) else snapshot.entry(handle)
     return entry is not None and not entry.get("last_seen")

@@ -49,7 +49,7 @@ class Project(NamedTuple):
     """The project's display name."""
 
 
-class FixedSelfFileAndProject(NamedTuple):
+class UserIdentityFileAndProject(NamedTuple):
     """An explicit identity file and project, with which the dashboard acts as the user when it handles mail."""
 
     self_file: str
@@ -133,7 +133,7 @@ def resolve_identity(
     home: CommHome,
     environ: Mapping[str, str],
     cwd: str,
-    pin: FixedSelfFileAndProject | None = None,
+    pin: UserIdentityFileAndProject | None = None,
     *,
     rebind: bool = False,
 ) -> SessionIdentity:
@@ -417,7 +417,7 @@ def _add_stored_handle_if_valid(
     if not names.is_file_safe_handle(slot.handle):
         return _add_warning_to_identity(context, f"self-file {slot.path} names no valid handle — discarding")
     context = context._replace(registry_snapshot=registry.read_registry(home))
-    reason = _project_mismatch_reason(slot, context.project, context.registry_snapshot)
+    reason = _explain_why_not_this_projects_address(slot, context.project, context.registry_snapshot)
     if reason:
         return _add_warning_to_identity(context, reason)
     owner = (
@@ -442,7 +442,9 @@ def _add_stored_handle_if_valid(
     return context._replace(name=slot.handle)
 
 
-def _project_mismatch_reason(slot: SelfFile, project: Project, snapshot: Registry | RegistryReadFailed) -> str | None:
+def _explain_why_not_this_projects_address(
+    slot: SelfFile, project: Project, snapshot: Registry | RegistryReadFailed
+) -> str | None:
     """Return why the address in an identity file does not belong to this project, or None if it does.
 
     The project's root must match the file's `root=` line. A legacy file has no such line, so the root in the registry

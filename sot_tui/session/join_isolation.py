@@ -28,7 +28,7 @@ _MAX_SESSIONS = 100
 
 
 @contextmanager
-def prepare_join_environment(
+def use_isolated_registration_environment(
     home: CommHome, environ: Mapping[str, str], cwd: str, name: str = ""
 ) -> Iterator[Mapping[str, str]]:
     """Context manager that yields the environment in which a session should register its address.
@@ -55,7 +55,7 @@ def prepare_join_environment(
         if context and _is_attached_to_terminal() and not terminal_self_files.has_agent_ancestor(home, environ):
             with suppress(OSError, SotError):
                 if handle := identity.resolve_identity(home, prepared, cwd).name:
-                    terminal_self_files.record_terminal_join(home, environ, context.host, handle)
+                    terminal_self_files.record_address_joined_by_terminal(home, environ, context.host, handle)
 
 
 def is_using_other_agents_handle(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:

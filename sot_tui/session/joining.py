@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import FixedSelfFileAndProject
+    from sot_tui.session.identity import UserIdentityFileAndProject
 
 
 class JoinRequest(NamedTuple):
@@ -95,7 +95,7 @@ def register_session(
     environ: Mapping[str, str],
     cwd: str,
     request: JoinRequest,
-    pin: FixedSelfFileAndProject | None = None,
+    pin: UserIdentityFileAndProject | None = None,
 ) -> JoinSuccess | JoinFailure:
     """Register an address (handle) in sot-comm. The rules are the same for agents, terminals and the dashboard user.
 

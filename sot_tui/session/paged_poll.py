@@ -39,7 +39,7 @@ def build_next_poll_page(
 
     A long message continues where this session's last page ended. A different session sees it from its beginning.
     """
-    position, _, offset = scratch.read_file(home, _position_file_name(handle)).rpartition(" ")
+    position, _, offset = scratch.read_file(home, _read_position_file_name(handle)).rpartition(" ")
     is_continuation = (
         position == _make_read_position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
     )
@@ -63,13 +63,13 @@ def save_read_position(
     if page.entries < len(entries) and (session := _get_file_safe_session_id(environ)):
         announced_mail.forget_last_mail_notice(home, session)
     if not page.offset:
-        scratch.remove_file(home, _position_file_name(handle))
+        scratch.remove_file(home, _read_position_file_name(handle))
         return True
     position = _make_read_position_key(environ, start + page.entries, entries[page.entries])
-    return scratch.write_file(home, _position_file_name(handle), f"{position} {page.offset}")
+    return scratch.write_file(home, _read_position_file_name(handle), f"{position} {page.offset}")
 
 
-def _position_file_name(handle: str) -> str:
+def _read_position_file_name(handle: str) -> str:
     return f"poll-part-{handle}.tick"
 
 

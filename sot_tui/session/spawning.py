@@ -313,7 +313,7 @@ class SpawnPlan(NamedTuple):
     replaces_ended: bool = False
 
 
-def resolve_project_subfolder(project: Project, folder: str) -> str:
+def resolve_folder_unless_project_root(project: Project, folder: str) -> str:
     """Return `folder` with its symlinks resolved, or "" if it is the project's root folder."""
     real = real_paths.realpath_with_on_disk_case(folder) if folder else ""
     return "" if real == project.folder else real
@@ -352,7 +352,7 @@ def _locate_local_project(home: CommHome, typed: str) -> _NewAgentProjectLocatio
     if not os.path.isdir(folder):
         return TerminalCommandFailure(f"comm-spawn.sh: {typed} is not a folder; nothing was spawned")
     project = identity.find_project(home, {}, folder)
-    return _NewAgentProjectLocation(project, resolve_project_subfolder(project, typed))
+    return _NewAgentProjectLocation(project, resolve_folder_unless_project_root(project, typed))
 
 
 def _locate_remote_project(

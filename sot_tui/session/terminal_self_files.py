@@ -88,7 +88,7 @@ def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str
     return terminal_file and f"{terminal_self_files_folder(environ, host)}/{terminal_file}"
 
 
-def record_terminal_join(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> None:
+def record_address_joined_by_terminal(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> None:
     """Create a marker file that says this process's terminal has registered the address `handle`. Raises OSError."""
     if name := _make_pid_and_start_time_key(home, str(os.getsid(0))):
         suffix = _join_marker_file_suffix(home, handle)

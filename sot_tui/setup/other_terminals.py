@@ -301,7 +301,7 @@ def _list_manual_steps(home: CommHome, environ: Mapping[str, str], done: list[Ac
     steps = []
     for target, parts in done:
         steps += install_targets.list_steps_after_install(target, has_new_hooks=SetupComponent.HOOKS in parts)
-        switches = disabled_hooks.find_hook_blockers(home, target.environ, target.table)
+        switches = disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
         steps += [f"{off.reason}; next: {off.fix}" for off in switches]
     if done and not program.find_on_path(program.NAME, environ):
         steps.append(f"Agents need sot-tui on their PATH: {program.build_add_to_path_command(environ)}")

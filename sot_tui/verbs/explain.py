@@ -67,7 +67,7 @@ def _format_explanation(fleet: Fleet, agent: Agent, now: float) -> str:
     name = labels.display_name(fleet, agent) if agent.label else f"@{agent.handle}"
     lines = ["  ".join(part for part in (name, status.word, status.summary, age) if part)]
     reasons = [
-        (explanation.get_user_facing_label(label), text)
+        (explanation.translate_explain_label_for_display(label), text)
         for label, text in explanation.explain_agent_state(fleet, agent, now)
     ]
     width = max(len(label) for label, _ in reasons)

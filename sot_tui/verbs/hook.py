@@ -479,7 +479,7 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
         try:
             _print_json_line(_build_continue_turn_response(call, outcome.reason))
         except StdoutWriteError:
-            turn_end.discard_turn_extension(home, outcome)
+            turn_end.discard_unsent_notice_files(home, outcome)
             raise
         turn_end.record_that_turn_was_extended(home, outcome)
     return isinstance(outcome, turn_end.ContinueTurnDecision)

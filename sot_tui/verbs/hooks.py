@@ -184,7 +184,7 @@ def _install_hooks(
 
 
 def _warn_if_hooks_disabled(home: CommHome, target: InstallTarget) -> bool:
-    blockers = disabled_hooks.find_hook_blockers(home, target.environ, target.table)
+    blockers = disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
     for blocker in blockers:
         print_result(f"  but {blocker.reason}; next: {blocker.fix}")
     return bool(blockers)
@@ -290,7 +290,8 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
         except SotError as error:
             missing, status["fault"] = list(WITH_HOOKS[agent].hooks), error.message
         status["off"] = [
-            blocker.reason for blocker in disabled_hooks.find_hook_blockers(home, target.environ, target.table)
+            blocker.reason
+            for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
         ]
         agents.append(status)
         code = ExitCode.FAILED if missing or status["off"] else code

@@ -91,7 +91,7 @@ def _list_state_and_config_paths(home: CommHome, settings: Config) -> list[dict[
     named = {
         "comm home": home.path,
         "registry": home.registry_path,
-        "registry lock": home.lock_path,
+        "registry lock": home.registry_lock_path,
         "inboxes": home.inbox_folder,
         "cursors": home.cursor_folder,
         "self files": home.session_identity_files_folder,
@@ -202,7 +202,7 @@ def _gather_file_system_info(home: CommHome) -> dict[str, Any]:
         "point": mount.point if mount else None,
         "kind": mount.fs_type if mount else None,
         "source": mount.source if mount else None,
-        "fresh_reads": mounts.is_message_folder_never_read_stale(home),
+        "fresh_reads": mounts.comm_home_guarantees_fresh_reads(home),
     }
 
 

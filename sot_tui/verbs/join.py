@@ -41,7 +41,7 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, "comm-join.sh: a handle cannot be empty")
     expertise = values.get("--expertise", os.environ.get("SOT_COMM_EXPERTISE", ""))
     home, cwd = get_current_comm_home(), identity.get_working_folder()
-    with join_isolation.prepare_join_environment(home, os.environ, cwd, name) as environ:
+    with join_isolation.use_isolated_registration_environment(home, os.environ, cwd, name) as environ:
         request = joining.JoinRequest(
             name or environ.get("SOT_COMM_NAME", ""),
             joining.parse_expertise_topics(expertise),

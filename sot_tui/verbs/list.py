@@ -139,7 +139,7 @@ def _format_agent_title_and_location(label: labels.AgentLabel) -> list[str]:
     They need a line of their own because the protocol fixes the format of the agent's other two lines.
     """
     runs = f"  ({label.kind_and_location})" if label.kind_and_location else ""
-    return [sanitize_line(f"    {label.heading}{runs}")] if label.title or label.place else []
+    return [sanitize_line(f"    {label.name_and_title}{runs}")] if label.title or label.place else []
 
 
 def _format_registry_entry(handle: str, entry: dict[str, Any], now: float) -> str:

@@ -117,7 +117,7 @@ def _print_next_page_of_messages(
 
 
 def _advance_read_cursor(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch) -> ExitCode:
-    moved = inbox.write_cursor(home, handle, batch)
+    moved = inbox.save_read_position(home, handle, batch)
     if isinstance(moved, inbox.ReadPositionNotSaved):
         return report_failure(moved.message)
     return ExitCode.OK

@@ -175,7 +175,7 @@ def find_input_box_bottom_border(screen: ScreenSnapshot) -> int | None:
     return None if box is None else box.lower
 
 
-def count_wake_line_rows(width: int) -> int:
+def count_new_mail_notice_rows(width: int) -> int:
     """Return how many screen rows the new-mail notice takes in an input box of this width.
 
     It follows Claude Code's word wrapping.
@@ -227,7 +227,7 @@ def _find_layout_reason_not_to_type(screen: ScreenSnapshot, lines: Sequence[str]
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
     if any(_MORE.search(lines[row]) for row in (box.upper, box.lower)):
         return SCROLLED
-    if count_wake_line_rows(screen.columns - box.glyph - 4) > MAX_ROWS:
+    if count_new_mail_notice_rows(screen.columns - box.glyph - 4) > MAX_ROWS:
         return TOO_NARROW
     marked = [line for line in lines[box.lower + 1 :] if any(mark in line for mark in _PANEL_MARKS)]
     dotted = [line for line in marked if "●" in line]

@@ -114,7 +114,7 @@ def read_git_snapshot(
             reader.folder = located.top
             fingerprints = _fingerprint_files(located.git_folder, _WATCHED_GIT_FILES)
             with BackgroundGitRead(reader, *_STATUS_ARGS) as status_read:  # in a large repository it takes longest
-                work_tree = checkout.add_base_and_notes(located, reader)
+                work_tree = checkout.add_base_branch_and_status_notes(located, reader)
                 snapshot = snapshot._replace(
                     work_tree=work_tree,
                     notes=work_tree.notes,

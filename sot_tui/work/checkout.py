@@ -46,7 +46,7 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
     Raises RefusedError if there is none, and UnreadableError if git fails.
     """
     reader = reader or GitReader(folder)
-    return add_base_and_notes(locate_checkout(folder, reader), reader)
+    return add_base_branch_and_status_notes(locate_checkout(folder, reader), reader)
 
 
 def locate_checkout(folder: str, reader: GitReader) -> Checkout:
@@ -71,7 +71,7 @@ def locate_checkout(folder: str, reader: GitReader) -> Checkout:
     return Checkout(top, git_folder, common, branch, head, base="", notes=())
 
 
-def add_base_and_notes(located: Checkout, reader: GitReader) -> Checkout:
+def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Checkout:
     """Add the base branch, and notes such as "rebase under way", to a checkout from `locate_checkout`.
 
     Raises UnreadableError if git fails.

@@ -113,7 +113,7 @@ class ConflictForecaster:
                 ):
                     result = merger.merge_checkouts(one, other)
                     if one.fork != other.fork:  # one side contains newer commits of the base, which are not its work
-                        result = _keep_conflicts_changed_by_both(
+                        result = _keep_conflicts_between_checkouts(
                             result, paths[top], paths[other_top], with_base[top] + with_base[other_top]
                         )
                     record_conflict(top, _format_checkout_name(other), result, is_base=False)
@@ -124,7 +124,7 @@ class ConflictForecaster:
         return forecasts
 
 
-def _keep_conflicts_changed_by_both(
+def _keep_conflicts_between_checkouts(
     result: _TrialMergeConflicts, one: _ChangedPaths, other: _ChangedPaths, with_base: tuple[str, ...]
 ) -> _TrialMergeConflicts:
     """Keep only the conflicting files that both checkouts changed and that do not also conflict with the base."""

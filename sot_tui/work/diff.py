@@ -54,7 +54,7 @@ def read_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile
         f":(literal){path}" for file in fitting[:_MAX_PATHSPECS] for path in (file.path, file.old_path) if path
     ]
     args = ("diff-tree", "-r", "-M", f"-U{_CONTEXT_LINES}", "--full-index", "--ignore-submodules=none", old, new, "--")
-    patch = decode_text(reader.read_output_bytes(*args, *pathspecs * (lines_left < 0))) if fitting else ""
+    patch = decode_file_content(reader.read_output_bytes(*args, *pathspecs * (lines_left < 0))) if fitting else ""
     hunks, chars_left = {}, MAX_PATCH_CHARS
     for part in sorted(patch.removesuffix("\n").split("\ndiff --git "), key=len):
         head, start, body = part.partition("\n@@ ")
@@ -69,7 +69,7 @@ def read_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile
     return by_path
 
 
-def decode_text(data: bytes) -> str:
+def decode_file_content(data: bytes) -> str:
     """Decode a file's content as UTF-8. Invalid bytes are kept, for `reveal_hidden_characters` to show."""
     return data.decode("utf-8", "surrogateescape")
 

@@ -41,7 +41,7 @@ def read_worktree_state_for_removal(
         return state._replace(error=error.message)
 
 
-def find_stacked_worktree_blocker(repo: Repository, tree: Worktree, target: str) -> str:
+def find_reason_to_keep_parent_worktree(repo: Repository, tree: Worktree, target: str) -> str:
     """Return why the merged worktree `tree` must be kept for another worktree that is based on it, or "".
 
     `target` is the branch that `tree` was merged into. If that is also the base branch of `tree`, the other worktree

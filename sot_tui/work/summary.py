@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
 from sot_tui.base.git.status import NO_BASE, sum_changed_files_and_lines
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.github.status_text import status_as_json
+from sot_tui.github.status_text import serialize_pull_request_status
 
 if TYPE_CHECKING:
     from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
@@ -89,7 +89,7 @@ def git_state_as_json(snapshot: GitSnapshot, pull_request: PullRequestStatus) ->
         "files": None if snapshot.files is None else list(map(_file_as_json, snapshot.files)),
         "notes": list(snapshot.notes),
         "at": format_timestamp(snapshot.at),
-        "pull_request": status_as_json(pull_request),
+        "pull_request": serialize_pull_request_status(pull_request),
     }
 
 

@@ -77,7 +77,7 @@ with open(shown, "wb") as out:
         assert isinstance(batch, inbox.UnreadMessageBatch), batch
         assert not batch.note and not batch.warning, batch
         assert batch.start == seen, (batch.start, seen)
-        moved = inbox.write_cursor(home, "reader", batch)
+        moved = inbox.save_read_position(home, "reader", batch)
         assert moved == inbox.ReadPositionSaved(), moved
         out.writelines(line + b"\\n" for line in batch.lines)
         seen += len(batch.lines)

@@ -211,7 +211,7 @@ def orphaned(row: CapsuleRow) -> int:
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(row.pids[0]), "the capsule is gone")
     assert alive(agent)
-    assert not capsule_start.is_row_locked(Disk(), str(row.folder)), "the agent holds nothing of the row's"
+    assert not capsule_start.is_terminal_lock_held(Disk(), str(row.folder)), "the agent holds nothing of the row's"
     return agent
 
 
@@ -277,7 +277,10 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
         started.wait()
         until(lambda: not row.processes(), f"round {number}: nothing of it is left")
         until(lambda: not agents_of(row), f"round {number}: no agent is left")
-        until(lambda: not capsule_start.is_row_locked(Disk(), str(row.folder)), f"round {number}: nobody holds the row")
+        until(
+            lambda: not capsule_start.is_terminal_lock_held(Disk(), str(row.folder)),
+            f"round {number}: nobody holds the row",
+        )
         pointer = run_folder.read_current_run_id(Disk(), str(row.folder))
         record = run_folder.read_run_record(Disk(), str(row.folder), run)
         assert pointer != run or record is not None, "a pointer names no run that is not there"

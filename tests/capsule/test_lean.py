@@ -23,12 +23,12 @@ def test_capsule_when_it_draws_what_agents_draw_then_it_maps_no_library_for_hash
 def test_libraries_when_loaded_lean_then_what_was_left_out_still_works():
     code = """
 import os, sys
-from sot_tui.base.lean_imports import evaluate_in_child_process, import_terminal_libraries
+from sot_tui.base.lean_imports import run_predicate_in_child_process, import_terminal_libraries
 import_terminal_libraries()
 me = os.getpid()
-assert evaluate_in_child_process(lambda: bool(__import__("tomllib")))
-assert not evaluate_in_child_process(lambda: os.getpid() == me)
-assert evaluate_in_child_process(lambda: os.getpid() == me or 1 / 0)
+assert run_predicate_in_child_process(lambda: bool(__import__("tomllib")))
+assert not run_predicate_in_child_process(lambda: os.getpid() == me)
+assert run_predicate_in_child_process(lambda: os.getpid() == me or 1 / 0)
 assert not {"wcwidth", "shutil", "tomllib"} & sys.modules.keys()
 import pyte
 screen = pyte.Screen(9, 1)

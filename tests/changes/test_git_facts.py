@@ -217,14 +217,14 @@ def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_
 
 
 def test_snapshot_when_the_agent_commits_while_the_base_is_looked_up_then_it_is_outdated(repo, monkeypatch):
-    add_base_and_notes = checkout.add_base_and_notes
+    add_base_branch_and_status_notes = checkout.add_base_branch_and_status_notes
 
     def commit_first(located, reader):
         commit(repo, late="late\n")
-        return add_base_and_notes(located, reader)
+        return add_base_branch_and_status_notes(located, reader)
 
     assert not changes.read_git_snapshot(str(repo)).is_outdated()
-    monkeypatch.setattr(checkout, "add_base_and_notes", commit_first)
+    monkeypatch.setattr(checkout, "add_base_branch_and_status_notes", commit_first)
     assert changes.read_git_snapshot(str(repo)).is_outdated()
 
 

@@ -99,7 +99,7 @@ def test_generated_files_when_named_or_declared_so_then_they_are_recognized(repo
 
 def test_hidden_characters_when_they_differ_then_they_look_different():
     lines = [b"\xfc", b"\xe4", "\ufffd".encode(), "ü".encode(), "\u200b".encode(), "\ufeff".encode(), "\u202e".encode()]
-    shown = [diff.reveal_hidden_characters(diff.decode_text(line)) for line in lines]
+    shown = [diff.reveal_hidden_characters(diff.decode_file_content(line)) for line in lines]
     assert shown == ["<FC>", "<E4>", "\ufffd", "ü", "<U+200B>", "<U+FEFF>", "<U+202E>"]
 
 

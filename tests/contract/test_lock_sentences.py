@@ -47,7 +47,7 @@ class Here(CommHome):
         return self.procs.record()
 
     def held_by(self, content: ProcessRecord | bytes | None, path: str = "") -> None:
-        at = path or self.lock_path
+        at = path or self.registry_lock_path
         if content is None:
             os.mkdir(at)
         else:
@@ -58,7 +58,7 @@ class Here(CommHome):
         os.utime(at, (self.clock.now() - 3, self.clock.now() - 3))
 
     def marker(self, record: ProcessRecord) -> str:
-        return f"{self.lock_path}.reclaim.{record.file_name_id}"
+        return f"{self.registry_lock_path}.reclaim.{record.id_for_file_names}"
 
     def said(self, wait: RegistryLockTimeout = RegistryLockTimeout.HEARTBEAT) -> str:
         outcome = acquire_registry_lock(self, wait)
@@ -97,7 +97,7 @@ def test_held_when_the_holder_runs_then_says_the_first_sentence(here: Here) -> N
     """FLD-01, FLD-02: the message gives the holder, the lock's age, the reason, and the host that can reclaim it."""
     here.held_by(HOLDER)
     assert here.said() == (
-        f"registry lock {here.lock_path} is held by box pid 500 start 77 (3s old): it is running. "
+        f"registry lock {here.registry_lock_path} is held by box pid 500 start 77 (3s old): it is running. "
         "If it is dead, run any comm command on box."
     )
 
@@ -105,7 +105,7 @@ def test_held_when_the_holder_runs_then_says_the_first_sentence(here: Here) -> N
 def test_held_when_a_ruled_wait_is_over_then_a_command_prints_it_with_its_age(here: Here) -> None:
     here.held_by(HOLDER)
     assert update_registry(here, lambda _: True, RegistryLockTimeout.RULED) == RegistryWriteFailed(
-        f"ERROR: registry lock {here.lock_path} is held by box pid 500 start 77 (13s old): it is running. "
+        f"ERROR: registry lock {here.registry_lock_path} is held by box pid 500 start 77 (13s old): it is running. "
         "If it is dead, run any comm command on box."
     )
 
@@ -114,9 +114,10 @@ def test_held_when_the_holder_is_on_another_machine_then_says_who_can_and_what_i
     """FLD-03: if the holder cannot be checked from here, the advice adds manual removal as a last resort."""
     here.held_by(BEYOND)
     assert here.said() == (
-        f"registry lock {here.lock_path} is held by otherbox pid 4242 start 77 (3s old): it is on another machine. "
+        f"registry lock {here.registry_lock_path} is held by otherbox pid 4242 start 77 (3s old): "
+        "it is on another machine. "
         "If it is dead: run any comm command on otherbox, or, if otherbox will not run again or a comm command there "
-        f"says it cannot prove a death, remove {here.lock_path} by hand."
+        f"says it cannot prove a death, remove {here.registry_lock_path} by hand."
     )
 
 
@@ -124,9 +125,10 @@ def test_held_when_the_holder_is_in_another_pid_namespace_then_names_the_namespa
     """FLD-04: for a holder in another pid namespace, the advice points to that namespace."""
     here.held_by(HOLDER._replace(namespace="4026532999"))
     assert here.said() == (
-        f"registry lock {here.lock_path} is held by box pid 500 start 77 (3s old): it is in another pid namespace. "
+        f"registry lock {here.registry_lock_path} is held by box pid 500 start 77 (3s old): "
+        "it is in another pid namespace. "
         "If it is dead: run any comm command on box in its pid namespace, or, if nothing will run there again or a "
-        f"comm command there says it cannot prove a death, remove {here.lock_path} by hand."
+        f"comm command there says it cannot prove a death, remove {here.registry_lock_path} by hand."
     )
 
 
@@ -134,9 +136,10 @@ def test_held_when_the_record_has_no_proof_fields_then_says_that_no_box_can(here
     """FLD-06: a record without proof fields can never be reclaimed, so the advice is to remove the lock."""
     here.held_by(NO_FIELDS)
     assert here.said() == (
-        f"registry lock {here.lock_path} is held by otherbox pid 4242 start - (3s old): it is on another machine. "
+        f"registry lock {here.registry_lock_path} is held by otherbox pid 4242 start - (3s old): "
+        "it is on another machine. "
         "No box can prove otherbox pid 4242 dead (its record has no proof fields): "
-        f"if it is, remove {here.lock_path} by "
+        f"if it is, remove {here.registry_lock_path} by "
         "hand."
     )
 
@@ -147,10 +150,10 @@ def test_held_when_this_box_cannot_prove_a_death_then_says_so_in_the_words_the_r
     here.held_by(HOLDER)
     there = Here(here.path, MountedDisk(STALE_MOUNT), here.clock, here.procs)
     assert there.said() == (
-        f"registry lock {here.lock_path} is held by box pid 500 start 77 (3s old): "
+        f"registry lock {here.registry_lock_path} is held by box pid 500 start 77 (3s old): "
         "this box cannot prove a death in this "
         "comm home. If it is dead: run any comm command on box, or, if box will not run again or a comm command there "
-        f"says it cannot prove a death, remove {here.lock_path} by hand."
+        f"says it cannot prove a death, remove {here.registry_lock_path} by hand."
     )
 
 
@@ -160,12 +163,13 @@ def test_held_when_the_holder_was_not_judged_then_it_gets_the_first_sentence(her
     here.held_by(HOLDER)
 
     def taken_over() -> None:
-        os.unlink(here.lock_path)
+        os.unlink(here.registry_lock_path)
         here.held_by(BEYOND)
 
     on_sleep(here, taken_over)
     assert here.said() == (
-        f"registry lock {here.lock_path} is held by otherbox pid 4242 start 77 (3s old): it took the lock during the "
+        f"registry lock {here.registry_lock_path} is held by otherbox pid 4242 start 77 (3s old): "
+        "it took the lock during the "
         "reclaim. If it is dead, run any comm command on otherbox."
     )
 
@@ -174,23 +178,26 @@ def test_held_when_the_reclaimer_blocks_then_the_recovery_is_the_reclaimers(here
     """The advice is about whoever is in the way, which may be the owner of a dead holder's marker."""
     end_holder(here)
     here.held_by(HOLDER)
-    start = f"registry lock {here.lock_path} is held by box pid 500 start 77 (3s old): it is dead, but its reclaim by "
+    start = (
+        f"registry lock {here.registry_lock_path} is held by box pid 500 start 77 (3s old): "
+        "it is dead, but its reclaim by "
+    )
     here.held_by(BEYOND, here.marker(HOLDER))
     assert here.said() == (
         f"{start}otherbox pid 4242 did not finish: it is on another machine. If it is dead: run any comm command on "
         "otherbox, or, if otherbox will not run again or a comm command there says it cannot prove a death, remove "
-        f"{here.lock_path} by hand."
+        f"{here.registry_lock_path} by hand."
     )
     here.held_by(NO_FIELDS, here.marker(HOLDER))
     assert here.said() == (
         f"{start}otherbox pid 4242 did not finish: it is on another machine. No box can prove otherbox pid 4242 dead "
-        f"(its record has no proof fields): if it is, remove {here.lock_path} by hand."
+        f"(its record has no proof fields): if it is, remove {here.registry_lock_path} by hand."
     )
     here.held_by(here.me._replace(namespace="9"), here.marker(HOLDER))
     assert here.said() == (
         f"{start}box pid {here.me.pid} did not finish: it is in another pid namespace. If it is dead: run any comm "
         "command on box in its pid namespace, or, if nothing will run there again or a comm command there says it "
-        f"cannot prove a death, remove {here.lock_path} by hand."
+        f"cannot prove a death, remove {here.registry_lock_path} by hand."
     )
 
 
@@ -200,7 +207,7 @@ def test_held_when_the_chain_is_not_walked_to_its_end_then_says_so(here: Here) -
     here.held_by(HOLDER)
     here.held_by(HOLDER._replace(pid="501"), here.marker(HOLDER))
     assert here.said() == (
-        f"registry lock {here.lock_path} is held by box pid 500 start 77 (3s old): "
+        f"registry lock {here.registry_lock_path} is held by box pid 500 start 77 (3s old): "
         "it is dead, but its reclaim chain was "
         "still being walked at the deadline. If it is dead, run any comm command on box."
     )
@@ -214,12 +221,12 @@ def test_released_when_the_lock_is_gone_since_then_says_that_it_may_be_free(here
     here.held_by(HOLDER)
 
     def gone() -> None:
-        if here.clock.monotonic() > 1000.99 and os.path.exists(here.lock_path):
-            os.unlink(here.lock_path)
+        if here.clock.monotonic() > 1000.99 and os.path.exists(here.registry_lock_path):
+            os.unlink(here.registry_lock_path)
 
     on_sleep(here, gone)
     assert here.said(RegistryLockTimeout.TOUCH) == (
-        f"registry lock {here.lock_path} was held by box pid 500 start 77 when last read (it is running); "
+        f"registry lock {here.registry_lock_path} was held by box pid 500 start 77 when last read (it is running); "
         "it may have been "
         "released since. Retry."
     )
@@ -230,7 +237,8 @@ def test_turn_when_it_never_comes_then_says_that_nothing_was_tried(here: Here) -
     held = acquire_registry_lock(here, RegistryLockTimeout.RULED)
     assert isinstance(held, HeldRegistryLock)
     assert here.said(RegistryLockTimeout.TOUCH) == (
-        f"registry lock {here.lock_path} was not tried: another thread of this daemon held its turn past the bound"
+        f"registry lock {here.registry_lock_path} was not tried: "
+        "another thread of this daemon held its turn past the bound"
     )
     release_registry_lock(here, held)
 
@@ -249,8 +257,8 @@ def test_unpassable_when_no_reclaim_can_clear_it_then_says_to_remove_it_by_hand(
     """FLD-10, OLD-01: a garbled record, an old-style directory or a cycle of markers calls for manual removal."""
     here.held_by(content)
     assert here.said() == (
-        f"registry lock {here.lock_path} still held (3s old): {why}. "
-        f"If its holder is dead, remove {here.lock_path} by hand and retry."
+        f"registry lock {here.registry_lock_path} still held (3s old): {why}. "
+        f"If its holder is dead, remove {here.registry_lock_path} by hand and retry."
     )
 
 
@@ -259,16 +267,17 @@ def test_unpassable_when_the_lock_is_no_file_then_says_to_remove_it_by_hand(here
     """What is no file was seen whole and names nobody: to read it again, as after an I/O error, would never help."""
     here.held_by(HOLDER, f"{here.path}/elsewhere")
     if kind == "pipe":
-        os.mkfifo(here.lock_path)
+        os.mkfifo(here.registry_lock_path)
     elif kind == "socket":
         with socket.socket(socket.AF_UNIX) as listener:
-            listener.bind(here.lock_path)
+            listener.bind(here.registry_lock_path)
     else:
-        os.symlink(f"{here.path}/elsewhere", here.lock_path)
-    os.utime(here.lock_path, (here.clock.now() - 3, here.clock.now() - 3), follow_symlinks=False)
+        os.symlink(f"{here.path}/elsewhere", here.registry_lock_path)
+    os.utime(here.registry_lock_path, (here.clock.now() - 3, here.clock.now() - 3), follow_symlinks=False)
     assert here.said() == (
-        f"registry lock {here.lock_path} still held (3s old): its record names no holder (it is no regular file). "
-        f"If its holder is dead, remove {here.lock_path} by hand and retry."
+        f"registry lock {here.registry_lock_path} still held (3s old): "
+        "its record names no holder (it is no regular file). "
+        f"If its holder is dead, remove {here.registry_lock_path} by hand and retry."
     )
 
 
@@ -277,10 +286,10 @@ def test_unpassable_when_a_marker_names_what_the_walk_has_passed_then_names_both
     here.held_by(HOLDER)
     here.held_by(HOLDER, here.marker(HOLDER))
     assert here.said() == (
-        f"registry lock {here.lock_path} still held (3s old): its reclaim marker "
-        f"{here.lock_path}.reclaim.box.m1.b1.4026531836.500.77 "
+        f"registry lock {here.registry_lock_path} still held (3s old): its reclaim marker "
+        f"{here.registry_lock_path}.reclaim.box.m1.b1.4026531836.500.77 "
         "names box:m1:b1:4026531836:500:77, which its reclaim chain already holds, so no reclaim can pass it. "
-        f"If its holder is dead, remove {here.lock_path} by hand and retry."
+        f"If its holder is dead, remove {here.registry_lock_path} by hand and retry."
     )
 
 
@@ -290,19 +299,19 @@ def test_not_taken_when_no_holder_was_read_then_says_why_and_to_retry(here: Here
 
     class Blind(MountedDisk):
         def open(self, path: str, flags: int) -> int:
-            if path == here.lock_path:
+            if path == here.registry_lock_path:
                 raise PermissionError(errno.EACCES, "no", path)
             return super().open(path, flags)
 
     assert Here(here.path, Blind(), here.clock, here.procs).said() == (
-        f"registry lock {here.lock_path} was not taken by the deadline: its record could not be read "
+        f"registry lock {here.registry_lock_path} was not taken by the deadline: its record could not be read "
         "(EACCES (Permission denied)). Retry."
     )
     end_holder(here)
-    on_sleep(here, lambda: os.unlink(here.lock_path))
+    on_sleep(here, lambda: os.unlink(here.registry_lock_path))
     assert (
         here.said()
-        == f"registry lock {here.lock_path} was not taken by the deadline: it was released just then. Retry."
+        == f"registry lock {here.registry_lock_path} was not taken by the deadline: it was released just then. Retry."
     )
 
 
@@ -315,7 +324,8 @@ def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: 
 
     there = Here(here.path, Fat(), here.clock, here.procs)
     assert update_registry(there, lambda _: True, RegistryLockTimeout.RULED) == RegistryWriteFailed(
-        f"ERROR: registry lock {here.lock_path} was not taken: cannot hard-link in {here.path}: EPERM (Operation not "
+        f"ERROR: registry lock {here.registry_lock_path} was not taken: cannot hard-link in {here.path}: "
+        "EPERM (Operation not "
         "permitted)"
     )
 
@@ -325,13 +335,15 @@ def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: 
 
 def test_clear_when_there_is_no_lock_then_says_that_it_is_free(here: Here) -> None:
     """FLD-15: clearing a lock that does not exist succeeds and reports it as free."""
-    assert clear_stale_lock(here) == LockAlreadyFree(f"registry lock {here.lock_path} is free")
+    assert clear_stale_lock(here) == LockAlreadyFree(f"registry lock {here.registry_lock_path} is free")
 
 
 def test_clear_when_the_holder_is_dead_then_says_whom_it_cleared(here: Here) -> None:
     end_holder(here)
     here.held_by(HOLDER)
-    assert clear_stale_lock(here) == StaleLockCleared(f"cleared registry lock {here.lock_path}, held by box pid 500")
+    assert clear_stale_lock(here) == StaleLockCleared(
+        f"cleared registry lock {here.registry_lock_path}, held by box pid 500"
+    )
 
 
 @pytest.mark.parametrize("holder", [HOLDER, BEYOND, HOLDER._replace(namespace="4026532999"), NO_FIELDS])
@@ -343,7 +355,7 @@ def test_clear_when_the_holder_is_not_proved_dead_then_its_refusal_names_the_fai
     failed = here.said()
     why_and_recovery = failed.partition("(3s old): ")[2]
     assert why_and_recovery
-    assert here.refused() == f"NOT cleared: registry lock {here.lock_path}: {why_and_recovery}"
+    assert here.refused() == f"NOT cleared: registry lock {here.registry_lock_path}: {why_and_recovery}"
 
 
 def test_clear_when_a_live_reclaimer_is_at_it_then_names_the_recovery_too(here: Here) -> None:
@@ -352,7 +364,7 @@ def test_clear_when_a_live_reclaimer_is_at_it_then_names_the_recovery_too(here: 
     here.held_by(here.me._replace(pid="502", start="1"), here.marker(HOLDER))
     here.procs.machine.running[502] = "1"  # type: ignore[attr-defined]
     assert here.refused() == (
-        f"NOT cleared: registry lock {here.lock_path}: it is dead, but its reclaim by box pid 502 did not "
+        f"NOT cleared: registry lock {here.registry_lock_path}: it is dead, but its reclaim by box pid 502 did not "
         "finish: it is "
         "running. If it is dead, run any comm command on box."
     )
@@ -364,7 +376,7 @@ def test_clear_when_no_reclaim_can_clear_it_then_says_to_remove_it_by_hand(here:
     here.held_by(content)
     why = "its record names no holder (what is this)" if content else "held by an older version that records no holder"
     assert here.refused() == (
-        f"NOT cleared: registry lock {here.lock_path}: {why}. No reclaim can clear it: "
+        f"NOT cleared: registry lock {here.registry_lock_path}: {why}. No reclaim can clear it: "
         "if its holder is dead, remove the "
         "lock by hand."
     )

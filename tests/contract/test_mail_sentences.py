@@ -75,7 +75,7 @@ def test_cursor_when_two_frames_are_of_one_second_then_neither_is_lost(home: Com
     put(home, LINE)
     first = inbox.read_unread_batch(home, "h")
     assert isinstance(first, UnreadMessageBatch)
-    inbox.write_cursor(home, "h", first)
+    inbox.save_read_position(home, "h", first)
     inbox.append_lines(home, "h", LINE)
     assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch([LINE[:-1]], start=1, total=2)
 
@@ -87,13 +87,13 @@ def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(ho
     batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadMessageBatch)
     assert batch.lines == []
-    inbox.write_cursor(home, "h", batch)
+    inbox.save_read_position(home, "h", batch)
     assert content(home.cursor_path("h")) == b"2026-01-02T00:00:00Z"
     inbox.append_lines(home, "h", lines[2])
     batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadMessageBatch)
     assert batch.lines == [lines[2][:-1]]
-    inbox.write_cursor(home, "h", batch)
+    inbox.save_read_position(home, "h", batch)
     assert content(home.cursor_path("h")).decode() == cursor.format_cursor(3, lines[2])
 
 
@@ -102,7 +102,7 @@ def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul
     put(home, b'x\n{"from":"x","msg":"a\0b"}\n')
     batch = inbox.read_unread_batch(home, "h")
     assert isinstance(batch, UnreadMessageBatch)
-    inbox.write_cursor(home, "h", batch)
+    inbox.save_read_position(home, "h", batch)
     assert content(home.cursor_path("h")) == b"2 1102457470-23"
 
 

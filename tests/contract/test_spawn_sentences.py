@@ -145,7 +145,7 @@ def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down
 
 def held_by_another_box(session: Session) -> None:
     """Let a process that nobody here can prove dead hold the registry lock."""
-    Path(session.home.lock_path).write_text("far:m2:b2:1:77:88\n")
+    Path(session.home.registry_lock_path).write_text("far:m2:b2:1:77:88\n")
 
 
 def waited(session: Session) -> float:

@@ -41,7 +41,7 @@ def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
     terminal.shows("No data is touched.")
     terminal.press("C-r")
     terminal.until(
-        lambda: terminal.says(f"cleared registry lock {home.lock_path}, held by"), "the outcome, in one line"
+        lambda: terminal.says(f"cleared registry lock {home.registry_lock_path}, held by"), "the outcome, in one line"
     )
     wrote = subprocess.run(
         [sys.executable, "-m", "sot_tui", "join", "--name", "bob"], capture_output=True, text=True, check=False

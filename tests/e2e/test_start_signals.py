@@ -112,7 +112,7 @@ def is_unharmed(home: CommHome, before: dict[str, object]) -> None:
     """See that the others' entries are as they were, and that neither lock is held by anybody."""
     assert entry(home, "anna") == before
     assert not isinstance(registry.read_registry(home), registry.RegistryReadFailed)
-    assert not os.path.lexists(home.lock_path)
+    assert not os.path.lexists(home.registry_lock_path)
     held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     daemon_lock.release_daemon_lock(home, held)

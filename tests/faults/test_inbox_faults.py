@@ -173,7 +173,7 @@ def polled(folder: Path, disk: Disk) -> list[bytes]:
         return []
     shown = list(batch.lines)
     SHOWN.extend(shown)
-    inbox.write_cursor(home, "a", batch)
+    inbox.save_read_position(home, "a", batch)
     return shown
 
 

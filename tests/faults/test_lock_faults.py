@@ -64,7 +64,7 @@ class Scene:
         return record
 
     def write(self, record: ProcessRecord, of: ProcessRecord | None = None) -> None:
-        with open(f"{self.lock}.reclaim.{of.file_name_id}" if of else self.lock, "w", encoding="ascii") as file:
+        with open(f"{self.lock}.reclaim.{of.id_for_file_names}" if of else self.lock, "w", encoding="ascii") as file:
             file.write(record.serialized_lock_file_line)
 
     def holder(self) -> str:

@@ -118,7 +118,7 @@ def test_count_when_it_goes_on_from_the_last_then_it_equals_a_fresh_one(rounds):
                 elif step == "cut":
                     data = data[: data.rfind(b"\n", 0, -1) + 1]
                 elif step == "poll":
-                    inbox.write_cursor(home, "h", inbox.read_unread_batch(home, "h"))
+                    inbox.save_read_position(home, "h", inbox.read_unread_batch(home, "h"))
                 else:
                     Path(home.cursor_path("h")).write_text(step)
                 Path(home.inbox_path("h")).write_bytes(data)

@@ -45,7 +45,7 @@ class ResumedQueue:
 
     async def step_through(self, *routes):
         for self.route in routes:
-            await self.worker.deliver_next_if_ready(FAILED)
+            await self.worker.deliver_next_prompt_if_ready(FAILED)
         return self.queues["key"].paused
 
 

@@ -109,7 +109,7 @@ class InboxMachine(RuleBasedStateMachine):
         assert [line + b"\n" for line in batch.lines] == self.kept[self.shown_up_to :]
         assert batch.start == self.shown_up_to
         assert not batch.note
-        assert isinstance(inbox.write_cursor(self.home, "a", batch), inbox.ReadPositionSaved)
+        assert isinstance(inbox.save_read_position(self.home, "a", batch), inbox.ReadPositionSaved)
         self.shown_up_to = len(self.kept)
 
     @rule(at=st.integers(1, 20), after=st.booleans())
@@ -123,7 +123,7 @@ class InboxMachine(RuleBasedStateMachine):
             shown = [line + b"\n" for line in batch.lines]
             # An unreadable cursor or a broken lock may show a line again; it never leaves one out.
             assert shown[len(shown) - len(self.kept[before:]) :] == self.kept[before:]
-            inbox.write_cursor(home, "a", batch)
+            inbox.save_read_position(home, "a", batch)
         except Crash:
             pass
         said = self.folder / "read" / "a.cursor"
@@ -144,7 +144,7 @@ class InboxMachine(RuleBasedStateMachine):
         batch = inbox.read_unread_batch(self.home, "a", wait_s=0)
         assert isinstance(batch, inbox.UnreadMessageBatch)
         assert batch.lines == [lost[:-1]]
-        inbox.write_cursor(self.home, "a", batch)
+        inbox.save_read_position(self.home, "a", batch)
         with self.path.open("wb") as file:
             file.write(whole)
         again = inbox.read_unread_batch(self.home, "a", wait_s=0)
@@ -157,7 +157,7 @@ class InboxMachine(RuleBasedStateMachine):
         found = inbox.read_unread_batch(self.home, "a", wait_s=0)
         assert isinstance(found, inbox.UnreadMessageBatch)
         assert (found.lines, bool(found.note)) == ([new[:-1]], True)
-        inbox.write_cursor(self.home, "a", found)
+        inbox.save_read_position(self.home, "a", found)
         self.shown_up_to = len(self.kept)
 
     # -- what holds at every moment

@@ -369,7 +369,7 @@ class Fleet(RuleBasedStateMachine):
         while record is not None and record not in passed:
             passed.append(record)
             marker = b""
-            with suppress(FileNotFoundError), open(f"{self.lock}.reclaim.{record.file_name_id}", "rb") as file:
+            with suppress(FileNotFoundError), open(f"{self.lock}.reclaim.{record.id_for_file_names}", "rb") as file:
                 marker = file.read()
             record = parse_process_record(marker)
         return record is not None

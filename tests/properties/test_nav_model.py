@@ -734,7 +734,7 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
             async with play.app.run_test(size=play.size) as pilot:
                 play.pilot = pilot
                 await play.until(lambda: play.world.operator in engine.fleet.agents, "the person has joined")
-                play.proves = sys.platform == "linux" and mounts.is_message_folder_never_read_stale(play.home)
+                play.proves = sys.platform == "linux" and mounts.comm_home_guarantees_fresh_reads(play.home)
                 play.world.entries = json.loads((folder / "registry.json").read_bytes())["agents"]
                 play.nav.select(play.world.operator)
                 play.world.selected = play.world.operator

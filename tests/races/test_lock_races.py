@@ -137,7 +137,7 @@ def test_reclaim_when_a_person_removes_the_lock_during_the_settle_then_the_next_
     die_inside(home)
     with Actor(home) as one, Actor(home) as other:
         assert one.asks(do="take", wait="HEARTBEAT", stop="lock.settled") == {"at": "lock.settled"}
-        os.unlink(home.lock_path)
+        os.unlink(home.registry_lock_path)
         assert other.asks(do="take", wait="HEARTBEAT")["taken"]
         refusal = one.asks()
         assert not refusal["taken"]
@@ -152,7 +152,7 @@ def test_clear_when_a_writer_is_reclaiming_then_says_that_another_cleared_it(hom
         writer.tells()
         assert writer.hears()["written"]
         heard = person.hears()
-        said = f"registry lock {home.lock_path} was cleared by another writer"
+        said = f"registry lock {home.registry_lock_path} was cleared by another writer"
         # Whether the writer is done by then is the machine's to say.
         assert re.fullmatch(rf"{re.escape(said)}(; \S+ pid {writer.pid} holds it now)?", heard["said"])
         assert heard["cleared"] == "StaleLockCleared"
@@ -175,7 +175,7 @@ def test_left_lock_when_a_thread_of_a_process_forgot_it_then_only_that_process_c
 def look_id(home: CommHome) -> str:
     record = inspect_lock(home).record
     assert record is not None
-    return record.file_name_id
+    return record.id_for_file_names
 
 
 def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_can_clear_it(home: CommHome) -> None:
@@ -190,7 +190,7 @@ def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_c
             "which its reclaim chain already holds, so no reclaim can pass it. If its holder is dead, remove" in refused
         )
         assert other.asks(do="clear")["cleared"] == "RegistryLockNotCleared"
-        os.unlink(home.lock_path)
+        os.unlink(home.registry_lock_path)
         assert other.asks(do="take", wait="HEARTBEAT")["taken"]
 
 

@@ -105,7 +105,7 @@ async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires
         assert os.readlink(f"/proc/{agent}/cwd") == str(project)
         assert os.stat(folder_of(row)).st_mode & 0o777 == 0o700
         assert rows.find_row_id_by_handle("api-box") == row.id
-        assert await rows.read_running_agent_handles() == ("api-box",)
+        assert await rows.read_running_agent_addresses() == ("api-box",)
 
 
 async def test_text_when_typed_with_enter_then_the_agent_has_the_line(supervised: Supervised, project: Path) -> None:
@@ -268,7 +268,7 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Su
         assert ended is not None
         assert ended.ended == "it exited with 3"
         assert rows.find_row_id_by_handle("api-box") == ""
-        assert await rows.read_running_agent_handles() == ()
+        assert await rows.read_running_agent_addresses() == ()
         await until(lambda: capsules(row) == [])
         refused = await rows.type_input("api", b"x", enter=False)
         assert refused == TerminalRequestRefused(

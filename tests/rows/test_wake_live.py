@@ -298,7 +298,7 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
     second = await awake.row("beta")
     slot = Path(awake.home.path) / "self" / f"box__{second.id}.txt"
     slot.write_text("alpha\n")
-    await awake.rows.read_running_agent_handles()
+    await awake.rows.read_running_agent_addresses()
     assert awake.rows.get_mail_address(second) == "alpha"
     awake.begin()
     awake.mail("alpha")

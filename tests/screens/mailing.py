@@ -40,7 +40,7 @@ def read_by(home: CommHome, handle: str) -> None:
     """Show a handle all its mail, as its session's poll does."""
     batch = inbox.read_unread_batch(home, handle)
     assert isinstance(batch, inbox.UnreadMessageBatch)
-    assert isinstance(inbox.write_cursor(home, handle, batch), inbox.ReadPositionSaved)
+    assert isinstance(inbox.save_read_position(home, handle, batch), inbox.ReadPositionSaved)
 
 
 def lines_of(path: Path, handle: str) -> list[dict[str, object]]:

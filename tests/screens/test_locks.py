@@ -108,7 +108,7 @@ async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_fro
         await opened.pilot.press("ctrl+r")
         await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "it was cleared")
         await opened.until(lambda: "● address book nobody" in flat(opened))
-        assert f"cleared registry lock {home.lock_path}, held by" in opened.says("#message")
+        assert f"cleared registry lock {home.registry_lock_path}, held by" in opened.says("#message")
         await opened.until(lambda: "1 old clearing marker" in flat(opened), "its marker stays")
 
 

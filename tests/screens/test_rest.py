@@ -15,8 +15,10 @@ from tests.screens.fleets import NOW, FakeClient, fleet
 @pytest.fixture
 def worked_out(monkeypatch):
     """Record the key of each list entry that is built."""
-    keys, build = [], overview.build_entry
-    monkeypatch.setattr(overview, "build_entry", lambda *given: keys.append(given[1].handle) or build(*given))
+    keys, build = [], overview.build_agent_list_entry
+    monkeypatch.setattr(
+        overview, "build_agent_list_entry", lambda *given: keys.append(given[1].handle) or build(*given)
+    )
     return keys
 
 

@@ -72,7 +72,7 @@ async def test_lock_of_a_dead_holder_when_recovered_then_is_gone_and_the_next_wr
             await opened.pilot.press("tab", "enter")
         await opened.until(lambda: opened.app.screen is opened.nav, "it was cleared")
         said = opened.says("#message")
-        assert re.match(rf"cleared registry lock {re.escape(home.lock_path)}, held by .*pid {pid}", said), said
+        assert re.match(rf"cleared registry lock {re.escape(home.registry_lock_path)}, held by .*pid {pid}", said), said
         assert not (comm_home / ".registry.lock").exists()
         put(comm_home, bob=IDLE)
         await opened.until(lambda: "bob" in opened.lines.line_keys)

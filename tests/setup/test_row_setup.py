@@ -129,7 +129,7 @@ def test_claude_when_it_is_old_then_it_gets_only_what_it_knows(box, monkeypatch,
         has_bell,
         True,
     )
-    (finding,) = start_checks.check_start_options(get_current_comm_home(), catalog.DEFAULT, os.environ)
+    (finding,) = start_checks.check_agent_start_options(get_current_comm_home(), catalog.DEFAULT, os.environ)
     assert f"Claude Code {version} has no plugin modules" in finding.fact
 
 

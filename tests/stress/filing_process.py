@@ -76,7 +76,7 @@ def poller(folder: str, shown: str, stop: str, handles: list[str]) -> None:
                 text = frames.format_message_for_poll(line)
                 os.write(out[handle], text if text is not None else b"(skipped)\n")
                 quiet = False
-            moved = inbox.write_cursor(home, handle, batch)
+            moved = inbox.save_read_position(home, handle, batch)
             if isinstance(moved, inbox.ReadPositionNotSaved):
                 sys.exit(moved.message)
         if stopping and quiet:

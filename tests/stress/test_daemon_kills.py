@@ -391,7 +391,7 @@ class Box:
     def _check_registry(self) -> None:
         """See that the next write goes through, whoever died with the lock, and that each row has its entry."""
         put(Path(self.home.path), peer_box={"state": "idle"})
-        until(lambda: not os.path.lexists(self.home.lock_path), "the registry lock is free")
+        until(lambda: not os.path.lexists(self.home.registry_lock_path), "the registry lock is free")
         book = json.loads(Path(self.home.registry_path).read_bytes())
         assert book["protocol_version"] == 1
         bound = {name: entry["workspace_id"] for name, entry in book["agents"].items() if entry.get("workspace_id")}

@@ -124,7 +124,7 @@ def check_stamps(path: str) -> None:
 
 def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> None:
     """Nobody takes or clears the lock, whoever asks and however long; the lock is the same file afterwards."""
-    stood = file_version(home.lock_path), home.disk.read(home.lock_path)
+    stood = file_version(home.registry_lock_path), home.disk.read(home.registry_lock_path)
     with Actor(home, before, SOT_LOCK_WAIT_SECS="1") as writer:
         for wait in ("HEARTBEAT", "RULED"):
             answer = writer.asks(do="write", wait=wait, name="x")
@@ -133,7 +133,7 @@ def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> N
         refused = writer.asks(do="clear")
         assert refused["cleared"] == "RegistryLockNotCleared"
         assert why in refused["said"]
-    assert (file_version(home.lock_path), home.disk.read(home.lock_path)) == stood
+    assert (file_version(home.registry_lock_path), home.disk.read(home.registry_lock_path)) == stood
     assert "x" not in json.loads(home.disk.read(home.registry_path))["agents"]
 
 
@@ -214,7 +214,7 @@ def test_holder_when_it_cannot_be_proved_dead_from_here_then_it_is_never_forced(
     if record.start == "-" and record.machine != "-":
         record = record._replace(pid=str(os.getpid()))  # this process, wherever the test runs
     home = make_reclaimable_home(tmp_path)
-    with open(home.lock_path, "w", encoding="ascii") as file:
+    with open(home.registry_lock_path, "w", encoding="ascii") as file:
         file.write(record.serialized_lock_file_line)
     check_untouched(home, why)
     assert inspect_lock(home).state is LockFileState.HELD

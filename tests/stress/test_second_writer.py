@@ -112,7 +112,7 @@ class Our:
         if batch.lines:
             with self.logs.joinpath(f"read.{OURS}").open("ab") as file:
                 file.write(b"".join(line.removesuffix(b"\n") + b"\n" for line in batch.lines))
-            moved = inbox.write_cursor(self.home, OURS, batch)
+            moved = inbox.save_read_position(self.home, OURS, batch)
             assert isinstance(moved, inbox.ReadPositionSaved), moved
 
     def watch(self, point: str) -> None:

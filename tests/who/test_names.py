@@ -197,7 +197,7 @@ def test_terminals_when_two_join_in_one_project_then_each_and_its_children_keep_
 
 def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_them(comm_home):
     session = Session(comm_home.parent).in_row("ws-1").book({})
-    lock = comm_home / session.home.lock_path
+    lock = comm_home / session.home.registry_lock_path
     lock.mkdir()
 
     class Clock(JumpingClock):

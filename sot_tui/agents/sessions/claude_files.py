@@ -151,7 +151,7 @@ def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: 
 
 
 def _apply_transcript_summary(session: Session, summary: ConversationSummary, started_at: float) -> Session:
-    session, report = summary.add_summary_fields_to_session(session, started_at), session.report
+    session, report = summary.fill_session_from_summary(session, started_at), session.report
     if summary.since < int(started_at):
         return session
     is_limit = limit_messages.is_usage_limit_message(summary.error)
@@ -213,7 +213,7 @@ def _parse_session_usage(data: bytes) -> tuple[str, SessionUsage] | None:
     return (get_nested_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
 
 
-def add_pending_command_to_report(report: StatusReport, screen: str) -> StatusReport:
+def add_command_awaiting_approval(report: StatusReport, screen: str) -> StatusReport:
     """If `screen` shows a dialog that asks to approve a command, return `report` with that command in its text.
 
     Otherwise return `report` unchanged.

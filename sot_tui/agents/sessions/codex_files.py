@@ -89,7 +89,7 @@ class CodexThreadReader:
                 transcript=log,
                 title=wording.to_one_line(name, wording.TITLE_CHARS),
             )
-            yield summary.add_summary_fields_to_session(session, opened - 1)
+            yield summary.fill_session_from_summary(session, opened - 1)
 
     def _find_open_threads(self, codex_pids: Iterable[int]) -> Iterator[tuple[str, int, float]]:
         """Yield each open Codex thread's id, the pid that holds its lock file, and when that file was created."""

@@ -122,12 +122,12 @@ class CodexClient:
         return thread in self._threads
 
     def _update_thread_subscription(self, name: str, thread: Any) -> None:
-        if _get_kind_of_request_blocking_thread(thread) and name not in self._subscribed:
+        if _get_blocking_request_kind(thread) and name not in self._subscribed:
             self._subscribed[name] = thread
             self._call_method_ignoring_error(
                 "thread/resume", threadId=name, excludeTurns=True
             )  # further fields override settings
-        elif not _get_kind_of_request_blocking_thread(thread) and name in self._subscribed:
+        elif not _get_blocking_request_kind(thread) and name in self._subscribed:
             del self._subscribed[name]
             self._call_method_ignoring_error("thread/unsubscribe", threadId=name)
             self._seen_requests = {
@@ -230,7 +230,7 @@ def _build_text_input(message: str) -> list[dict[str, str]]:
     return [{"type": "text", "text": message}]
 
 
-def _get_kind_of_request_blocking_thread(thread: Any) -> str:
+def _get_blocking_request_kind(thread: Any) -> str:
     return next(
         (
             kind
@@ -243,7 +243,7 @@ def _get_kind_of_request_blocking_thread(thread: Any) -> str:
 
 def _thread_to_session(thread: Any) -> Session | None:
     """Convert a thread to a session. Returns None for closed, sub-agent and ephemeral (title-generating) threads."""
-    status, kind = get_nested_text(thread, "status", "type"), _get_kind_of_request_blocking_thread(thread)
+    status, kind = get_nested_text(thread, "status", "type"), _get_blocking_request_kind(thread)
     if (
         status in {"", "notLoaded"}
         or get_nested_value(thread, "ephemeral")

@@ -53,7 +53,7 @@ def read_sessions(
                 yield session._replace(report=StatusReport(IDLE, "", FILE))
             else:
                 report = summary.to_status_report(hides_approvals=False)
-                yield summary.add_summary_fields_to_session(session._replace(report=report, transcript=log), 0.0)
+                yield summary.fill_session_from_summary(session._replace(report=report, transcript=log), 0.0)
 
 
 def _is_copilot_process(procs: ProcessInfoProvider, pid: int) -> bool:

@@ -194,7 +194,7 @@ class SessionScanner:
             location = f"tmux {tmux_pane.window}"
             if claude_files.DIALOGS.get(session.report.says) == "permission":  # as for a teammate in another pane
                 screen = tmux_panes.capture_pane_text(socket, pane, self._environ)
-                session = session._replace(report=claude_files.add_pending_command_to_report(session.report, screen))
+                session = session._replace(report=claude_files.add_command_awaiting_approval(session.report, screen))
         else:  # it runs in another terminal that was launched from that pane
             pane = socket = ""
         return session._replace(row=row, door=channel, terminal=terminal, pane=pane, place=location, tmux_socket=socket)
@@ -318,7 +318,7 @@ class SessionScanner:
         )
         doubt = self._has_recent_surplus_of_codex_threads((folder, session.folder), threads, len(free))
         is_known = (len(free) == 1 and session is newest) or (
-            free and len(threads) == 1 and _do_all_codex_clients_show_thread(free, session.id)
+            free and len(threads) == 1 and _are_all_codex_clients_on_thread(free, session.id)
         )
         return session._replace(pid=min(free) if is_known else 0, maybe_left=doubt)
 
@@ -392,7 +392,7 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
     return servers
 
 
-def _do_all_codex_clients_show_thread(clients: list[int], thread: str) -> bool:
+def _are_all_codex_clients_on_thread(clients: list[int], thread: str) -> bool:
     """Return whether all of these Codex client processes seem to have the same conversation, `thread`, open.
 
     Each client must have the thread's id on its command line. One exception is allowed, because the client that created

@@ -172,13 +172,15 @@ class InferredSessionReader:
                     )
             if agent == gemini.TABLE.key:
                 stored = [
-                    conversation for conversation in stored if not self._is_stale_and_not_resumed(conversation, group)
+                    conversation
+                    for conversation in stored
+                    if not self._is_old_unresumed_conversation(conversation, group)
                 ]
             for agent_process, conversation in match_conversations_to_processes(group, stored).items():
                 if session := self._build_session(agent_process, conversation):
                     yield session
 
-    def _is_stale_and_not_resumed(
+    def _is_old_unresumed_conversation(
         self, conversation: StoredConversation, running: Sequence[InteractiveAgentProcess]
     ) -> bool:
         """Return whether a conversation predates all running agent processes, and none of them has resumed it.
@@ -219,7 +221,7 @@ class InferredSessionReader:
             agent_process.pid,
             transcript=conversation.log,
         )
-        return summary.add_summary_fields_to_session(session, agent_process.started_at)
+        return summary.fill_session_from_summary(session, agent_process.started_at)
 
     def _find_log_folder(self, agent: str, store: str, folder: str) -> str:
         if agent != gemini.TABLE.key:

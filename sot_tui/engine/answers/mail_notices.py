@@ -169,7 +169,7 @@ class MailNoticeService:
                 if not (
                     self._queue_via_codex_server(session)
                     if by_server
-                    else queue_via_codex_cli(session, announced_mail.NOTICE)
+                    else queue_message_via_codex_cli(session, announced_mail.NOTICE)
                 ):
                     raise ConnectionError("Codex did not take the notice")
             except TimeoutError:
@@ -189,7 +189,7 @@ class MailNoticeService:
         )
 
 
-def queue_via_codex_cli(session: Session, message: str) -> bool:
+def queue_message_via_codex_cli(session: Session, message: str) -> bool:
     """Queue a message with `codex queue`, using the session's own executable and config folder.
 
     Return whether it succeeded.

@@ -225,7 +225,7 @@ class PhoneButtonService:
             if (
                 has_work
                 and may_try
-                and await self._core.run_in_thread("desk", partial(budget.try_take_push_token, need=True))
+                and await self._core.run_in_thread("desk", partial(budget.try_use_push_allowance, need=True))
             ):
                 self._offers.forget_oldest_pushes(waiting)
                 await (
@@ -270,7 +270,7 @@ class PhoneButtonService:
         assessment = risk.assess_risk(need.request, ProjectPathChecker(need.agent.root, environ), user_allow_list)
         return buttons.build_push_content(need.request, assessment, envelope, confirming=confirming)
 
-    def _make_push_envelope(self, title: str, tag: int) -> PushTitleAndReplyTopic:
+    def _build_push_title_and_reply_topic(self, title: str, tag: int) -> PushTitleAndReplyTopic:
         return PushTitleAndReplyTopic(
             title, self._setup.build_ntfy_topic_for_push_buttons(self._target), f"#{tag}" if tag else ""
         )
@@ -279,13 +279,13 @@ class PhoneButtonService:
         request, agent = need
         marks = await self._core.run_in_thread("desk", UserPreferencesFile(self._home, self._core.environ).read)
         label = build_agent_label(self._core.fleet, agent, marks)
-        name = label._replace(name=label.name + (f" ({request.asker})" if request.asker else "")).heading
+        name = label._replace(name=label.name + (f" ({request.asker})" if request.asker else "")).name_and_title
         title = f"{sanitize_line(name, 64)} · {self._pusher.host}"
         tag, confirming = (
             self._offers.choose_push_reference_number(key, self._collect_pending_requests().keys() | self._missed),
             key in self._offers.get_requests_awaiting_confirmation(),
         )
-        envelope = self._make_push_envelope(title, tag)
+        envelope = self._build_push_title_and_reply_topic(title, tag)
         body, labels = await self._core.run_in_thread(
             "desk", partial(self._build_push_content, need, envelope, confirming=confirming)
         )
@@ -390,7 +390,10 @@ class PhoneButtonService:
         It may not be if a symlink or the allow-list has changed since the notification was sent.
         """
         compose = partial(
-            self._build_push_content, need, self._make_push_envelope(offer.title, offer.tag), confirming=offer.confirms
+            self._build_push_content,
+            need,
+            self._build_push_title_and_reply_topic(offer.title, offer.tag),
+            confirming=offer.confirms,
         )
         return number in (await self._core.run_in_thread("desk", compose)).labels
 

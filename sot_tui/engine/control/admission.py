@@ -133,11 +133,11 @@ def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
     Return an "unauthenticated" rejection for anything else.
     """
     if frame.kind != "req" or frame.op != "hello":
-        return _reject_unauthenticated("the first frame has to be a hello")
+        return _build_unauthenticated_rejection("the first frame has to be a hello")
     if not isinstance(frame.payload, dict):
-        return _reject_unauthenticated("hello payload: it is no object")
+        return _build_unauthenticated_rejection("hello payload: it is no object")
     if "blob" in frame.payload:
-        return _reject_unauthenticated("a hello carries no blob")
+        return _build_unauthenticated_rejection("a hello carries no blob")
     payload = frame.payload
     try:
         return ClientHello(
@@ -156,7 +156,7 @@ def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
             remote=payload.get("remote") is True,
         )
     except _InvalidHelloField as error:
-        return _reject_unauthenticated(f"hello payload: {error}")
+        return _build_unauthenticated_rejection(f"hello payload: {error}")
 
 
 class _InvalidHelloField(Exception):
@@ -168,7 +168,7 @@ def _reject_if_host_or_user_missing(hello: ClientHello) -> HandshakeRejection | 
     return HandshakeRejection("identity_missing", f"this hello does not say its {missing}") if missing else None
 
 
-def _reject_unauthenticated(message: str) -> HandshakeRejection:
+def _build_unauthenticated_rejection(message: str) -> HandshakeRejection:
     return HandshakeRejection("unauthenticated", message)
 
 

@@ -35,7 +35,7 @@ class FileChangeBroadcaster:
 
     def read_initial_contents(self) -> None:
         """Read both files before any client connects, so that only changes are broadcast. Call it in a thread."""
-        self._registry.reread_and_report_if_changed()
+        self._registry.has_changed_since_last_read()
         self._hosts_hash = hash_hosts_file(self._home, self._environ)
 
     async def poll_for_changes(self, has_clients: asyncio.Event) -> None:
@@ -46,7 +46,7 @@ class FileChangeBroadcaster:
         while True:
             await asyncio.sleep(POLL_SECS)
             await has_clients.wait()
-            if await self._in_thread(self._registry.reread_and_report_if_changed):
+            if await self._in_thread(self._registry.has_changed_since_last_read):
                 self._broadcast("workspace.changed", {"action": "agent_state", "slug": "", "workspace_id": ""})
             new_hash = await self._in_thread(lambda: hash_hosts_file(self._home, self._environ))
             if new_hash != self._hosts_hash:
@@ -62,7 +62,7 @@ class _RegistryChangeDetector:
         self._data = b""
         self._seen: dict[str, tuple[object, ...]] | None = None
 
-    def reread_and_report_if_changed(self) -> bool:
+    def has_changed_since_last_read(self) -> bool:
         """Read the registry and return whether it has changed. The first call only records it."""
         try:
             data = self._home.disk.read_with_size_limit(self._home.registry_path, registry.MAX_REGISTRY_BYTES)

@@ -389,7 +389,7 @@ class ControlServer:
         """
         payload = {
             "session_id": self._session,
-            "revision": self.revision,
+            "revision": self.latest_event_number,
             "snapshot_pending": pending,
             "host": self.config.host,
             "project_root": paths.home_folder(self.config.environ),
@@ -401,7 +401,7 @@ class ControlServer:
             "comm_home": self._home.path,
             **({"remote_protocol": REMOTE_PROTOCOL} if first.payload.get("remote") is True else {}),
         }
-        return wire.encode_frame(first.number, "res", "hello", payload, self.revision)
+        return wire.encode_frame(first.number, "res", "hello", payload, self.latest_event_number)
 
     def _list_events_missed_by_client(self, hello: ClientHello) -> list[bytes] | None:
         """Return the events that a reconnecting peer has missed, or None if some are no longer available."""
@@ -485,7 +485,7 @@ class ControlServer:
     # -- broadcasts ----------------------------------------------------------------------------------------------------
 
     @property
-    def revision(self) -> int:
+    def latest_event_number(self) -> int:
         """The sequence number of the last event that was broadcast to clients."""
         return self._replay.revision
 
@@ -512,7 +512,7 @@ class ControlServer:
         """Return the status of this machine's connection to the mail relay (hub), and of those from other machines."""
         linked = self._hub.list_connected_host_names()
         shown = tuple(sanitize_line(host, links.MAX_REASON_CHARS) for host in linked)
-        return self._link()._replace(linked=shown, missing=await self._hub.list_unlinked_hosts(linked))
+        return self._link()._replace(linked=shown, missing=await self._hub.list_disconnected_machines(linked))
 
     def report_connected_dashboard_count(self) -> None:
         """Tell the engine how many dashboards are connected to the control socket."""

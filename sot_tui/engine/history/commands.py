@@ -38,7 +38,7 @@ async def _search_conversations(context: CommandContext, command: SearchConversa
 
 
 @command_handler(ListFinishedWork, rescan=False)
-async def _list_finished_work(context: CommandContext, command: ListFinishedWork) -> FinishedTasksThisWeek:
+async def _list_finished_agent_tasks(context: CommandContext, command: ListFinishedWork) -> FinishedTasksThisWeek:
     archive = TranscriptArchive(context.home, await context.callers.get_environment(context.origin, command.asker))
     return await context.history.list_finished_work(archive, command)
 

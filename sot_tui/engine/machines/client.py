@@ -215,7 +215,7 @@ class RemoteEngineClient:
         if is_user:
             connection.send_request("tui.window", {})  # the user counts as present there
         following = connection.send_request("tui.follow", {})
-        self._daemon = handshake.parse_welcome(self.machine, await welcome)
+        self._daemon = handshake.parse_hello_response(self.machine, await welcome)
         if error := wire.DaemonResponse(await following).error_message:
             raise MachineUnreachable(sanitize_line(error, 200))
         await wait_for_any_event(self._has_fleet, connection.lost)

@@ -43,10 +43,10 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
         page = replace(
             page, letters=tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
         )
-    return await _flag_announced_messages(context, page)
+    return await _flag_messages_announced_to_agent(context, page)
 
 
-async def _flag_announced_messages(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
+async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
     """Flag the unread messages that the agent has already been notified of, for example by a hook."""
     agent = context.core.fleet.agents.get(page.handle)
     if agent is None or (session := rules.find_session(context.core.fleet, agent)) is None:
@@ -83,7 +83,7 @@ async def _advance_inbox_cursor(context: CommandContext, command: mail.MarkMessa
 
 @command_handler(mail.MarkMessageOpened)
 async def _mark_message_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
-    return await _run_mail_state_write_in_thread(context, lambda: context.store.mark_message_opened(command.letter))
+    return await _save_mail_state_in_thread(context, lambda: context.store.mark_message_opened(command.letter))
 
 
 @command_handler(mail.LoadDrafts, rescan=False)
@@ -93,12 +93,12 @@ async def _load_drafts(context: CommandContext, _command: mail.LoadDrafts) -> ma
 
 @command_handler(mail.SaveDraft, rescan=False)
 async def _save_draft(context: CommandContext, command: mail.SaveDraft) -> CommandOutcome:
-    return await _run_mail_state_write_in_thread(context, lambda: context.store.save_draft(command.draft))
+    return await _save_mail_state_in_thread(context, lambda: context.store.save_draft(command.draft))
 
 
 @command_handler(mail.DeleteDraft, rescan=False)
 async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> CommandOutcome:
-    return await _run_mail_state_write_in_thread(context, lambda: context.store.delete_draft(command.slot))
+    return await _save_mail_state_in_thread(context, lambda: context.store.delete_draft(command.slot))
 
 
 @command_handler(mail.CreateTempFileForEditor, rescan=False)
@@ -117,6 +117,6 @@ async def _read_and_remove_editor_file(
     return await context.core.run_in_thread("desk", lambda: context.store.read_and_remove_editor_file(command.sheet))
 
 
-async def _run_mail_state_write_in_thread(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:
+async def _save_mail_state_in_thread(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:
     error = await context.core.run_in_thread("desk", write)
     return CommandOutcome(not error, error)

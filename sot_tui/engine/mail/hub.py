@@ -47,7 +47,7 @@ class _ConnectedMachine:
 
 
 @dataclass(eq=False, slots=True)
-class _MessageAwaitingMachine:
+class _PendingRemoteDelivery:
     """A message that one connected machine was asked to deliver, while its response is still awaited."""
 
     link: _ConnectedMachine
@@ -73,7 +73,7 @@ class MailHub:
         self._home, self._environ, self._host = home, environ, host
         self._in_thread, self._log = in_thread, log
         self._links: dict[str, _ConnectedMachine] = {}
-        self._pending_offers: dict[int, _MessageAwaitingMachine] = {}
+        self._pending_offers: dict[int, _PendingRemoteDelivery] = {}
         self._numbers = count(1)
 
     # -- links ---------------------------------------------------------------------------------------------------------
@@ -106,7 +106,7 @@ class MailHub:
         """Return the host names of the linked machines, oldest link first."""
         return tuple(link.host for link in self._links.values())
 
-    async def list_unlinked_hosts(self, linked: Sequence[str]) -> tuple[str, ...]:
+    async def list_disconnected_machines(self, linked: Sequence[str]) -> tuple[str, ...]:
         """Return the machines that are configured to connect to this mail relay (hub) but are missing from `linked`."""
         hosts_config = await self._in_thread(lambda: topology.read_topology(self._environ, self._home.disk))
         return links.find_unlinked_machines(hosts_config, self._host, linked)
@@ -144,7 +144,9 @@ class MailHub:
         finally:
             for task in tasks:
                 task.cancel()
-        result = links.combine_link_responses(request.to, answers, seconds, await self.list_unlinked_hosts(responded))
+        result = links.combine_link_responses(
+            request.to, answers, seconds, await self.list_disconnected_machines(responded)
+        )
         return (
             InboxDeliverySuccess()
             if isinstance(result, MessageDeliveredOverLink)
@@ -162,7 +164,7 @@ class MailHub:
         """
         number = next(self._numbers)
         loop = asyncio.get_running_loop()
-        offer = self._pending_offers[number] = _MessageAwaitingMachine(link, loop.create_future())
+        offer = self._pending_offers[number] = _PendingRemoteDelivery(link, loop.create_future())
         sent: asyncio.Future[bool] | None = None
         unsent = True
         try:

@@ -77,7 +77,7 @@ class MailService:
             unopened = self._unopened.get(handle, ())
             fingerprint = (*inbox.read_inbox_and_cursor_fingerprint(self._home, handle), unopened)
             if handle == user_handle:
-                fingerprint += (open_questions.read_answer_log_revision(self._home, user_handle), everyone)
+                fingerprint += (open_questions.read_reply_log_size(self._home, user_handle), everyone)
             if self._fingerprints.get(handle) == fingerprint:
                 continue
             counts[handle] = unopened_mail.with_unopened_message_count(
@@ -227,7 +227,7 @@ class MailService:
         error = self._store.add_unopened_messages(
             handle, [parse_message(self._store, handle, line_number, line, read=True) for line_number, line in numbered]
         )
-        moved = inbox.write_cursor(self._home, handle, read)
+        moved = inbox.save_read_position(self._home, handle, read)
         if isinstance(moved, inbox.ReadPositionNotSaved):
             # The messages are still unread, so they must not also count as unopened.
             self._store.remove_unopened_messages(

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.window_state_store import WindowStateStore
 
 
-class CommHomeInitializer:
+class MailFolderInitializer:
     """Keeps the mail folder (comm home) set up. Sets `initialized` after the first attempt, even a failed one."""
 
     def __init__(self, core: EngineCore, store: WindowStateStore, initialized: asyncio.Event, tick_s: float) -> None:
@@ -39,7 +39,7 @@ class CommHomeInitializer:
         events: list[FleetFieldsUpdated | ServiceFailed] = []
         try:
             for number, leftover in enumerate(
-                former_names.find_data_left_under_old_names(home, environ, self._core.fleet.host), 1
+                former_names.find_data_under_old_host_or_path(home, environ, self._core.fleet.host), 1
             ):
                 events.append(
                     ServiceFailed(
@@ -55,7 +55,7 @@ class CommHomeInitializer:
             )
         return events
 
-    async def keep_comm_home_initialized(self, mark_healthy: Callable[[], None]) -> None:
+    async def keep_mail_folder_initialized(self, mark_healthy: Callable[[], None]) -> None:
         """Set up the mail folder, and do so again whenever the folder is replaced.
 
         Setup includes writing the file that says how inboxes are locked, without which mail cannot be delivered. This
@@ -63,19 +63,19 @@ class CommHomeInitializer:
         """
         while True:
             try:
-                error = await self._core.run_in_thread("registry", self._initialize_comm_home)
+                error = await self._core.run_in_thread("registry", self._initialize_mail_folder)
             finally:
                 self._initialized.set()  # the comm home can be scanned even if this failed
                 self._core.rescan_requested.set()
             if error:
                 raise UnreadableError(error)
             mark_healthy()
-            initial = current = await self._core.run_in_thread("look", self._read_comm_home_fingerprint)
+            initial = current = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)
             while current is None or current == initial:
                 await wait_for_next_poll(self._tick_s)
-                current = await self._core.run_in_thread("look", self._read_comm_home_fingerprint)
+                current = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)
 
-    def _read_comm_home_fingerprint(self) -> tuple[int, int, bool] | None:
+    def _read_mail_folder_fingerprint(self) -> tuple[int, int, bool] | None:
         """Return a value that changes when the mail folder is replaced, or None if the folder is missing.
 
         The value is (device, inode, whether the file that says how inboxes are locked exists). The inode alone is not
@@ -92,7 +92,7 @@ class CommHomeInitializer:
             return (info.st_dev, info.st_ino, False)
         return (info.st_dev, info.st_ino, True)
 
-    def _initialize_comm_home(self) -> str:
+    def _initialize_mail_folder(self) -> str:
         try:
             ensure_comm_home(self._home)
         except OSError as error:

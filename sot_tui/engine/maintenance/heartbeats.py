@@ -127,7 +127,7 @@ class RegistryHeartbeatSender:
                 if not target.row
             )
             handles = (
-                *await rows.read_running_agent_handles(),
+                *await rows.read_running_agent_addresses(),
                 *outside,
                 *liveness.find_agents_awaiting_user_answer(self._core.fleet),
             )

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent, UnreadCountsUpdated
-from sot_tui.engine.home_watch import MailboxChangeTracker, watch_comm_home
+from sot_tui.engine.home_watch import MailboxChangeTracker, watch_mail_folder
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 
@@ -62,7 +62,7 @@ class MessageFolderScanner:
         while True:
             self._core.rescan_requested.clear()
             self._core.apply_event(await self._core.run_in_thread("look", self._observer.read_registry))
-            self._core.log_unreported_lock_reclaims()
+            self._core.log_unreported_stale_lock_removals()
             self._core.apply_event(await self._core.run_in_thread("look", self._observer.inspect_registry_lock))
             if not self.first_scan_done.is_set():
                 await asyncio.sleep(HEAD_START_SECS)
@@ -96,8 +96,8 @@ class MessageFolderScanner:
         await self.first_scan_done.wait()
         while True:
             if self._core.fleet.stance is not EngineRole.HOST:
-                await self._wait_for_comm_home(mark_healthy)
-            await watch_comm_home(
+                await self._wait_for_mail_folder(mark_healthy)
+            await watch_mail_folder(
                 self._home,
                 self._core.get_executor("watch"),
                 self._core.rescan_requested.set,
@@ -108,7 +108,7 @@ class MessageFolderScanner:
                 LogOnlyEvent(EventTopic.DUTY, "watch: a watched folder is another one than it was; it is watched anew")
             )
 
-    async def _wait_for_comm_home(self, mark_healthy: Callable[[], None]) -> None:
+    async def _wait_for_mail_folder(self, mark_healthy: Callable[[], None]) -> None:
         """Wait until another process has created the registry's folder (comm home).
 
         A read-only engine never creates it.

@@ -176,7 +176,7 @@ def _install_push_hooks(home: CommHome, targets: list[InstallTarget]) -> Command
             installed.append(target)
             errors += [
                 f"But {off.reason}; next: {off.fix}"
-                for off in disabled_hooks.find_hook_blockers(home, target.environ, target.table)
+                for off in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
             ]
     added = [f"Added hooks to {_format_agent_names(installed)}"] if installed else []
     steps = dict.fromkeys(

@@ -50,7 +50,7 @@ def rewrite_paths_after_folder_move(home: CommHome, environ: Mapping[str, str], 
         move.update_registry()
         move.update_identity_files()
         move.update_terminal_records()
-        move.symlink_old_drafts_to_new_home()
+        move.symlink_old_mail_folder_to_new()
     finally:
         daemon_lock.release_daemon_lock(home, held)
     if not move.found:
@@ -66,7 +66,7 @@ class _MovedFolderPathRewriter:
         self._host = names.get_configured_host_name(environ, home.procs)
         self.found = False
 
-    def _path_after_move(self, path: str) -> str:
+    def _translate_old_path_to_new(self, path: str) -> str:
         """Return a path's new location, or "" if it is not under the moved folder."""
         if not f"{path}/".startswith(f"{self._old}/"):
             return ""
@@ -83,7 +83,7 @@ class _MovedFolderPathRewriter:
             for handle in current.entries_by_handle:
                 entry = current.entry(handle) or {}
                 if registry.entry_belongs_to_host(entry, self._host) and (
-                    root := self._path_after_move(get_str(entry, "root"))
+                    root := self._translate_old_path_to_new(get_str(entry, "root"))
                 ):
                     current.entries_by_handle[handle] = {**entry, "root": root}
             return self.found
@@ -98,19 +98,19 @@ class _MovedFolderPathRewriter:
         for folder, start in ((home.session_identity_files_folder, f"{self._host}__"), (f"{state}/threads", "")):
             for path in (f"{folder}/{name}" for name in self._list_files(folder, ".txt") if name.startswith(start)):
                 claim = self_files.parse_self_file(home.disk.read_with_size_limit(path, self_files.MAX_SELF_FILE_BYTES))
-                if root := self._path_after_move(claim.root):
+                if root := self._translate_old_path_to_new(claim.root):
                     identity.write_self_file(home, path, claim.handle, identity.build_project_for_folder(root))
         for handle in (name.removesuffix(".root") for name in self._list_files(f"{state}/owners", ".root")):
-            if root := self._path_after_move(self_files.read_owning_project(home, self._environ, handle)):
+            if root := self._translate_old_path_to_new(self_files.read_owning_project(home, self._environ, handle)):
                 self_files.record_owning_project(home, self._environ, handle, root)
 
     def update_terminal_records(self) -> None:
         store = TerminalRecordStore(self._home, self._environ, self._host)
         for row in store.load()[0]:
-            if root := self._path_after_move(row.root):
+            if root := self._translate_old_path_to_new(row.root):
                 store.save(replace(row, root=root))
 
-    def symlink_old_drafts_to_new_home(self) -> None:
+    def symlink_old_mail_folder_to_new(self) -> None:
         """If the mail folder was inside the moved folder, create a symlink that maps its old path to its new one.
 
         The user's drafts and message flags are stored under the old path, and the engine follows the symlink to find

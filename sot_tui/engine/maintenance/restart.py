@@ -62,12 +62,12 @@ def start_daemon(
 
 def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
     """Start a daemon on behalf of a caller on another machine, unless one is listening. Raises SotError and OSError."""
-    if _socket_listener_pid(home, environ) is not None:
+    if _get_socket_listener_pid(home, environ) is not None:
         return
     if reason := user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
         raise RefusedError(f"no background service is running, and this process may not start one: {reason}")
     if daemon_lock.find_current_lock_holder(home, environ).pid and _wait_until(
-        home, lambda: _socket_listener_pid(home, environ) is not None, _QUERY_SECS
+        home, lambda: _get_socket_listener_pid(home, environ) is not None, _QUERY_SECS
     ):
         return  # one was starting
     login = environment_origin.resolve_agent_environment(home, environ, 0)
@@ -79,7 +79,7 @@ def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
 
 def stop_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     """Stop the daemon and return a message for the user. Raises RefusedError if there is none, or it does not exit."""
-    pid, held = _socket_listener_pid(home, environ), daemon_lock.find_current_lock_holder(home, environ)
+    pid, held = _get_socket_listener_pid(home, environ), daemon_lock.find_current_lock_holder(home, environ)
     if pid is None:
         raise RefusedError("no background service is running")
     if held.pid != str(pid):
@@ -150,7 +150,7 @@ def upgrade_daemon(home: CommHome, environ: Mapping[str, str]) -> str | None:
             if (
                 not is_ours
                 or int(old.pid) in processes.iter_ancestors(os.getpid())
-                or _socket_listener_pid(home, environ) != int(old.pid)
+                or _get_socket_listener_pid(home, environ) != int(old.pid)
             ):
                 return None
             new = old if old.process_kind == "dashboard" else _replace_daemon(home, environ, old)
@@ -225,7 +225,7 @@ def _wait_for_new_engine(
 
     def is_new_engine_listening() -> bool:
         pid = daemon_lock.find_current_lock_holder(home, environ).pid
-        return pid != old.pid and pid == str(_socket_listener_pid(home, environ))
+        return pid != old.pid and pid == str(_get_socket_listener_pid(home, environ))
 
     _wait_until(home, lambda: is_new_engine_listening() or bool(daemon and daemon.poll() is not None), _START_SECS)
     new = daemon_lock.find_current_lock_holder(home, environ)
@@ -274,7 +274,7 @@ def _run_command_or_raise(command: Sequence[str]) -> str:
     return os.fsdecode(result.stdout)
 
 
-def _socket_listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | None:
+def _get_socket_listener_pid(home: CommHome, environ: Mapping[str, str]) -> int | None:
     """Return the pid of the process listening on the daemon's socket, according to the kernel."""
     connection = wire.connect_unix_socket(
         home.clock, endpoints.local_socket_path(home, environ), home.clock.monotonic() + _QUERY_SECS

@@ -54,7 +54,7 @@ class MergeAttempt:
                 return result
         return steps.execute_merge_plan(self._context, *self._replan_and_verify_unchanged())
 
-    def _replan_within_confirmed_choices(self) -> MergePlan:
+    def _replan_without_unconfirmed_cleanup(self) -> MergePlan:
         """Plan the merge again, against the current state of the target branch.
 
         The new plan stops an agent or removes the worktree only if the plan that the user confirmed did too.
@@ -73,7 +73,7 @@ class MergeAttempt:
     def _replan_and_verify_unchanged(self) -> tuple[MergePlan, plans.MergeOptions]:
         shown, choices = self._shown, self._choices
         own_commit = self._find_commit_from_earlier_attempt()
-        plan = self._replan_within_confirmed_choices()
+        plan = self._replan_without_unconfirmed_cleanup()
         current = build_merge_confirmation_details(plan, shown.agent, shown.name)
         commit_message = "" if own_commit else choices.commit_message
         if (current.branch, current.head) != (shown.branch, own_commit or shown.head):
@@ -146,7 +146,7 @@ class MergeAttempt:
             has_branch = plans.read_branch_tip(shown.repository, shown.branch)
             return "Removed its worktree; the branch stays" if has_branch else "Removed its worktree and branch"
         try:
-            plan = self._replan_within_confirmed_choices()
+            plan = self._replan_without_unconfirmed_cleanup()
         except SotError as error:
             return f"Its folder stays: {error.message}"
         if plan.commit_subjects or plan.source.head != record.tip:

@@ -121,10 +121,10 @@ class MergeQueue:
         for job in list(self._jobs.values()):
             if job.progress.commit == commit and job.progress.state is MergeState.MERGED:
                 self._set_job_state(job.id, MergeState.UNDONE, message)
-                self._mark_retryable_after_undo(job.progress)
+                self._mark_later_failures_retryable(job.progress)
                 await self._save_jobs()
 
-    def _mark_retryable_after_undo(self, undone: MergeQueueEntry) -> None:
+    def _mark_later_failures_retryable(self, undone: MergeQueueEntry) -> None:
         """After a merge is undone, label the later failed merges into the same target branch "Try again".
 
         The undone merge may have caused those failures, so the prompts that would ask their agents for a fix are

@@ -39,8 +39,8 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
         except SotError as error:
             is_unknown = isinstance(error, agent_names.UnknownAgentError)
             return build_error_reply("unknown_agent" if is_unknown else "ambiguous_agent", error.message)
-    turn_is_due = bool(fleet.get_mail(agent.handle).unread) and turn_progress.is_woken_by_mail(fleet, agent)
-    progress = turn_progress.get_turn_progress(
+    turn_is_due = bool(fleet.get_mail(agent.handle).unread) and turn_progress.does_new_mail_start_turn(fleet, agent)
+    progress = turn_progress.check_whether_turn_has_ended(
         fleet, agent, context.client.now(), turn_is_due=turn_is_due, awaits_reply=False
     )
     handle = None if agent.label else agent.handle
@@ -61,7 +61,7 @@ def _build_project_info_reply(context: OpContext, typed: str) -> OpReply:
         {
             "root": project.root,
             "repo": project.repo,
-            "subfolder": spawning.resolve_project_subfolder(project, folder),
+            "subfolder": spawning.resolve_folder_unless_project_root(project, folder),
             "comm_home": context.home.path,
             "arguments": dict(
                 start_defaults.read_start_defaults(context.home, context.environ, project.root).arguments

@@ -46,7 +46,7 @@ async def get_command_run_status(context: OpContext, request: OpRequest) -> OpRe
         window_ops.get_command_id(request), now - age - _DELAY_SECS, now
     )
     result = (
-        window_ops.take_first_part_of_reply(request.peer, receipt.result)
+        window_ops.split_reply_and_return_first_part(request.peer, receipt.result)
         if receipt.fate is CommandRunStatus.RAN
         else {}
     )

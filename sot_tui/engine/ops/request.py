@@ -161,7 +161,7 @@ class ConnectedClientRegistry(Protocol):
     """Lists the connected clients and broadcasts events to them."""
 
     @property
-    def revision(self) -> int:
+    def latest_event_number(self) -> int:
         """The sequence number of the last event that was broadcast to clients."""
 
     def list_clients(self) -> Sequence[ConnectedClient]:

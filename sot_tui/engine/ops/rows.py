@@ -123,7 +123,7 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
         except SotError as error:
             context.log(error.message, False)
     created = {"workspace_id": row.id, "slug": row.slug, "label": row.label, "project_root": row.root}
-    return OpReply({**created, "session_name": row.legacy_session_name}, context.roster.revision)
+    return OpReply({**created, "session_name": row.legacy_session_name}, context.roster.latest_event_number)
 
 
 def _parse_agent_arguments(request: OpRequest) -> tuple[str, ...]:
@@ -147,7 +147,7 @@ async def destroy_row(context: OpContext, request: OpRequest) -> OpReply:
     if isinstance(result, TerminalRequestRefused):
         return build_terminal_refusal_reply(result)
     removed = {"workspace_id": row.id, "slug": row.slug, "label": row.label}
-    return OpReply({**removed, "tmux_killed": False, "toml_removed": True}, context.roster.revision)
+    return OpReply({**removed, "tmux_killed": False, "toml_removed": True}, context.roster.latest_event_number)
 
 
 async def record_terminal_viewed(context: OpContext, request: OpRequest) -> OpReply:
@@ -203,7 +203,7 @@ class TerminalTypingHandler:
             resumed = await context.rows.restart_agent(row.id)
             if isinstance(resumed, TerminalRequestRefused):
                 return build_error_reply("capsule_not_ready", resumed.sentence, phase=row.phase.value)
-            await _wait_until_ready(context, row.id)
+            await _wait_for_terminal_start(context, row.id)
         fleet_row = context.client.fleet.rows.get(row.id)
         if fleet_row and by_session:  # the fleet learns of a dialog a moment after it is drawn
             snapshot = await context.rows.read_screen(row.id)
@@ -280,7 +280,7 @@ async def _is_terminal_stopped(context: OpContext, row_id: str) -> bool:
         await asyncio.sleep(READY_POLL_SECS)
 
 
-async def _wait_until_ready(context: OpContext, row_id: str) -> None:
+async def _wait_for_terminal_start(context: OpContext, row_id: str) -> None:
     """Wait up to `READY_SECS` for an agent terminal to start. A timeout is not an error here; the caller detects it."""
     deadline = context.home.clock.monotonic() + READY_SECS
     while context.home.clock.monotonic() < deadline:

@@ -174,7 +174,11 @@ async def _describe_stopped_terminal(context: OpContext, peer: ConnectedClient, 
         stopped = TerminalUnavailable("it is starting")
     screen = await context.in_thread(partial(last_screen.serialize_screen, stopped.screen)) if stopped.screen else ""
     return OpReply(
-        {"reason": stopped.sentence, "ended": stopped.ended, **window_ops.take_first_part_of_reply(peer, screen)}
+        {
+            "reason": stopped.sentence,
+            "ended": stopped.ended,
+            **window_ops.split_reply_and_return_first_part(peer, screen),
+        }
     )
 
 

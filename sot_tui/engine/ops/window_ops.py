@@ -145,7 +145,7 @@ async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
         lambda: json.dumps(fleet_deltas.compute_fleet_delta(previous, newest), separators=(",", ":"))
     )
     _subscribe_to_fleet(context, request.peer, newest)
-    return OpReply({"revision": newest.revision, **take_first_part_of_reply(request.peer, text)})
+    return OpReply({"revision": newest.revision, **split_reply_and_return_first_part(request.peer, text)})
 
 
 async def run_command(context: OpContext, request: OpRequest) -> OpReply:
@@ -178,7 +178,10 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
     if not text:
         return OpReply({"ok": True, "outcome": json_values.encode_value(outcome)})
     return OpReply(
-        {"ok": True, **take_first_part_of_reply(request.peer, await _encode_command_result_as_json(context, outcome))}
+        {
+            "ok": True,
+            **split_reply_and_return_first_part(request.peer, await _encode_command_result_as_json(context, outcome)),
+        }
     )
 
 
@@ -208,7 +211,7 @@ async def _run_command_at_most_once(
         receipt = RemoteCommandOutcome(CommandRunStatus.RAN, await _encode_command_result_as_json(context, outcome))
     finally:
         pending.set_result(receipt)
-    return OpReply({"ok": True, **take_first_part_of_reply(request.peer, receipt.result)})
+    return OpReply({"ok": True, **split_reply_and_return_first_part(request.peer, receipt.result)})
 
 
 async def _run_command_for_peer(
@@ -241,7 +244,7 @@ async def get_next_reply_part(_context: OpContext, request: OpRequest) -> OpRepl
     ticket = request.as_dict().get("ticket")
     if not isinstance(ticket, int) or ticket not in request.peer.parts:
         raise InvalidRequestPayload("there is nothing left of such a ticket")
-    return OpReply(take_first_part_of_reply(request.peer, request.peer.parts.pop(ticket), ticket))
+    return OpReply(split_reply_and_return_first_part(request.peer, request.peer.parts.pop(ticket), ticket))
 
 
 def _parse_command_fields(text: str) -> Any:
@@ -251,7 +254,7 @@ def _parse_command_fields(text: str) -> Any:
         raise json_values.JsonDecodingError(f"its fields are no JSON: {error}") from error
 
 
-def take_first_part_of_reply(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
+def split_reply_and_return_first_part(peer: ConnectedClient, text: str, ticket: int = 0) -> dict[str, object]:
     """Return a reply payload with the first part of `text`.
 
     Any remainder is stored, and the payload's `more` field holds the id with which the client fetches it.

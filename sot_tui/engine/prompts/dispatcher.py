@@ -285,7 +285,7 @@ class PromptDispatcher:
                 if runner.agent and self._rows.has_finished_startup_checks:
                     last_seen = self._clock.monotonic()
                     await self._discard_replaced_agent_queue(key, await self._read_agent_instance_id(runner.agent))
-                    pause = await runner.worker.deliver_next_if_ready(runner.agent)
+                    pause = await runner.worker.deliver_next_prompt_if_ready(runner.agent)
                 elif self._rows.has_finished_startup_checks and (
                     self._is_terminal_removed(key) or self._clock.monotonic() > last_seen + GONE_SECS
                 ):

@@ -11,7 +11,7 @@ from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.facts import USER
-from sot_tui.engine.answers.mail_notices import queue_via_codex_cli
+from sot_tui.engine.answers.mail_notices import queue_message_via_codex_cli
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
@@ -124,7 +124,7 @@ class CodexQueueRoute:
         if command := codex_turns.parse_slash_command(prompt.text):
             return DeliveryResult(DeliveryStatus.FAILED, f"Codex takes /{command[0]} only in its own terminal")
         try:
-            taken = await self._blocking(partial(queue_via_codex_cli, self._session, prompt.text))
+            taken = await self._blocking(partial(queue_message_via_codex_cli, self._session, prompt.text))
         except subprocess.TimeoutExpired:
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         except (OSError, ValueError):

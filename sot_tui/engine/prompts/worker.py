@@ -13,7 +13,7 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
 from sot_tui.fleet import state as rules
-from sot_tui.fleet.prompts import must_be_answered_before_prompt
+from sot_tui.fleet.prompts import has_dialog_blocking_prompts
 from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
 from sot_tui.fleet.values import State
 
@@ -63,7 +63,7 @@ class PromptQueueWorker:
         self._blocked_since: float | None = None
         self._recovering_since: float | None = None
 
-    async def deliver_next_if_ready(self, agent: Agent) -> float:
+    async def deliver_next_prompt_if_ready(self, agent: Agent) -> float:
         """Deliver the next prompt if the agent is ready. Return the seconds to wait before calling this again."""
         queue = self._queues.queues.get(self._key)
         if queue is None:
@@ -111,7 +111,7 @@ class PromptQueueWorker:
         It can only if it has no open dialog and its delivery method (`prompt_route`) reports that it is ready.
         """
         verdict = rules.get_state_with_source(self._core.fleet, agent, self._clock.now())
-        if must_be_answered_before_prompt(self._core.fleet, agent, self._clock.now()):
+        if has_dialog_blocking_prompts(self._core.fleet, agent, self._clock.now()):
             return PromptReadiness(busy=True, obstacle="a question is open")
         readiness = await prompt_route.check_readiness()
         if readiness.busy:
@@ -180,7 +180,7 @@ class PromptQueueWorker:
         def apply_delivery_result(queue: StoredPromptQueue) -> StoredPromptQueue:
             rest = tuple(queued for queued in queue.prompts if queued.id != prompt.id)
             if status is DeliveryStatus.DELIVERED:
-                return _update_pause_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
+                return _clear_queue_pause_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
                 return queue._replace(prompts=rest)
             queue = queue._replace(prompts=(prompt._replace(attempt=""), *rest))
@@ -214,7 +214,7 @@ class PromptQueueWorker:
             )
 
 
-def _update_pause_after_delivery(
+def _clear_queue_pause_after_delivery(
     queue: StoredPromptQueue, prompt: StoredPrompt, stopped_turn: str
 ) -> StoredPromptQueue:
     # A slash command may begin no turn, and then the old stop is still the last one.

@@ -81,7 +81,7 @@ class PullRequestPoller:
         """Read the pull request cache if its file has changed, and publish its contents to the dashboards."""
         cache = self._tracker.cache
         async with self._publishing:
-            if (version := await self._pool.run(cache.read_file_change_token)) != self._file_version:
+            if (version := await self._pool.run(cache.read_inode_and_mtime)) != self._file_version:
                 self._contents, self._file_version = await self._pool.run(cache.read), version
                 self._core.update_fleet(pull_requests=self._contents.get_pull_request_status_by_folder())
 
@@ -99,14 +99,14 @@ class PullRequestPoller:
             self._to_examine.clear()
         while self._to_examine:
             folder, checkout = self._to_examine.popitem()
-            pushes = await self._pool.run(partial(self._get_push_fingerprint_if_unmatched, folder, checkout))
+            pushes = await self._pool.run(partial(self._get_branch_fingerprint_for_pr_lookup, folder, checkout))
             cause = (checkout.branch, pushes, self._get_last_pull_request_mention_time(folder))
             if not pushes:
                 self._to_look_up.pop(folder, None)
             elif self._looked_up.get(folder) != cause:
                 self._to_look_up[folder], self._looked_up[folder] = checkout, cause
 
-    def _get_push_fingerprint_if_unmatched(self, folder: str, checkout: Checkout) -> str:
+    def _get_branch_fingerprint_for_pr_lookup(self, folder: str, checkout: Checkout) -> str:
         """Return a fingerprint of a branch's pushed state if its pull request must be looked up on GitHub, else "".
 
         No lookup is needed if the branch was never pushed, or its pull request is known and not closed. As a side

@@ -210,7 +210,7 @@ def _start_agent(
     and is then updated with the agent's pid. The file that names the current run is written last, so that it never
     refers to a run that failed to start.
     """
-    recorded = lean_imports.evaluate_in_child_process(lambda: run_folder.is_recording_enabled(disk))
+    recorded = lean_imports.run_predicate_in_child_process(lambda: run_folder.is_recording_enabled(disk))
     clock, procs, run_writer = (
         SystemClock(),
         SystemProcessInfo(),

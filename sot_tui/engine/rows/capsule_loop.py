@@ -106,7 +106,7 @@ class AgentRun:
         return "starting"
 
     @property
-    def has_exited_and_been_saved(self) -> bool:
+    def is_exited_and_recorded(self) -> bool:
         """Whether the agent has exited, its output is complete, and its exit is recorded on disk."""
         return self._is_written and self._is_screen_saved
 
@@ -134,7 +134,7 @@ class AgentRun:
 
     def record_user_input(self) -> None:
         self.inputs += 1
-        self.foreground.record_activity()
+        self.foreground.record_terminal_activity()
         self._typed_at = self.clock.monotonic()
 
     def is_unchanged_since_snapshot(self, revision: int, inputs: int) -> bool:
@@ -190,7 +190,7 @@ class AgentRun:
             self._quiet_since = now
             is_deferred = unseen and self.emulation.try_to_defer_output(data, now)
             self.recording.record_output(data, later=is_deferred)
-            self.foreground.record_activity()
+            self.foreground.record_terminal_activity()
             if is_deferred:
                 return True
             self.emulation.enqueue_output(data)
@@ -286,7 +286,7 @@ class CapsuleLoop:
         """Serve until the agent run is over, then send clients the `ended` event."""
         run = self._run
         run.feed_emulator_and_check_exit()  # the agent may have exited before the SIGCHLD handler was installed
-        while not run.has_exited_and_been_saved:
+        while not run.is_exited_and_recorded:
             try:
                 self._wait_and_handle_events()
             except Exception as error:  # noqa: BLE001  (top level: a bug in the capsule must not stop the agent)

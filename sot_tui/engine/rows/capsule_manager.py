@@ -104,7 +104,7 @@ class CapsuleManager:
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
-    async def _resolve_environment(self, caller_pid: int) -> Mapping[str, str]:
+    async def _resolve_agent_environment(self, caller_pid: int) -> Mapping[str, str]:
         return await self._starting(
             lambda: environment_origin.resolve_agent_environment(self._home, self._environ, caller_pid)
         )
@@ -118,7 +118,7 @@ class CapsuleManager:
         self._update_terminal_record(managed, phase=TerminalPhase.STARTING, activation_error="")
         run = generate_run_id(self._home.clock.now(), secrets.token_bytes(10))
         columns, lines = capsule_start.choose_initial_terminal_size(managed.size)
-        managed.environ = managed.environ or await self._resolve_environment(0)
+        managed.environ = managed.environ or await self._resolve_agent_environment(0)
         try:
             prepared = await self._blocking(
                 partial(launch.prepare_launch, self._home, row, managed.environ, self.engine_info, resumes=resumes)
@@ -160,7 +160,7 @@ class CapsuleManager:
         An agent that has ended is not restarted.
         """
         async with managed.lock:
-            folder = self._terminal_folder(managed)
+            folder = self._get_terminal_state_folder(managed)
             if self._rows.get(managed.row.id) is not managed:
                 return  # the row was removed in the meantime
             try:
@@ -204,8 +204,8 @@ class CapsuleManager:
                 managed.poll_now.set()
                 await asyncio.sleep(EXIT_POLL_SECS)
                 return None
-            folder = self._terminal_folder(managed)
-            if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
+            folder = self._get_terminal_state_folder(managed)
+            if await self._blocking(lambda: capsule_start.is_terminal_lock_held(self._home.disk, folder)):
                 self._update_terminal_record(managed, phase=TerminalPhase.UNREACHABLE)
                 return None
             return await self._handle_capsule_crash(managed)
@@ -216,7 +216,7 @@ class CapsuleManager:
             managed.crashes.popleft()
         if len(managed.crashes) >= len(self._crash_pauses):
             # A row that is no longer restarted releases its handle, so its agent must be gone first.
-            home, folder = self._home, self._terminal_folder(managed)
+            home, folder = self._home, self._get_terminal_state_folder(managed)
             orphan_error = await self._starting(
                 lambda: orphans.stop_orphaned_agent(home.disk, home.clock, home.procs, folder)
             )
@@ -259,7 +259,7 @@ class CapsuleManager:
         await self._disconnect(managed)
         try:
             client = await CapsuleClient.open(
-                paths.capsule_socket_path(self._terminal_folder(managed)), RESPONSE_TIMEOUT_SECS
+                paths.capsule_socket_path(self._get_terminal_state_folder(managed)), RESPONSE_TIMEOUT_SECS
             )
         except CapsuleVersionMismatch:
             self._update_terminal_record(managed, phase=TerminalPhase.FOREIGN)
@@ -339,7 +339,7 @@ class CapsuleManager:
         if not managed.row.run:  # not polled yet, or never started
             try:
                 run = await self._blocking(
-                    lambda: run_folder.read_current_run_id(self._home.disk, self._terminal_folder(managed))
+                    lambda: run_folder.read_current_run_id(self._home.disk, self._get_terminal_state_folder(managed))
                 )
             except UnreadableError as unreadable:
                 return unreadable.message
@@ -372,7 +372,7 @@ class CapsuleManager:
         await self._disconnect(managed)
         if managed.row.phase is not TerminalPhase.ENDED:
             # The capsule was killed before recording an exit, so the agent may have outlived it.
-            home, folder = self._home, self._terminal_folder(managed)
+            home, folder = self._home, self._get_terminal_state_folder(managed)
             orphan_error = await self._starting(
                 lambda: orphans.stop_orphan_and_record_exit(home.disk, home.clock, home.procs, folder, reason)
             )
@@ -387,8 +387,8 @@ class CapsuleManager:
 
         The lock file tells, because the process holds the terminal's lock for as long as it lives.
         """
-        folder = self._terminal_folder(managed)
-        if await self._blocking(lambda: capsule_start.is_row_locked(self._home.disk, folder)):
+        folder = self._get_terminal_state_folder(managed)
+        if await self._blocking(lambda: capsule_start.is_terminal_lock_held(self._home.disk, folder)):
             return False
         await self._update_phase_from_run_record(managed)
         return True
@@ -400,7 +400,7 @@ class CapsuleManager:
 
     # -- row state -----------------------------------------------------------------------------------------------------
 
-    def _terminal_folder(self, managed: ManagedTerminal) -> str:
+    def _get_terminal_state_folder(self, managed: ManagedTerminal) -> str:
         return paths.row_folder(self._environ, managed.row.id)
 
     def _update_terminal_record(self, managed: ManagedTerminal, **changes: object) -> None:

@@ -81,7 +81,7 @@ class CapsuleRequestHandler:
             "watch": self._subscribe_to_screen,
             "follow": self._subscribe_to_status,
             "copies": self._subscribe_to_clipboard,
-            "viewed": self._handle_viewed,
+            "viewed": self._handle_mark_status_viewed,
             "snapshot": self._handle_snapshot,
             "history": self._handle_scrollback_request,
             "keys": self._handle_keys,
@@ -207,7 +207,9 @@ class CapsuleRequestHandler:
         viewer.wants_copies = True
         yield {}
 
-    def _handle_viewed(self, _viewer: CapsuleClientConnection, _message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_mark_status_viewed(
+        self, _viewer: CapsuleClientConnection, _message: dict[str, Any]
+    ) -> Iterator[dict[str, object]]:
         self._run.foreground.mark_status_viewed()
         yield {}
 

@@ -116,7 +116,7 @@ def _parse_start_report(stdout: bytes, stderr: bytes, status: int) -> CapsuleSta
     return CapsuleStartFailure(sanitize_line(reason)[:_MESSAGE_LIMIT], row_locked=status == EXIT_ROW_LOCKED)
 
 
-def is_row_locked(disk: Disk, folder: str) -> bool:
+def is_terminal_lock_held(disk: Disk, folder: str) -> bool:
     """Return whether the process that owns an agent's terminal (its capsule) still holds its lock file.
 
     A capsule holds the lock for its whole life, and the kernel releases it when the process exits. Raises OSError if
@@ -135,7 +135,7 @@ def is_row_locked(disk: Disk, folder: str) -> bool:
     return False
 
 
-def remove_unused_row_folder(disk: Disk, folder: str) -> None:
+def remove_unused_terminal_folder(disk: Disk, folder: str) -> None:
     """Remove the state folder of an agent that never ran. Only the files that a start creates are deleted."""
     for name in ("supervisor.lock", *(name for name in disk.listdir(folder) if name.startswith(conversations.FILE))):
         with suppress(FileNotFoundError):

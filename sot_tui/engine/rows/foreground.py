@@ -61,7 +61,7 @@ class ForegroundJobTracker:
             else POLL_DELAY_SECS
         )
 
-    def record_activity(self) -> None:
+    def record_terminal_activity(self) -> None:
         """Schedule a check of the foreground program after terminal input or output."""
         self._had_activity = True
         soon = self._clock.monotonic() + self._foreground_poll_delay

@@ -172,7 +172,9 @@ def plan_launch(
     extra, positional = arguments.split_at_double_dash(extra)
     options = (*fill_argv_placeholders(table.start), *extra)
     if old_conversation:
-        mode = resuming.last_permission_mode(home, table, agent_env, old_conversation, "" if row.past else row_folder)
+        mode = resuming.find_last_permission_mode(
+            home, table, agent_env, old_conversation, "" if row.past else row_folder
+        )
         options = permission_modes.build_resume_arguments(table, options, mode)
     program = _find_program(row.program or table.program, environ, *table.search)
     head = (
@@ -188,7 +190,7 @@ def plan_launch(
     if table.server and not arguments.has_option_or_subcommand(
         table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))
     ):
-        if _must_agent_run_standalone(table, agent_argv[1:]):
+        if _must_run_without_agent_server(table, agent_argv[1:]):
             argv = (program, *table.serverless, *argv[1:])
         else:
             argv = (
@@ -196,7 +198,7 @@ def plan_launch(
                 *argv,
             )
     if table.joins_as:
-        name = row.agent_name or default_agent_address(row, table.joins_as, engine_info)
+        name = row.agent_name or generate_default_agent_address(row, table.joins_as, engine_info)
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
     return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv)
 
@@ -219,7 +221,7 @@ def _build_conversation_arguments(
     )
 
 
-def _must_agent_run_standalone(table: AgentDefinition, argv: Argv) -> bool:
+def _must_run_without_agent_server(table: AgentDefinition, argv: Argv) -> bool:
     """Return whether these arguments require the agent to run without its background server.
 
     When it runs as a client of that server, it rejects some arguments, and it cannot resume a conversation in a
@@ -244,7 +246,7 @@ def _get_dedicated_server_flag(table: AgentDefinition, program: str, options: Ar
     return (option,) if program_help.program_supports_option(program, option, environ) else ()
 
 
-def default_agent_address(row: Row, joins_as: str, engine_info: EngineLocations) -> str:
+def generate_default_agent_address(row: Row, joins_as: str, engine_info: EngineLocations) -> str:
     """Return the mail address (handle) to give an agent that will not get one in any other way (NAM-09).
 
     It is for an agent that was started without an address and has no hook to register one.

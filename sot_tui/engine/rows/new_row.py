@@ -70,7 +70,9 @@ def plan_new_terminal(
     label = request.label or project.repo
     host = names.get_configured_host_name(environ, home.procs)
     if request.agent == "none" and not request.agent_name:
-        return spawning.SpawnPlan(project, host, label, "", spawning.resolve_project_subfolder(project, folder))
+        return spawning.SpawnPlan(
+            project, host, label, "", spawning.resolve_folder_unless_project_root(project, folder)
+        )
     entries = registry.read_registry(home)
     if isinstance(entries, registry.RegistryReadFailed):
         return TerminalRequestRefused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
@@ -85,7 +87,9 @@ def plan_new_terminal(
     )
     if error := spawning.explain_unavailable_handle(entries, owners, handle):
         return TerminalRequestRefused("handle_in_use", f"{error}. If it is an orphan: remove it in the dashboard")
-    return spawning.SpawnPlan(project, host, label, handle, spawning.resolve_project_subfolder(project, folder))
+    return spawning.SpawnPlan(
+        project, host, label, handle, spawning.resolve_folder_unless_project_root(project, folder)
+    )
 
 
 def create_worktree(
@@ -156,7 +160,7 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
     return replace(result, names=tuple(f"{parent}/{name}" for name in matches[:FOLDERS_LIMIT]))
 
 
-def add_project_and_free_worktrees(
+def suggest_project_and_unused_worktrees(
     home: CommHome, environ: Mapping[str, str], fleet: Fleet, result: FolderSuggestions, prefix: str
 ) -> FolderSuggestions:
     """Add the typed folder's project, and its worktrees that have no agent, to the folder completions.

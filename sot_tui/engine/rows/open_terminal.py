@@ -41,7 +41,7 @@ async def open_terminal_viewer(
 
 def _read_last_screen_and_exit_status(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:
     try:
-        if capsule_start.is_row_locked(disk, folder):
+        if capsule_start.is_terminal_lock_held(disk, folder):
             return TerminalUnavailable(reason)
         run = run_folder.read_current_run_id(disk, folder)
         if not run:

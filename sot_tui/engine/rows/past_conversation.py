@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
 
 
-def complete_resume_request(
+def validate_and_fill_resume_request(
     home: CommHome,
     environ: Mapping[str, str],
     engine_info: launch.EngineLocations,
@@ -64,7 +64,7 @@ def complete_resume_request(
         handle = AddressOwnerLookup(home, environ, project).first_free_handle(
             entries, names.get_case_preserved_host_name(environ, home.procs), entries.entries_by_handle
         )
-    root = spawning.resolve_project_subfolder(project, request.root) or project.root
+    root = spawning.resolve_folder_unless_project_root(project, request.root) or project.root
     try:
         extra = conversations.read_last_used_extra_arguments(
             home, os.path.dirname(paths.row_folder(environ, "x")), request.agent, past.id

@@ -97,7 +97,7 @@ class Row:
         match = re.match(r"([0-9a-f]{8})-([0-9a-f]{4})-7", self.run)
         return int(match[1] + match[2], 16) / 1000 if match else 0.0
 
-    def is_obsolete_side_shell(self, ids: Container[str]) -> bool:
+    def is_unneeded_companion_shell(self, ids: Container[str]) -> bool:
         """Return whether this is a shell that was opened next to an agent and is no longer needed.
 
         That is the case if the shell has stopped or the agent's terminal is gone. `ids` are the existing terminals'

@@ -52,7 +52,7 @@ def read_registered_terminal_ids(home: CommHome, host: str, rows: Iterable[Row])
     }
 
 
-def remove_registry_entries(home: CommHome, host: str, row: Row) -> str:
+def remove_terminal_registry_entries(home: CommHome, host: str, row: Row) -> str:
     """Remove an agent terminal's entries from the session registry. Return an error message, or "" on success."""
     written = registry.update_registry(
         home,

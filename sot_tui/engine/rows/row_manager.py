@@ -151,7 +151,7 @@ class RowManager(CapsuleManager):
         managed = self._find_managed_terminal(key)
         return managed.row if managed else None
 
-    def last_capsule_status(self, key: str) -> CapsuleStatus | None:
+    def get_last_capsule_status(self, key: str) -> CapsuleStatus | None:
         """Return the last status that an agent terminal's process reported, or None if it did not respond."""
         managed = self._find_managed_terminal(key)
         return managed.status if managed else None
@@ -182,7 +182,7 @@ class RowManager(CapsuleManager):
                 return managed.row.id
         return ""
 
-    async def read_running_agent_handles(self) -> tuple[str, ...]:
+    async def read_running_agent_addresses(self) -> tuple[str, ...]:
         """Return the mail addresses of the running agents, after rereading the files that store them.
 
         See docs/reference/socket.md.
@@ -195,7 +195,7 @@ class RowManager(CapsuleManager):
 
     async def create_terminal(self, spec: NewTerminalSpec) -> Row | TerminalRequestRefused:
         """Create a terminal and start its agent. A refused request changes nothing (docs/reference/socket.md)."""
-        environ = await self._resolve_environment(spec.asker)
+        environ = await self._resolve_agent_environment(spec.asker)
         async with self._create_lock:
             present = self.list_rows()
             checked = await self._blocking(
@@ -255,7 +255,7 @@ class RowManager(CapsuleManager):
                 ""
                 if row.beside
                 else await self._blocking(
-                    lambda: row_handles.remove_registry_entries(self._home, self.engine_info.host, row)
+                    lambda: row_handles.remove_terminal_registry_entries(self._home, self.engine_info.host, row)
                 )
             )
             if registry_error:
@@ -305,7 +305,7 @@ class RowManager(CapsuleManager):
                     "capsule_not_ready", f"agent '{managed.row.slug}' has not ended (phase: {phase.value})"
                 )
             managed.crashes.clear()
-            managed.environ, managed.size = await self._resolve_environment(caller_pid), size or managed.size
+            managed.environ, managed.size = await self._resolve_agent_environment(caller_pid), size or managed.size
             refused = await self._start_capsule(managed, resumes=bool(managed.row.run))
         return refused or managed.row
 
@@ -326,7 +326,7 @@ class RowManager(CapsuleManager):
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
                 )
-            managed.environ = await self._resolve_environment(caller_pid)
+            managed.environ = await self._resolve_agent_environment(caller_pid)
             try:
                 await self._blocking(partial(copy_conversation, managed.environ))
                 await self._blocking(partial(self._store.save, replace(managed.row, account=account)))
@@ -473,7 +473,7 @@ class RowManager(CapsuleManager):
                 self._rows.pop(row.id, None)
                 await self._blocking(lambda: self._store.remove(row))
                 await self._blocking(
-                    lambda: capsule_start.remove_unused_row_folder(
+                    lambda: capsule_start.remove_unused_terminal_folder(
                         self._home.disk, paths.row_folder(self._environ, row.id)
                     )
                 )
@@ -501,7 +501,7 @@ class RowManager(CapsuleManager):
             managed.poll_now.clear()
             try:
                 pause = await self._poll_capsule_health(managed)
-                if managed.row.is_obsolete_side_shell(self._rows):
+                if managed.row.is_unneeded_companion_shell(self._rows):
                     await self.stop_and_remove_terminal(managed.row.id)
                 elif pause is not None:
                     await asyncio.sleep(pause)

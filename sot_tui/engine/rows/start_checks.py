@@ -124,11 +124,13 @@ def _resolve_address_conflict(
         return TerminalRequestRefused("handle_in_use", f"@{row.agent_name} {spawning.HANDLE_TAKEN_SUFFIX}")
     joins_as = "" if row.agent_name else catalog.get_agent_definition(row.agent).joins_as
     other_handles = (
-        launch.default_agent_address(other, joins_as, engine_info) for other in others if other.agent == row.agent
+        launch.generate_default_agent_address(other, joins_as, engine_info)
+        for other in others
+        if other.agent == row.agent
     )
     return (
         replace(row, agent_name=tiers[-1])
-        if joins_as and launch.default_agent_address(row, joins_as, engine_info) in other_handles
+        if joins_as and launch.generate_default_agent_address(row, joins_as, engine_info) in other_handles
         else row
     )
 

@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
-from sot_tui.base.lean_imports import evaluate_in_child_process
+from sot_tui.base.lean_imports import run_predicate_in_child_process
 from sot_tui.base.process_backends import procfs
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ def enter_systemd_scope(disk: Disk, clock: Clock, environ: Mapping[str, str], ro
     with suppress(OSError):
         if "/session-" in _read_cgroup(disk):
             _keep_login_session_open()
-        if evaluate_in_child_process(partial(_request_systemd_scope, name, os.getpid(), bus_env)):
+        if run_predicate_in_child_process(partial(_request_systemd_scope, name, os.getpid(), bus_env)):
             deadline = clock.monotonic() + MOVE_SECS  # the reply only says that the job is queued
             while name not in _read_cgroup(disk) and clock.monotonic() < deadline:
                 clock.sleep(0.01)

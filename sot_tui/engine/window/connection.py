@@ -100,20 +100,20 @@ class EngineConnection:
         if not self._readonly:
             home, environ = self._home, self._environ
             self._preview = await self._pool.run(
-                lambda: from_registry.build_startup_fleet(home, environ, config.load_config(environ))
+                lambda: from_registry.build_startup_agent_snapshot(home, environ, config.load_config(environ))
             )
         if self._preview is not None:
             self.fleet = self._preview
             self._call_listeners()
         return self._preview is not None
 
-    async def load_session_preview(self) -> bool:
+    async def preload_external_agent_sessions(self) -> bool:
         """Add the agents that run outside sot-tui to the list shown during startup. Return whether any were found."""
 
         def read_sessions() -> Fleet | None:
             from sot_tui.fleet import scan  # noqa: PLC0415  (slow: after the registered agents are drawn)
 
-            return scan.add_sessions_to_startup_fleet(self._home, self._environ, self._preview)
+            return scan.add_external_agents_to_startup_snapshot(self._home, self._environ, self._preview)
 
         if self._readonly or (preview := await self._pool.run(read_sessions)) is None:
             return False

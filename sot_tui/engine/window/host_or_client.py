@@ -142,7 +142,7 @@ class EngineProvider:
         try:
             await wait_for_any_event(client.lost, self._closed)
             if self._closed.is_set():
-                await self._handover.set_exit_message_if_daemon_runs(client.fleet)
+                await self._handover.set_agents_still_running_message(client.fleet)
         finally:
             await client.close()
             self._set_transport(None)

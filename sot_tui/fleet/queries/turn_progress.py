@@ -25,7 +25,7 @@ class TurnWaitStatus(NamedTuple):
     text: str = ""
 
 
-def is_woken_by_mail(fleet: Fleet, agent: Agent) -> bool:
+def does_new_mail_start_turn(fleet: Fleet, agent: Agent) -> bool:
     """Return whether this agent gets notified of new mail, which makes it start a turn."""
     return bool(
         notice_policy.is_notified_by_typed_prompt(fleet, agent)
@@ -33,7 +33,7 @@ def is_woken_by_mail(fleet: Fleet, agent: Agent) -> bool:
     )
 
 
-def get_turn_progress(
+def check_whether_turn_has_ended(
     fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awaits_reply: bool
 ) -> TurnWaitStatus:
     """Return an agent's status and, if `sot-tui wait` can stop, the outcome.

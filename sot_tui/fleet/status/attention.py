@@ -195,7 +195,7 @@ def sorted_agent_keys(fleet: Fleet, now: float) -> tuple[str, ...]:
     return (*needed, *(agent.handle for agent in rest))
 
 
-def compute_fleet_counts(fleet: Fleet, now: float) -> DashboardHeaderCounts:
+def compute_dashboard_header_counts(fleet: Fleet, now: float) -> DashboardHeaderCounts:
     """Return the dashboard header's totals: items that need the user, agents by state, and unopened mail."""
     by_state = dict.fromkeys(State, 0)
     doubted = 0

@@ -38,7 +38,7 @@ class PushRateLimiter:
         self._sent_today, self._digest_at = 0, 0.0
         self.needs_wait = False
 
-    def try_take_push_token(self, *, need: bool, digest: bool = False) -> bool:
+    def try_use_push_allowance(self, *, need: bool, digest: bool = False) -> bool:
         """Use up the allowance for one push, and return True. Return False if the rate limit allows none now."""
         with self._lock:
             now = self._clock.now()
@@ -57,7 +57,7 @@ class PushRateLimiter:
 
     def send_or_queue(self, notice: PushNotification) -> PushSendResult:
         """Send a push, or queue it for the digest if the rate limit is reached."""
-        sent = self._sender.send(notice) if self.try_take_push_token(need=notice.urgency == BLOCKED) else None
+        sent = self._sender.send(notice) if self.try_use_push_allowance(need=notice.urgency == BLOCKED) else None
         if sent and (sent.delivered or not self._sender.current_rate_limit_pause().refusals):
             return sent
         return PushSendResult(delivered=False, postponed=OVER_LIMIT if self._held.queue_for_digest(notice) else "")
@@ -68,7 +68,7 @@ class PushRateLimiter:
         if (
             abs(now - self._digest_at) >= interval
             and self._held.count_held_pushes()
-            and self.try_take_push_token(need=False, digest=True)
+            and self.try_use_push_allowance(need=False, digest=True)
         ):
             self._digest_at = now
             self._held.send_digest(host, self._sender.send, engine_pushes.LIMITED)

@@ -74,13 +74,13 @@ class ReviewComments:
     def _queue_comment_save_command(self, key: str, write: Command[CommandOutcome]) -> None:
         self._unsaved[key] = write
         if self._save_task is None or self._save_task.done():
-            self._save_task = asyncio.create_task(self._flush_review_writes())
+            self._save_task = asyncio.create_task(self._save_unsaved_review_changes())
 
     def delete_comment(self, comment: ReviewComment) -> None:
         self.save_comment(comment._replace(text=""))
         del self.by_id[comment.id]
 
-    async def _flush_review_writes(self) -> None:
+    async def _save_unsaved_review_changes(self) -> None:
         while self._unsaved:
             key = min(self._unsaved)  # comments first
             write = self._unsaved[key]
@@ -99,7 +99,7 @@ class ReviewComments:
             await asyncio.wait([self.send_task])
         if self._save_task:
             await self._save_task
-        await self._flush_review_writes()
+        await self._save_unsaved_review_changes()
 
     async def send(self, recipient: str, name: str) -> None:
         """Send the finished comments to the agent. On success, delete the older comments that had been sent before."""

@@ -22,7 +22,7 @@ from sot_tui.screens import show
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
 from sot_tui.work import diff, summary
-from sot_tui.work.review.comments import find_comment_anchor
+from sot_tui.work.review.comments import find_diff_line_for_comment
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Sequence
@@ -253,7 +253,9 @@ class DiffView(LineList):
             {comment.path: number for number, comment in enumerate(self.files)},
         )
         for comment in (comment for comment in comments if comment.path in numbers):
-            row = None if comment.path in self.collapsed else find_comment_anchor(comment, self.rows[comment.path])
+            row = (
+                None if comment.path in self.collapsed else find_diff_line_for_comment(comment, self.rows[comment.path])
+            )
             file, row = self._anchors[comment.id] = numbers[comment.path], HEADER_ROW if row is None else row
             at, count = (
                 self.find_screen_row_of_diff_line(file, row + 1),

@@ -23,7 +23,7 @@ class ChangedFileList(LineList):
         super().__init__(self._paint_row, id="files")
         self._spans_by_key: dict[str, list[StyledTextSpan]] = {}
 
-    def list_files_and_comments(self, files: tuple[FileDiff, ...], comments: ReviewComments, editing_id: str) -> None:
+    def show_files_and_comments(self, files: tuple[FileDiff, ...], comments: ReviewComments, editing_id: str) -> None:
         """List the files and comments, except the comment that is being edited."""
         spans, last_folder = {}, ""
         for number, entry in enumerate(files):

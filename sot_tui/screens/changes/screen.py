@@ -283,7 +283,7 @@ class ChangesScreen(BaseScreen[None]):
     def _show_comments(self) -> None:
         if self.diff.is_attached:
             self.diff.insert_comments_under_lines(list(self.comments.by_id.values()))
-            self.files.list_files_and_comments(self._shown.diff.files, self.comments, self._editor.editing_id)
+            self.files.show_files_and_comments(self._shown.diff.files, self.comments, self._editor.editing_id)
             self._editor.place_over_comment()
             self.update_key_hint_line()
 

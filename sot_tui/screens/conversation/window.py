@@ -6,7 +6,13 @@ from bisect import bisect_right
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.transcripts.reading.entries import CALL, RESULT, TRIED, mark_tool_call_outcome, update_entry
+from sot_tui.agents.transcripts.reading.entries import (
+    CALL,
+    RESULT,
+    TRIED,
+    label_tool_call_with_outcome,
+    merge_entry_versions,
+)
 from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
@@ -120,7 +126,7 @@ class LoadedConversationRange:
         latest: dict[object, TranscriptEntry] = {}
         for key, entry in sorted(self._entries.items()):
             name = (entry.kind, entry.id) if entry.id else key
-            latest[name] = update_entry(latest[name], entry) if name in latest else entry
+            latest[name] = merge_entry_versions(latest[name], entry) if name in latest else entry
         shown = (entry for entry in latest.values() if entry.kind != RESULT)
         self.blocks = []
         for is_call, run in groupby(shown, lambda entry: entry.kind == CALL):
@@ -133,7 +139,7 @@ class LoadedConversationRange:
         for start in range(0, len(calls), GROUP_CALLS):
             group = calls[start : start + GROUP_CALLS]
             results = [latest.get((RESULT, call.id)) for call in group]
-            group = tuple(map(mark_tool_call_outcome, group, results))
+            group = tuple(map(label_tool_call_with_outcome, group, results))
             failures = sum(call.verb == TRIED for call in group)
             if self.unfolded == any(call.key in self._toggled for call in group):
                 yield ConversationBlock(group[0], group, failures)

@@ -63,14 +63,20 @@ class AgentDetailsDialog(Dialog[None]):
         ]
         rows = [
             show.format_with_hanging_indent(
-                explanation.get_user_facing_label(label).capitalize(), text, width, _LABEL_CELLS, _MAX_LINES
+                explanation.translate_explain_label_for_display(label).capitalize(),
+                text,
+                width,
+                _LABEL_CELLS,
+                _MAX_LINES,
             )
             for label, text in facts
             if text
         ]
         self.set_widget_text(
             "details",
-            Content("\n").join([show.make_sanitized_content(line.label.heading, "b"), Content(""), *rows, Content("")]),
+            Content("\n").join(
+                [show.make_sanitized_content(line.label.name_and_title, "b"), Content(""), *rows, Content("")]
+            ),
         )
 
     on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick

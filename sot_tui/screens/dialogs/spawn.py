@@ -392,12 +392,12 @@ class StartAgentDialog(Dialog[str]):
             return
         where = self.get_cached_child("spawn-where", RadioGroup).selected_key
         if not self._suggestions.is_folder_list_up_to_date and self._form.folder.strip():
-            self._load_folders_and_start(where)
+            self._load_project_defaults_and_start_agent(where)
         else:
             self._validate_and_start(where)
 
     @work(group=OPENING, exit_on_error=False)
-    async def _load_folders_and_start(self, where: str) -> None:
+    async def _load_project_defaults_and_start_agent(self, where: str) -> None:
         """Load the project's default agent and arguments, then start the agent.
 
         `where` says whether it works in the folder itself or in a new worktree, as shown when the user submitted the

@@ -19,7 +19,7 @@ from sot_tui.engine.client import CreateRow
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.wire.machines.status import format_failure
+from sot_tui.wire.machines.status import format_remote_command_failure
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -273,7 +273,10 @@ def explain_start_failure(
         "unsupported_agent_on_this_host": (program, not_found if searched else result.sentence),
     }.get(
         result.code,
-        ("folder" if result.code in FOLDER_IN_USE_CODES else "", format_failure("started", result.sentence)),
+        (
+            "folder" if result.code in FOLDER_IN_USE_CODES else "",
+            format_remote_command_failure("started", result.sentence),
+        ),
     )
     if is_branch_name_taken(result):
         return FormError("branch", f"That name is taken, so choose another Branch: {result.sentence}")

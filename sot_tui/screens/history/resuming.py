@@ -125,7 +125,7 @@ async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, re
     choice = (
         2
         if rules.describe_how_program_ended(row)
-        else await _ask_how_to_start_in_busy_folder(screen, row, can_branch=folders.in_git)
+        else await _ask_how_to_resume_in_occupied_folder(screen, row, can_branch=folders.in_git)
     )
     if choice == 1:
         return replace(
@@ -156,7 +156,7 @@ def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:
     return paths.abbreviate_home(folder, screen.window_state.fleet.user_home)
 
 
-async def _ask_how_to_start_in_busy_folder(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
+async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
     """Ask the user how to resume a conversation in a folder where another agent is running.
 
     Return 1 to use a new worktree, 2 to replace the running agent, or 0 to cancel.

@@ -72,7 +72,7 @@ class AgentList(LineList):
             self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key][0], key) for key in order]
         if (labels := [line.label for line in lines.values()]) != self._labels:
             self._labels, self._any_title = labels, any(label.title for label in labels)
-            self._longest = max((show.cell_width(label.heading) for label in labels), default=0)
+            self._longest = max((show.cell_width(label.name_and_title) for label in labels), default=0)
         self._arranger.uncounted = self._window_state.fleet.operator
         was_held, self._arranger.held = self._arranger.held, self._find_entries_held_in_old_section()
         old_positions = self._layout_snapshot
@@ -141,7 +141,7 @@ class AgentList(LineList):
         for key, line in self._lines.items():
             if line.label.title or line.why:
                 text = self._texts.get(self._window_state.machine_state_for_entry(line), line, width)
-                if height := entry_rows.measure_entry(line, text, width):
+                if height := entry_rows.count_rows_needed_for_entry(line, text, width):
                     heights[key] = height
         return heights
 
@@ -183,7 +183,7 @@ class AgentList(LineList):
                     yield self._lines.get(slot.key) if slot.kind in _LINES else None
 
         def is_branch_entry_in_same_repo(other: AgentListEntry | None) -> bool:
-            return other is not None and "/" in other.name and other.repository == line.repository
+            return other is not None and "/" in other.name and other.repository_key == line.repository_key
 
         parent = next(
             other for other in iter_entries(range(row - 1, -2, -1)) if not is_branch_entry_in_same_repo(other)

@@ -165,15 +165,15 @@ class QuestionAnswerer:
         elif key == SUBMIT_KEY and not self.has_ticked_options:
             window_state.show_error(guards.NOTHING_TICKED)
         else:
-            self._start_answer_worker(question, key if acts_now else "")
+            self._choose_and_send_answer_in_background(question, key if acts_now else "")
 
     def open_free_text_answer(self) -> None:
         """Open the field for a free-text answer to the selected agent's request."""
         question = self._pane.shown_question.question
         if question and question.free_text_answer:
-            self._start_answer_worker(question, question.free_text_answer.key)
+            self._choose_and_send_answer_in_background(question, question.free_text_answer.key)
 
-    def _start_answer_worker(self, question: AgentQuestion | None, key: str) -> None:
+    def _choose_and_send_answer_in_background(self, question: AgentQuestion | None, key: str) -> None:
         line = self._selection.get_selected_entry_or_raise()
         self._in_flight.add(line.key_with_machine_prefix)
         self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)

@@ -155,7 +155,7 @@ class ActionAvailability:
             self._selection.selected_entry,
         )
         if name == "continue_agents":
-            stopped = self._list_usage_limits() or list_local_interrupted_agents(fleet, now)
+            stopped = self._list_usage_limited_agent_states() or list_local_interrupted_agents(fleet, now)
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
         row = rules.find_terminal(fleet, line.agent) if line else None
         return (
@@ -164,7 +164,7 @@ class ActionAvailability:
             else "Select a Claude Code that was started here"
         )
 
-    def _list_usage_limits(self) -> list[DerivedAgentState]:
+    def _list_usage_limited_agent_states(self) -> list[DerivedAgentState]:
         """Return the state of each agent on the selected machine that a usage limit has stopped."""
         machine = self._selection.selected_agent_machine_state
         if State.LIMITED not in {
@@ -262,7 +262,7 @@ class ActionAvailability:
             case "continue_agents" if not (
                 line and wording.was_agent_turn_interrupted(window_state.fleet, line, window_state.now())
             ):
-                return any(limit.until <= window_state.now() for limit in self._list_usage_limits())
+                return any(limit.until <= window_state.now() for limit in self._list_usage_limited_agent_states())
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
     def list_most_useful_actions(self) -> tuple[str, ...]:

@@ -69,7 +69,7 @@ async def end_agents(
     if agents[1:]:
         subject, facts = f"{len(agents)} marked agents", _describe_ending_several_agents(agents)
     else:
-        subject, facts = agents[0].entry.label.heading, _describe_ending_one_agent(agents[0])
+        subject, facts = agents[0].entry.label.name_and_title, _describe_ending_one_agent(agents[0])
     dialog = ConfirmDialog(window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs)
     if choice := await screen.push_screen_and_await_result(dialog):
         remove = choice == len(verbs)
@@ -161,7 +161,10 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
         branch = [git.branch, "uncommitted files" * (git.clean is False)] if git else []
         state = agent.state_and_summary_text.partition(": ")[0]
         facts.append(
-            ("" if number else "Agents", f"{agent.entry.label.heading} ({', '.join(filter(None, (state, *branch)))})")
+            (
+                "" if number else "Agents",
+                f"{agent.entry.label.name_and_title} ({', '.join(filter(None, (state, *branch)))})",
+            )
         )
     return facts
 

@@ -62,7 +62,7 @@ def _build_heading_spans(line: AgentListEntry, heading: AgentNameAndTitle, cells
 
 
 @lru_cache(_CACHED_ROWS)
-def measure_entry(line: AgentListEntry, text: EntryText, list_width: int) -> EntryRowCounts | None:
+def count_rows_needed_for_entry(line: AgentListEntry, text: EntryText, list_width: int) -> EntryRowCounts | None:
     """Return how many rows an entry's heading and summary need, or None if it fits in one row.
 
     Only an agent that needs the user gets extra rows for its summary, because other summaries change too often.
@@ -73,11 +73,13 @@ def measure_entry(line: AgentListEntry, text: EntryText, list_width: int) -> Ent
         return None
     is_wide = list_width >= layout.BELOW_FROM
     wraps = (
-        is_wide and bool(label.title) and show.cell_width(f"{label.heading}  {label.kind_and_location}") > first_room
+        is_wide
+        and bool(label.title)
+        and show.cell_width(f"{label.name_and_title}  {label.kind_and_location}") > first_room
     )
     if line.mark.name:  # the user chose this name, so it gets a row of its own rather than be cut
         pin, place = " *" * line.mark.pinned, label.kind_and_location if is_wide else label.agent
-        wraps = show.cell_width(f"{label.heading}{pin}  {place}".rstrip()) > first_room
+        wraps = show.cell_width(f"{label.name_and_title}{pin}  {place}".rstrip()) > first_room
     word_rows = len(list(show.wrap_text(summary, room - _sum_span_widths(text.diff_stat)))) if summary else 1
     return EntryRowCounts(1 + wraps, min(word_rows, layout.MAX_SUMMARY_ROWS))
 

@@ -61,7 +61,7 @@ class AgentListScreenLayout:
             if self.full_screen
             else layout.choose_window_split(*size, len(glance.entries), needs)
         )
-        return shape.with_room_for_prompt_box() if self.prompt_bar.open_draft else shape
+        return shape.with_room_for_prompt_box() if self.prompt_bar.draft_being_edited else shape
 
     def get_focused_terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
         """Return the (columns, rows) of a focused agent terminal. `filtered` leaves a row for the list filter."""

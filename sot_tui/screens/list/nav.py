@@ -118,15 +118,15 @@ class AgentListScreen(BaseScreen[None]):
         return super().is_current and all(screen.is_modal for screen in self.app.screen_stack[1:])
 
     def list_has_focus(self) -> bool:
-        return not self.terminal.agent and not self.prompt_bar.open_draft
+        return not self.terminal.agent and not self.prompt_bar.draft_being_edited
 
     def get_text_field_key_context(self) -> KeyContext | None:
-        if self.prompt_bar.open_draft:
+        if self.prompt_bar.draft_being_edited:
             return KeyContext.PROMPT
         return KeyContext.SEARCH if self.focused is self.pane.search_field else super().get_text_field_key_context()
 
     def _is_typing_in_terminal_or_prompt(self) -> bool:
-        return self.terminal.is_typing_into_agent or self.prompt_bar.open_draft is not None
+        return self.terminal.is_typing_into_agent or self.prompt_bar.draft_being_edited is not None
 
     def _get_agent_with_input_focus(self) -> AgentListEntry | None:
         return None if self.list_has_focus() else self.prompt_bar.recipient_entry or self.selection.selected_entry
@@ -190,7 +190,7 @@ class AgentListScreen(BaseScreen[None]):
         return self._availability.list_most_useful_actions() if self.list_has_focus() else ()
 
     def get_key_hint_label(self, action: UserAction) -> str:
-        if action.name == "send" and self.prompt_bar.list_recipients_with_open_dialog():
+        if action.name == "send" and self.prompt_bar.list_recipients_awaiting_an_answer():
             return "queue"
         return self._availability.get_key_hint_label(action)
 
@@ -271,12 +271,14 @@ class AgentListScreen(BaseScreen[None]):
     def _handle_focus_change(self, event: DescendantFocus) -> None:
         """Close the prompt box when focus leaves it, and stop typing to the agent when focus leaves its pane."""
         if event.widget is self.focused and self.prompt_bar not in event.widget.ancestors:
-            self.prompt_bar.run_box_action("back")
+            self.prompt_bar.forward_action_to_prompt_box("back")
         if event.widget is self.focused and self.pane not in event.widget.ancestors:
             self.terminal.focus_list()
 
     def _handle_prompt_box_toggle(self) -> None:
-        if not self.prompt_bar.open_draft and (self.focused is None or self.prompt_bar in self.focused.ancestors):
+        if not self.prompt_bar.draft_being_edited and (
+            self.focused is None or self.prompt_bar in self.focused.ancestors
+        ):
             self.set_focus(self.selection.lines)
         self.refresh_on_clock_tick()
         self.update_status_lines()
@@ -394,7 +396,7 @@ class AgentListScreen(BaseScreen[None]):
 
     def action_typed(self, name: str) -> None:
         if self.get_text_field_key_context() is KeyContext.PROMPT:
-            self.prompt_bar.run_box_action(name)
+            self.prompt_bar.forward_action_to_prompt_box(name)
         elif self.get_text_field_key_context() is KeyContext.SEARCH:
             self.pane.handle_search_key({"previous_match": "up", "next_match": "down", "back": "escape"}[name])
         else:
@@ -470,7 +472,7 @@ class AgentListScreen(BaseScreen[None]):
             self.window_state, self.selection, accepts_free_text=takes_words
         ):
             self.selection.stop_auto_selecting_top_entry()
-            self.prompt_bar.run_box_action("back")
+            self.prompt_bar.forward_action_to_prompt_box("back")
             self.terminal.focus_list()
             refresh = partial(resolve_current_recipient, self.window_state)
             await self.prompt_bar.open(self.window_state.drafts.get_or_create_prompt_draft(recipients, refresh))

@@ -1,7 +1,7 @@
 """Keeps one machine's sorted agent list up to date, rebuilding only the entries whose data has changed.
 
-The result always equals `overview.build_agent_list_snapshot`. An entry depends on its agent's data (`_get_own_inputs`),
-on data that all agents share (`_get_shared_inputs`), and on the time.
+The result always equals `overview.build_agent_list_snapshot`. An entry depends on its agent's data
+(`_get_per_agent_entry_data`), on data that all agents share (`_get_data_shared_by_all_entries`), and on the time.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class _CachedEntry:
     depends_on_others: bool = False
 
 
-def _get_own_inputs(fleet: Fleet, agent: Agent) -> tuple[object, ...]:
+def _get_per_agent_entry_data(fleet: Fleet, agent: Agent) -> tuple[object, ...]:
     """Return the per-agent data that a list entry is built from: mail, link, terminal and session."""
     return (
         fleet.mail.get(agent.handle),
@@ -52,7 +52,7 @@ def _get_own_inputs(fleet: Fleet, agent: Agent) -> tuple[object, ...]:
     )
 
 
-def _get_shared_inputs(fleet: Fleet, marks: UserMarks) -> tuple[object, ...]:
+def _get_data_shared_by_all_entries(fleet: Fleet, marks: UserMarks) -> tuple[object, ...]:
     """Return the data that all list entries depend on. When it changes, every entry is rebuilt.
 
     Any new field of `Fleet` is included automatically.
@@ -91,7 +91,7 @@ class OverviewCache:
         if fleet is self._fleet and marks is self._marks and second in self._valid_seconds:
             return self._overview
         previous, self._fleet, self._marks = self._fleet, fleet, marks
-        shared_inputs = _get_shared_inputs(fleet, marks)
+        shared_inputs = _get_data_shared_by_all_entries(fleet, marks)
         has_clock_gone_back = second < self._valid_seconds.start
         changed_fields = [name for name in _PER_AGENT_FIELDS if getattr(fleet, name) != getattr(previous, name)]
         if shared_inputs != self._shared_inputs or has_clock_gone_back:
@@ -101,7 +101,7 @@ class OverviewCache:
             self._discard_changed_entries(only_registry_changed=changed_fields == ["agents"])
         elif second in self._valid_seconds:
             return self._overview
-        updated = overview.sort_into_overview(self._build_missing_and_expired_entries(now))
+        updated = overview.sort_entries_into_agent_list(self._build_missing_and_expired_entries(now))
         if updated != self._overview:  # equal entries have equal sort keys, so the order is equal too
             self._overview = updated
         expiry = min([cached.valid_until for cached in self._entries.values()], default=second + AHEAD_SECS)
@@ -122,16 +122,16 @@ class OverviewCache:
                 cached is None
                 or cached.depends_on_others
                 or (cached.agent is not agent and cached.agent != agent)
-                or (not only_registry_changed and cached.own_inputs != _get_own_inputs(fleet, agent))
+                or (not only_registry_changed and cached.own_inputs != _get_per_agent_entry_data(fleet, agent))
             ):
                 project = labels.get_name_before_disambiguation(fleet, agent)
-                cached = _CachedEntry(agent, _get_own_inputs(fleet, agent), project, old.name if old else "")
+                cached = _CachedEntry(agent, _get_per_agent_entry_data(fleet, agent), project, old.name if old else "")
                 may_rename |= old is None or old.project != project or self._agents_per_project[project] > 1
             self._entries[agent.handle] = cached
         if may_rename or len(previous) != len(self._entries):
-            self._assign_names()
+            self._assign_unique_display_names()
 
-    def _assign_names(self) -> None:
+    def _assign_unique_display_names(self) -> None:
         projects = [(cached.agent, cached.project) for cached in self._entries.values()]
         self._agents_per_project = Counter(project for _, project in projects)
         names = labels.assign_unique_names(self._fleet, projects)
@@ -155,4 +155,4 @@ class OverviewCache:
         return entries
 
     def _build_entry(self, cached: _CachedEntry, now: float) -> AgentListEntry:
-        return overview.build_entry(self._fleet, cached.agent, cached.name, self._marks, now, self._machine)
+        return overview.build_agent_list_entry(self._fleet, cached.agent, cached.name, self._marks, now, self._machine)

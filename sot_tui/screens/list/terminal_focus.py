@@ -75,7 +75,7 @@ class TerminalFocusController:
     ) -> None:
         """Give the selected agent's terminal keyboard focus. If it accepts no input, the user can only read it."""
         cockpit, pane, view = self._cockpit, self._pane, self._pane.view
-        cockpit.prompt_bar.run_box_action("back")
+        cockpit.prompt_bar.forward_action_to_prompt_box("back")
         self._selection.stop_auto_selecting_top_entry()
         cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.list_and_pane_layout.has_typing_room
         self.agent, self._was_done = self._selection.identity, True
@@ -121,7 +121,7 @@ class TerminalFocusController:
         """Close every screen above the list, and select an entry. Drafts and forms are kept."""
         for screen in self._screen.app.screen_stack[:0:-1]:
             (screen.action_back if isinstance(screen, Dialog) else screen.dismiss)()
-        self._cockpit.prompt_bar.run_box_action("back")
+        self._cockpit.prompt_bar.forward_action_to_prompt_box("back")
         self.focus_list()
         self._screen.set_focus(self._selection.lines)
         self._selection.select_entry(key)

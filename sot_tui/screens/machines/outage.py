@@ -60,4 +60,6 @@ def format_no_waiting_agents_text(window_state: WindowState) -> str:
 
     If some machine's agents cannot be checked, the more cautious "No known needs" is used.
     """
-    return "No known needs" if describe_machines_with_stale_data(window_state) else overview.format_need_you_count(0)
+    return (
+        "No known needs" if describe_machines_with_stale_data(window_state) else overview.format_waiting_agent_count(0)
+    )

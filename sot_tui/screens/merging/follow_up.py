@@ -12,7 +12,7 @@ from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_prompt_or_message
-from sot_tui.wire.machines.status import format_failure
+from sot_tui.wire.machines.status import format_remote_command_failure
 
 if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
@@ -36,7 +36,7 @@ async def send_fix_prompt(
         await machine.client.run_command(MarkTurnSeen(line.agent.handle))
     sent = await send_prompt_or_message(machine, recipient_for_agent(machine.fleet, line), prompt, source)
     if not sent.good:
-        return CommandOutcome.failure(format_failure("sent", sent.sentence))
+        return CommandOutcome.failure(format_remote_command_failure("sent", sent.sentence))
     failure = find_unresolved_merge(machine.fleet.merges, overview.identity(machine.fleet, line.agent))
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissFinishedMerge(failure.id, handed_back=True))

@@ -83,7 +83,8 @@ def format_merge_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None
         return CommandOutcome(good=True, sentence=" · ".join(filter(None, parts)))
     if failed:
         return CommandOutcome(
-            good=False, sentence=f"{format_merge_counts_by_state(current)} · {key_label_for('merge_queue')} shows why"
+            good=False,
+            sentence=f"{format_merge_counts_by_state(current)} · {key_label_for('merge_queue')} shows why",
         )
     if not any(merge.state is MergeState.MERGED for merge in current):
         return None

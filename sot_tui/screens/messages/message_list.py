@@ -329,7 +329,7 @@ class MessageListScreen(BaseScreen[None]):
         message = self.selected_message()
         if message is None:
             return "No message is selected"
-        return _reply_refusal_reason(message, self.window_state.fleet.operator) if name == "reply" else ""
+        return _explain_why_cannot_reply(message, self.window_state.fleet.operator) if name == "reply" else ""
 
     def action_open_message(self) -> None:
         self.focus_reading_pane()
@@ -451,7 +451,7 @@ def build_list_and_reading_pane(index: LineList) -> SplitView:
     )
 
 
-def _reply_refusal_reason(message: InboxMessage, me: str) -> str:
+def _explain_why_cannot_reply(message: InboxMessage, me: str) -> str:
     if not is_valid_handle(message.sender):
         return "The sender has no valid address to reply to"
     return "This is your own message" if message.sender == me else ""

@@ -36,7 +36,7 @@ class EscapeWriter:
 
     def take_buffered_output(self) -> str:
         """Return the collected output and start a new frame."""
-        self._set_link("")
+        self._start_or_end_hyperlink("")
         frame, self._parts, self._cursor = "".join(self._parts), [], None
         return frame
 
@@ -84,7 +84,7 @@ class EscapeWriter:
 
     def _set_style(self, style: SgrStyle) -> None:
         old, self._style = self._style, style
-        self._set_link(style.link)
+        self._start_or_end_hyperlink(style.link)
         if old is None or (old.attributes, old.underline_sequences) != (style.attributes, style.underline_sequences):
             codes = [
                 code for code in (style.attributes, style.foreground, style.background) if code not in {"", "39", "49"}
@@ -95,7 +95,7 @@ class EscapeWriter:
         if changed := [new for previous, new in colours if new != previous]:
             self._parts.append(f"\x1b[{';'.join(changed)}m")
 
-    def _set_link(self, link: str) -> None:
+    def _start_or_end_hyperlink(self, link: str) -> None:
         if link != self._link:
             self._link = link
             # The id tells the terminal that parts drawn on different lines, or in different frames, are one link.

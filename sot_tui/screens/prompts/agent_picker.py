@@ -55,7 +55,7 @@ class AgentPicker(Dialog[str]):
         status = show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now()))
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
-            StyledTextSpan(show.fit_to_width(show.sanitize(line.label.heading), cells)),
+            StyledTextSpan(show.fit_to_width(show.sanitize(line.label.name_and_title), cells)),
             StyledTextSpan(show.fit_to_width(f" {status}", width - cells - 2), "dim"),
         )
 

@@ -13,7 +13,7 @@ from textual import work
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue, lacks_our_hooks, must_be_answered_before_prompt
+from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue, has_dialog_blocking_prompts, lacks_our_hooks
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -52,7 +52,7 @@ class PromptBoxWithQueueSummary(Vertical):
         yield self._queue_line
 
     @property
-    def open_draft(self) -> Draft | None:
+    def draft_being_edited(self) -> Draft | None:
         """The draft in the prompt box, or None if the box is closed."""
         return self._box.draft if self._box else None
 
@@ -63,8 +63,8 @@ class PromptBoxWithQueueSummary(Vertical):
         None if the prompt box is closed, or the prompt does not have exactly one recipient.
         """
         return (
-            find_recipient_entry(self._window_state, self.open_draft.recipients[0])
-            if self.open_draft and len(self.open_draft.recipients) == 1
+            find_recipient_entry(self._window_state, self.draft_being_edited.recipients[0])
+            if self.draft_being_edited and len(self.draft_being_edited.recipients) == 1
             else None
         )
 
@@ -79,9 +79,9 @@ class PromptBoxWithQueueSummary(Vertical):
         self._box.open(draft)
         self._changed()
 
-    def run_box_action(self, action: str) -> None:
+    def forward_action_to_prompt_box(self, action: str) -> None:
         """Pass an action, such as `new_line` or `back`, to the prompt box. Does nothing if the box is closed."""
-        if self._box and self.open_draft:
+        if self._box and self.draft_being_edited:
             self._box.run_edit_or_submit_action(action)
 
     def show_agent_prompt_queue(self, line: AgentListEntry | None) -> None:
@@ -96,22 +96,24 @@ class PromptBoxWithQueueSummary(Vertical):
                 show.make_sanitized_content(
                     wording.explain_why_prompt_queue_is_waiting(queue), "b" if queue.paused else ""
                 ),
-                show.make_sanitized_content("" if self.open_draft else f"{key_label_for('queue')} opens it", "$second"),
+                show.make_sanitized_content(
+                    "" if self.draft_being_edited else f"{key_label_for('queue')} opens it", "$second"
+                ),
             )
             self._queue_line.set_content(Content(" · ").join(filter(None, parts)))
-        if self._box and self.open_draft:
-            self._box.set_border_title_and_hint(*self._format_title_and_hint(self.open_draft))
-            draft = self.open_draft
+        if self._box and self.draft_being_edited:
+            self._box.set_border_title_and_hint(*self._format_title_and_hint(self.draft_being_edited))
+            draft = self.draft_being_edited
             warnings = (self._format_setup_warning(draft), self._format_open_question_warning(draft))
             self._box.show_warning("\n".join(filter(None, warnings)))
 
-    def list_recipients_with_open_dialog(self) -> list[AgentListEntry]:
+    def list_recipients_awaiting_an_answer(self) -> list[AgentListEntry]:
         """Return the draft's recipients that are waiting for an answer, and cannot take a prompt until they get it."""
         state, asking = self._window_state, []
-        for recipient in self.open_draft.recipients if self.open_draft else ():
+        for recipient in self.draft_being_edited.recipients if self.draft_being_edited else ():
             if not is_mail_recipient(recipient) and (line := find_recipient_entry(state, recipient)):
                 machine = state.machine_state_for_entry(line)
-                asking += [line] * must_be_answered_before_prompt(machine.fleet, line.agent, machine.now())
+                asking += [line] * has_dialog_blocking_prompts(machine.fleet, line.agent, machine.now())
         return asking
 
     def _format_setup_warning(self, draft: Draft) -> str:
@@ -127,7 +129,7 @@ class PromptBoxWithQueueSummary(Vertical):
         return f"May not reach {', '.join(names)}: started before setup? Restart {whom} first." if names else ""
 
     def _format_open_question_warning(self, draft: Draft) -> str:
-        if not (asking := self.list_recipients_with_open_dialog()):
+        if not (asking := self.list_recipients_awaiting_an_answer()):
             return ""
         whom = ", ".join(line.name for line in asking) if draft.recipients[1:] else "its question"
         send, back = (key_label_for(name, KeyContext.PROMPT) for name in ("send", "back"))

@@ -86,15 +86,15 @@ class PromptBox(Vertical):
     def show_error(self, error: str) -> None:
         """Show an error above the field. An empty string hides the error line."""
         self._error = error
-        self._update_note()
+        self._show_error_or_warning()
 
     def show_warning(self, warning: str) -> None:
         """Show a warning above the text field, unless an error is shown there. An empty string removes the warning."""
         if warning != self._warning:
             self._warning = warning
-            self._update_note()
+            self._show_error_or_warning()
 
-    def _update_note(self) -> None:
+    def _show_error_or_warning(self) -> None:
         text, style = (self._error, "b $error") if self._error else (self._warning, "b $warning")
         self._note.display = bool(text)
         self._note.set_content(

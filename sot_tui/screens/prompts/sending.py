@@ -12,7 +12,7 @@ from sot_tui.engine.client import CommandOutcome, SendMessage, SendPrompt, SendP
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient
-from sot_tui.wire.machines.status import format_failure
+from sot_tui.wire.machines.status import format_remote_command_failure
 
 if TYPE_CHECKING:
     from sot_tui.screens.messages.drafts import Draft
@@ -130,7 +130,7 @@ class PromptSender:
         if failed := {key: outcome.sentence for key, outcome in outcomes.items() if not outcome.good}:
             draft.recipients = tuple(failed)
             draft.send_error = "\n".join(
-                format_failure(f"sent to {names[key]}", reason) for key, reason in failed.items()
+                format_remote_command_failure(f"sent to {names[key]}", reason) for key, reason in failed.items()
             )
             await window_state.drafts.save(draft)
             summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"

@@ -86,7 +86,7 @@ def sanitize_cell(data: str, columns: int) -> str:
 
 
 @lru_cache(8192)
-def _is_simple_character(data: str) -> bool:
+def _is_single_safe_narrow_character(data: str) -> bool:
     return len(data) == 1 and sanitize_cell(data, 1) == data
 
 
@@ -95,7 +95,9 @@ def render_row(
 ) -> Strip:
     """Render a terminal row as a strip with overlay styles, padded with the background colour."""
     end = min(columns, len(row))
-    if not overlays and all(map(_is_simple_character, set(map(_DATA, row[: end + 1])))):  # fast path for most rows
+    if not overlays and all(
+        map(_is_single_safe_narrow_character, set(map(_DATA, row[: end + 1])))
+    ):  # fast path for most rows
         runs = groupby(row[:end], _ATTRIBUTES)
         segments = [Segment("".join(map(_DATA, run)), _cell_style(attributes, palette)) for attributes, run in runs]
     else:
@@ -182,7 +184,7 @@ def _to_rich_color(colour: int | Color | None) -> str | None:
     return f"color({colour})" if isinstance(colour, int) else colour and colour.hex
 
 
-def row_text_and_columns(row: Sequence[Cell]) -> tuple[str, list[int]]:
+def get_row_text_and_character_columns(row: Sequence[Cell]) -> tuple[str, list[int]]:
     """Return the text of a row, and the column of each of its characters."""
     text: list[str] = []
     columns: list[int] = []
@@ -194,7 +196,7 @@ def row_text_and_columns(row: Sequence[Cell]) -> tuple[str, list[int]]:
 
 def find_search_matches_in_row(row: Sequence[Cell], query: str) -> Iterable[tuple[int, int]]:
     """Yield the start and end columns of each case-insensitive match in a row. `query` must be lower case."""
-    text, columns = row_text_and_columns(row)
+    text, columns = get_row_text_and_character_columns(row)
     lowered = text.lower()
     if len(lowered) != len(text):  # lower-casing changed the length, so the columns would be wrong
         lowered = text

@@ -176,7 +176,7 @@ class AgentPane(Horizontal):
         self.conversation.move_by_lines(event.lines)
 
     @on(ConversationView.ScrolledPastEnd)
-    def _scroll_back_to_terminal(self) -> None:
+    def _return_to_terminal_if_scrolled_away(self) -> None:
         if self._scrolled_back:
             self.scroll_to_end()
 
@@ -238,9 +238,7 @@ class AgentPane(Horizontal):
             self._labels["known"].styles.max_height = max(needed, _PLACEHOLDER_ROWS)
         git_details = status_text.format_git_summary_for_pane(fleet, line, now) if line else ()
         header = (
-            wording.format_pane_header(
-                fleet, line, now, self._format_scroll_lag_or_crop_note(asked), width, git_details
-            )
+            wording.format_pane_header(fleet, line, now, self._format_view_status_for_header(asked), width, git_details)
             if line
             else Content("")
         )
@@ -271,7 +269,7 @@ class AgentPane(Horizontal):
         self._labels[name].display = bool(content)
         self._labels[name].set_content(content)
 
-    def _format_scroll_lag_or_crop_note(self, asked: ShownQuestionState) -> str:
+    def _format_view_status_for_header(self, asked: ShownQuestionState) -> str:
         view, snapshot = self.view, self.view.snapshot
         if self.shows_conversation:
             return "" if self.conversation.frame.at_end else "more below ↓"

@@ -404,9 +404,9 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._steps += lines
         if not self._is_stepping:
             self._is_stepping = True
-            self.run_worker(self._scroll_by_pending_steps(), exit_on_error=False)
+            self.run_worker(self._apply_queued_scrolling(), exit_on_error=False)
 
-    async def _scroll_by_pending_steps(self) -> None:
+    async def _apply_queued_scrolling(self) -> None:
         try:
             while self._steps:
                 steps, self._steps = self._steps, 0

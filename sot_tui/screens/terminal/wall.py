@@ -174,7 +174,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
                     shown[at] == self.selected, "here"
                 )
                 shape, part = wording.get_state_symbol_and_colour(line)
-                heading = show.fit_to_width(show.sanitize(line.label.heading), _HEADING_CELLS).rstrip()
+                heading = show.fit_to_width(show.sanitize(line.label.name_and_title), _HEADING_CELLS).rstrip()
                 name = show.make_sanitized_content(f"{shape} {heading}  ", f"b $state-{part}")
                 title = name + show.make_sanitized_content(
                     wording.format_agent_summary(fleet, line, machine.now()), "$second"

@@ -44,7 +44,7 @@ class TopBar(show.ClickableButtonLine):
         fleet, needs, unsent = window_state.fleet, window_state.all_agents.needs, window_state.drafts.list_unsent()
         mail = sum(machine.unopened_message_count for machine in window_state.machines.values())
         headline = (
-            overview.format_need_you_count(needs) if needs else outage.format_no_waiting_agents_text(window_state)
+            overview.format_waiting_agent_count(needs) if needs else outage.format_no_waiting_agents_text(window_state)
         )
         parts = [(headline, "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")]
         connections = window_state.connections

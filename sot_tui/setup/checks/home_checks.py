@@ -335,7 +335,7 @@ def assess_inboxes(home: CommHome, unread: Sequence[tuple[str, PathReadError]]) 
 
 def _check_message_folder_contents(home: CommHome, host: str) -> list[DoctorFinding]:
     linux = sys.platform == "linux"
-    mount, fresh = mounts.find_comm_home_mount(home), mounts.is_message_folder_never_read_stale(home)
+    mount, fresh = mounts.find_comm_home_mount(home), mounts.comm_home_guarantees_fresh_reads(home)
     me = build_record_for_this_process(home.procs, fresh_reads=fresh)
     snapshot, lock = registry.read_registry(home), lock_inspection.inspect_lock(home)
     findings = [
@@ -346,9 +346,9 @@ def _check_message_folder_contents(home: CommHome, host: str) -> list[DoctorFind
     ]
     if isinstance(snapshot, Registry):
         findings.append(assess_protocol_version(snapshot.protocol_version))
-    findings.append(assess_registry_lock(home.lock_path, lock, here=is_lock_holder_on_this_machine(lock, me)))
+    findings.append(assess_registry_lock(home.registry_lock_path, lock, here=is_lock_holder_on_this_machine(lock, me)))
     hub = topology.is_hub(os.environ, host, home.disk) or mounts.is_on_local_disk(home)
-    own, record = mounts.identify_file_locking_system(home), _read_lock_record(home)
+    own, record = mounts.identify_file_locking_system(home), _read_inbox_lock_manager_record(home)
     findings.append(assess_delivery_without_daemon(home, own, record, hub=hub, linux=linux))
     if isinstance(snapshot, Registry):
         findings.append(assess_inboxes(home, _find_unreadable_inboxes(home, snapshot)))
@@ -375,7 +375,7 @@ def _check_home_permissions(home: CommHome) -> DoctorFinding:
         return DoctorFinding(FindingLevel.FAULT, "modes", fact, f"ls -la {quote_for_shell(home.path)}")
 
 
-def _read_lock_record(home: CommHome) -> InboxLockManagerRecord | str | None:
+def _read_inbox_lock_manager_record(home: CommHome) -> InboxLockManagerRecord | str | None:
     try:
         return mounts.read_lock_manager_record(home)
     except OSError as error:
@@ -410,6 +410,6 @@ def _find_invalid_cursors(home: CommHome, snapshot: Registry) -> list[str]:
         except OSError:
             continue  # its messages are shown again, so none is lost
         first_word = contents.replace(b"\0", b"").strip().partition(b" ")[0].decode("latin-1")
-        if cursor.is_timestamp(contents) and not has_timestamp_format(first_word):
+        if cursor.is_timestamp_cursor(contents) and not has_timestamp_format(first_word):
             handles.append(handle)
     return handles

@@ -63,10 +63,14 @@ def _check_agent_installation(home: CommHome, table: AgentDefinition) -> list[Do
     if not (accounts[0][1].has_folder if accounts else program.find_on_path(table.program, os.environ)):
         return findings
     has_hooks = not accounts or per_account[0][0].level is FindingLevel.OK
-    findings += start_checks.check_start_options(home, table, os.environ)
+    findings += start_checks.check_agent_start_options(home, table, os.environ)
     findings += _check_sandbox_rules(table) if has_hooks else []
     for target, hooks in accounts:
-        findings += start_checks.check_plugin(home, target, has_hooks=not hooks.missing) if hooks.has_folder else []
+        findings += (
+            start_checks.check_claude_plugin_is_installed(home, target, has_hooks=not hooks.missing)
+            if hooks.has_folder
+            else []
+        )
     has_problem = any(finding.level is not FindingLevel.OK for finding in findings)
     abilities = table.doors if has_hooks else table.closed_doors
     return [*findings, DoctorFinding(FindingLevel.OK, f"doors of {table.key}", abilities, quiet=has_problem)]
@@ -109,7 +113,7 @@ def _check_account_hooks_and_skills(
         return [finding]
     disabled = [
         DoctorFinding(FindingLevel.WARN, finding.what, *blocker)
-        for blocker in disabled_hooks.find_hook_blockers(home, target.environ, target.table)
+        for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
     ]
     if finding.level is not FindingLevel.OK:
         return [finding, *disabled]

@@ -58,7 +58,7 @@ def check_snooze_file_and_orphaned_data(subject: DoctorCheckInputs) -> list[Doct
     unreadable = assess_snooze_file(
         paths.snoozed_agents_file_path(os.environ), snoozes.read_snoozes(subject.home, os.environ).error
     )
-    former = former_names.find_data_left_under_old_names(subject.home, os.environ, subject.host)
+    former = former_names.find_data_under_old_host_or_path(subject.home, os.environ, subject.host)
     return [
         *unreadable,
         *(DoctorFinding(FindingLevel.WARN, former_names.FINDING_LABEL, *problem) for problem in former),

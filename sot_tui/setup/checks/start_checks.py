@@ -18,7 +18,9 @@ if TYPE_CHECKING:
 _FALLBACK = "prompts are typed, and only into agents started here"
 
 
-def check_start_options(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> list[DoctorFinding]:
+def check_agent_start_options(
+    home: CommHome, table: AgentDefinition, environ: Mapping[str, str]
+) -> list[DoctorFinding]:
     """Report the hooks, skills and plugins that an agent gets when sot-tui starts it, or why it cannot get them."""
     what, summary = f"{table.name} started here", start_options.get_hook_loading_options(table).summary
     if why := plugin.explain_why_plugin_is_unsupported(home, table, environ):
@@ -44,7 +46,7 @@ def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list
     ]
 
 
-def check_plugin(home: CommHome, target: InstallTarget, *, has_hooks: bool) -> list[DoctorFinding]:
+def check_claude_plugin_is_installed(home: CommHome, target: InstallTarget, *, has_hooks: bool) -> list[DoctorFinding]:
     """Report whether a Claude Code account has the current plugin, which sessions outside the dashboard load."""
     if not plugin.is_plugin_supported_by_agent(target.table):
         return []

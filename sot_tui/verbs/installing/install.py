@@ -41,7 +41,7 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
     steward = args.has_option("--steward") or (False if args.has_option("--no-steward") else None)
     home = get_current_comm_home()
-    if steward and (other := _find_other_sot_command(f"{home.path}/bin")):
+    if steward and (other := _find_other_steward_on_path(f"{home.path}/bin")):
         print_stderr(
             f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written"
         )
@@ -66,7 +66,7 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _find_other_sot_command(folder: str) -> str:
+def _find_other_steward_on_path(folder: str) -> str:
     """Return the path of a program named `steward` on PATH outside `folder`, or "" if there is none.
 
     sot-tui can install a script of that name into `folder`, and must not shadow an existing program with it.

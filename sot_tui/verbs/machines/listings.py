@@ -60,7 +60,7 @@ def build_empty_agent_listing(home: CommHome) -> dict[str, Any]:
     return as_json.serialize_fleet(fleet, home.clock.now())
 
 
-def describe_machines(replies: Sequence[MachineReply]) -> list[dict[str, Any]]:
+def machine_states_as_json(replies: Sequence[MachineReply]) -> list[dict[str, Any]]:
     """Return each machine's name and connection state, for the `machines` field of `list --json` and `needs --json`."""
     return [
         {
@@ -96,7 +96,7 @@ def merge_pending_request_listings(local: dict[str, Any], replies: Sequence[Mach
     listed_there = {(need["id"].rpartition("@")[0], need["handle"]) for need in remote if need["handle"]}
     own = [need for need in local["needs"] if need["door"] or (need["id"], need["handle"]) not in listed_there]
     needs = sorted([*({**need, "machine": None} for need in own), *remote], key=lambda need: not need["door"])
-    return {**local, "needs": needs, "machines": describe_machines(replies)}
+    return {**local, "needs": needs, "machines": machine_states_as_json(replies)}
 
 
 def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply]) -> dict[str, Any]:
@@ -123,7 +123,7 @@ def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply])
         combined["needs_you"] += [{**need, "machine": name} for need in needs if need["handle"] not in already_listed]
     for key in ("agents", "sessions"):
         combined[key].sort(key=lambda agent: agent["needs_you"] is None)
-    return {**local, **combined, "counts": counts, "machines": describe_machines(replies)}
+    return {**local, **combined, "counts": counts, "machines": machine_states_as_json(replies)}
 
 
 def format_remote_agents(replies: Sequence[MachineReply]) -> str:

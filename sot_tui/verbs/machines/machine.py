@@ -123,7 +123,7 @@ def _confirm_install(reason: str) -> bool:
 def _print_machines(home: CommHome, *, as_json: bool) -> int:
     stored.list_machines(home, os.environ)  # an unreadable list is an error here, and only a note in a survey
     survey = MultiMachineQuery(home, lambda session: {})  # noqa: ARG005
-    described = listings.describe_machines(survey.collect_replies())
+    described = listings.machine_states_as_json(survey.collect_replies())
     if as_json:
         print_json({"machines": described})
     elif not described:

@@ -204,11 +204,11 @@ class AgentWaiter:
         ).unread  # read first: an agent that has read its mail since is working
         fleet = scan.read_agent_states(home, os.environ, self._settings, snapshot)
         agent = fleet.agents[self._handle]
-        turn_is_due = bool(unread) and turn_progress.is_woken_by_mail(fleet, agent)
+        turn_is_due = bool(unread) and turn_progress.does_new_mail_start_turn(fleet, agent)
         return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=turn_is_due)
 
     def _get_result_if_turn_is_over(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> AgentWaitResult | None:
-        progress = turn_progress.get_turn_progress(
+        progress = turn_progress.check_whether_turn_has_ended(
             fleet, agent, self._home.clock.now(), turn_is_due=turn_is_due, awaits_reply=bool(self._question)
         )
         self._state = progress.status

@@ -23,9 +23,9 @@ class CommandOutputForwarder:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.feed(b"\n")
+        self.print_complete_lines(b"\n")
 
-    def feed(self, data: bytes) -> None:
+    def print_complete_lines(self, data: bytes) -> None:
         """Print the complete lines in a chunk of command output, and keep an unfinished last line for later."""
         complete, _, self._buffer = (self._buffer + data + b"\n" * (len(self._buffer) > _MAX_LINE_BYTES)).rpartition(
             b"\n"

@@ -45,7 +45,7 @@ def main(argv: list[str]) -> int:
             home.disk.unlink(switch.get_phone_answer_settings_path(os.environ))
     if switch.read_phone_answer_settings(home, os.environ, target):
         print_result("Answers from away are on." + " A test notification was sent: tap its button." * bool(enable))
-        if reason := _wait_for_phone_and_describe_error(home, _DAEMON_SECS if enable else 0.0):
+        if reason := _wait_for_phone_answer_listener(home, _DAEMON_SECS if enable else 0.0):
             print_stderr(f"note: nothing listens for the buttons: {reason}")
     elif home.disk.exists(switch.get_phone_answer_settings_path(os.environ)):
         print_result("Answers from away were switched on, but not for this shell's push topic.")
@@ -109,7 +109,7 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
     print_result(warning)
 
 
-def _wait_for_phone_and_describe_error(home: CommHome, seconds: float) -> str:
+def _wait_for_phone_answer_listener(home: CommHome, seconds: float) -> str:
     engine, deadline = LocalEngineClient(home, os.environ), home.clock.monotonic() + seconds
     try:
         while (

@@ -132,7 +132,7 @@ class _MergeCommand:
         self._fleet = _read_agent_states_or_raise(home)
         self._relay = CommandOutputForwarder()
         self._context = MergeContext(
-            home, self._list_running_agents_and_shells, self._end_agent, self._relay.feed,
+            home, self._list_running_agents_and_shells, self._stop_agent, self._relay.print_complete_lines,
             requester=_describe_requester(home, caller), on_stage=_report_waiting_for_other_merge,
         )  # fmt: skip
 
@@ -300,7 +300,7 @@ class _MergeCommand:
             fleet, self._home.clock.now(), labels.get_display_names_by_key(fleet)
         )
 
-    def _end_agent(self, row: str) -> None:
+    def _stop_agent(self, row: str) -> None:
         if isinstance(
             ended := spawning.despawn_agent(self._home, os.environ, self._caller, row), spawning.TerminalCommandFailure
         ):

@@ -106,7 +106,7 @@ def _run_setup_command(path: str) -> str:
     if command and (not os.isatty(0) or projects.confirm_setup_command(command, note)):
         print_stderr(f"Setting up: {command}")
         with CommandOutputForwarder() as relay:
-            if code := projects.run_shell_command(path, command, relay.feed):
+            if code := projects.run_shell_command(path, command, relay.print_complete_lines):
                 return f"the set-up failed (exit {code}); the worktree stays, so you can run it there again"
         os.unlink(note)
     return ""

@@ -96,7 +96,7 @@ class RemoteDaemonSession:
             )
             try:
                 welcome = self._send_and_read_response("hello", hello, self._login_secs or _PROMPT_SECS)
-                self.daemon = handshake.parse_welcome(self.machine, welcome)
+                self.daemon = handshake.parse_hello_response(self.machine, welcome)
             except BaseException:
                 self.close()
                 raise

@@ -44,7 +44,7 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
     }
 
 
-def parse_welcome(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemonInfo:
+def parse_hello_response(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemonInfo:
     """Parse a remote daemon's response to the hello frame. Raises MachineUnreachable if it is incompatible."""
     response, version = wire.DaemonResponse(payload), sanitize_line(jsonline.get_str(payload, "app_version"), 60)
     if response.error_code == "protocol_mismatch":

@@ -117,7 +117,7 @@ class _MergeCommitBuilder:
         """
         plan, scratch = self._plan, self._scratch
         if not plan.settings.setup:
-            scratch.add_included_files_and_submodules()
+            scratch.add_worktreeinclude_files_and_submodules()
             return ""
         scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree or plan.commits.start)
         _run_setup_command(self._context, plan, scratch)
@@ -240,7 +240,7 @@ class _MergeCommitBuilder:
 
 
 def _run_setup_command(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
-    scratch.add_included_files_and_submodules()
+    scratch.add_worktreeinclude_files_and_submodules()
     if not plan.settings.setup:
         return
     context.begin_stage(MergeStage.SETUP)
@@ -248,7 +248,7 @@ def _run_setup_command(context: MergeContext, plan: MergePlan, scratch: ScratchW
     code, output = run_cancellable_command(context, argv, scratch.path, scratch.environ)
     if code and plan.settings.generated and not scratch.is_new:  # it may work only in a new worktree
         scratch.delete_untracked_files(keep_generated=False)
-        scratch.add_included_files_and_submodules()
+        scratch.add_worktreeinclude_files_and_submodules()
         code, output = run_cancellable_command(context, argv, scratch.path, scratch.environ)
     if code:
         prompt = prompts.build_failed_command_prompt(plan, f"The set-up `{plan.settings.setup}`", output)

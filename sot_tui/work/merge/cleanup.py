@@ -78,7 +78,7 @@ def find_reason_to_keep_worktree(
         )
     if any(reasons):
         return "; ".join(filter(None, reasons))
-    return remove_worktree.find_stacked_worktree_blocker(repo, tree, target) or (
+    return remove_worktree.find_reason_to_keep_parent_worktree(repo, tree, target) or (
         remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, [item.row for item in ending or ()])
     )
 

@@ -145,7 +145,7 @@ class ScratchWorktree:
         _write_file(path := f"{self._git_folder}/sot-tui-message", f"{message}\n")
         return path
 
-    def add_included_files_and_submodules(self) -> None:
+    def add_worktreeinclude_files_and_submodules(self) -> None:
         """Add what the project's commands need besides tracked files: `.worktreeinclude` files and submodules."""
         if errors := ignored_files.copy_worktreeinclude_files(self._plan.checkout, self.path):
             raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")

@@ -56,7 +56,7 @@ def execute_merge_plan(context: MergeContext, shown: MergePlan, options: MergeOp
                 result = _apply_merge_to_target_branch(
                     context, plan, options, build.build_and_check_merge_commit(context, plan, options)
                 )
-            return _back_up_tip_and_remove_worktree(context, plan, options, result)
+            return _clean_up_after_merge(context, plan, options, result)
     except (SotError, OSError) as error:
         result = _error_to_merge_result(error)
         text = f"{shown.source.branch} was not merged into {shown.target}: {result.message}"
@@ -246,7 +246,7 @@ def _run_post_commit_hook(context: MergeContext, plan: MergePlan, folder: str) -
                 project.run_program(argv, folder, project.environ_without_git_repo_variables(), context.on_output)
 
 
-def _back_up_tip_and_remove_worktree(
+def _clean_up_after_merge(
     context: MergeContext, plan: MergePlan, options: MergeOptions, result: MergeResult
 ) -> MergeResult:
     source = plan.source

@@ -52,7 +52,7 @@ def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:
     return [
         tree
         for tree in (repo.main, *repo.linked)
-        if not tree.bare and (tree.branch or _find_branch_before_detach(tree)) == branch
+        if not tree.bare and (tree.branch or _find_branch_being_rebased_or_bisected(tree)) == branch
     ]
 
 
@@ -126,7 +126,7 @@ def _list_paths_blocking_new_files(top: str, changes: Sequence[ChangedPath]) -> 
     return sorted(occupied)
 
 
-def _find_branch_before_detach(tree: Worktree) -> str:
+def _find_branch_being_rebased_or_bisected(tree: Worktree) -> str:
     """Return the branch that a worktree was on before its current rebase or bisect, or "" if neither is running."""
     git_folder = git.find_git_folder(tree.path)
     for name in ("rebase-merge/head-name", "rebase-apply/head-name", "BISECT_START"):

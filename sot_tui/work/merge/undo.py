@@ -66,7 +66,7 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellI
         state = targets.inspect_target_checkout(repo, record.target, changes, all_occupants)
         is_removed = not plans.read_branch_tip(top, record.branch)
         return UndoPlan(
-            repo, common, record, _describe_work_built_on_merge(repo, record) or state.blocker, state.folder,
+            repo, common, record, _find_reason_merge_cannot_be_undone(repo, record) or state.blocker, state.folder,
             state.interrupted, restores_branch=is_removed,
             restores_worktree=is_removed and bool(record.origin) and not os.path.lexists(record.folder),
         )  # fmt: skip
@@ -74,7 +74,7 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellI
         raise RefusedError(describe_error(error)) from error
 
 
-def _describe_work_built_on_merge(repo: Repository, record: records.MergeRecord) -> str:
+def _find_reason_merge_cannot_be_undone(repo: Repository, record: records.MergeRecord) -> str:
     top, advice = repo.main.path, "Use git revert instead"
     unaffected = {git.to_full_ref_name(record.target), *record.earlier_refs.split()}
     refs = [ref for ref in records.list_refs_containing_commit(top, record.new) if ref not in unaffected]

@@ -126,7 +126,7 @@ def fetch_pull_requests(
         reply = json.loads(result.out)
         # A pull request that was deleted is reported as an error, beside the data of all the others.
         if result.ok or (reply["data"]["repository"] and {error["type"] for error in reply["errors"]} == {"NOT_FOUND"}):
-            return _parse_reply(reply["data"], by_field)
+            return _parse_pull_requests_reply(reply["data"], by_field)
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
         pass
     raise RefusedError(UNREADABLE if result.ok else result.error)
@@ -189,7 +189,7 @@ def _get_graphql_nodes(data: Any, *keys: str) -> list[Any]:
     return [node for node in _get_nested_value(data, *keys, "nodes") or () if node]
 
 
-def _parse_reply(data: Any, branch_by_field: dict[str, Any]) -> GitHubReply:
+def _parse_pull_requests_reply(data: Any, branch_by_field: dict[str, Any]) -> GitHubReply:
     repository = data["repository"]
     nodes = [node for key, node in repository.items() if key.startswith("number") and node]
     nodes += [node for key in {"pullRequests", *branch_by_field} for node in _get_graphql_nodes(repository, key)]

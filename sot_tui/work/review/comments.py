@@ -28,7 +28,7 @@ def create_empty_comment(path: str, rows: Sequence[diff.DiffLine]) -> ReviewComm
     return ReviewComment(str(time.time_ns()), path, numbers[0], numbers[-1], not new, "\n".join(quoted))
 
 
-def find_comment_anchor(comment: ReviewComment, rows: Sequence[diff.DiffLine]) -> int | None:
+def find_diff_line_for_comment(comment: ReviewComment, rows: Sequence[diff.DiffLine]) -> int | None:
     """Return the index of the diff line under which to show a review comment, or None.
 
     It is the line that matches the last code line quoted in the comment. If several match, the one nearest to the

@@ -60,7 +60,7 @@ class ReviewDiffReader:
         if not (blob.isascii() and blob.isalnum()):
             raise RefusedError("that is not the id of a file in git")
         content = self._create_git_reader(work_tree).read_output_bytes("cat-file", "blob", blob)
-        return diff.decode_text(content).removesuffix("\n").split("\n")
+        return diff.decode_file_content(content).removesuffix("\n").split("\n")
 
     def remove_expired_objects(self) -> None:
         """Remove the stored git objects that have not been used for a month."""

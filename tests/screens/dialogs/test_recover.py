@@ -83,7 +83,7 @@ async def test_lock_that_nobody_can_prove_when_looked_at_then_the_failed_lines_o
             lock.write_text(record)
         dialog = await open_dialog(opened)
         # Long paths are broken anywhere when they are shown, so blanks do not count.
-        wanted = words.format(lock=home.lock_path).replace(" ", "")
+        wanted = words.format(lock=home.registry_lock_path).replace(" ", "")
         await opened.until(lambda: wanted in flat(opened).replace(" ", ""))
         await opened.pilot.press("ctrl+r")
         dialog.action_clear_lock()

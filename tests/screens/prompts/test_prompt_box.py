@@ -31,7 +31,7 @@ def kept(scene):
 
 
 def typed(one):
-    return one.nav.prompt_bar.open_draft and one.nav.query_one("#prompt-text").text
+    return one.nav.prompt_bar.draft_being_edited and one.nav.query_one("#prompt-text").text
 
 
 async def burst(one, *keys):

@@ -47,7 +47,7 @@ async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that
         await press(one, "escape")
         one.nav.select(rules.make_agent_key_for_session(SECOND))
         await press(one, "r")
-        assert one.nav.prompt_bar.open_draft.text == ""
+        assert one.nav.prompt_bar.draft_being_edited.text == ""
         await press(one, "escape")
         one.nav.select(ADDRESS)
         await press(one, "r", "enter")
@@ -63,7 +63,7 @@ async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_openi
         await one.until(lambda: "started before setup? Restart it first" in one.screen_text())
         await show(one, FIRST._replace(door=BY_SIGNAL_FILE))
         await one.until(lambda: "before setup" not in one.screen_text())
-        assert one.nav.prompt_bar.open_draft.text == "go"
+        assert one.nav.prompt_bar.draft_being_edited.text == "go"
 
 
 async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_follow_it():

@@ -78,7 +78,7 @@ def filed(home: CommHome) -> None:
 def polled(home: CommHome) -> None:
     batch = inbox.read_unread_batch(home, "a")
     assert isinstance(batch, UnreadMessageBatch)
-    inbox.write_cursor(home, "a", UnreadMessageBatch([LINE[:-1]]))
+    inbox.save_read_position(home, "a", UnreadMessageBatch([LINE[:-1]]))
 
 
 def counted(home: CommHome) -> None:

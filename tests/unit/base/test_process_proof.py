@@ -24,7 +24,7 @@ from sot_tui.base.process_proof import (
     parse_process_record,
 )
 from sot_tui.comm.home import CommHome
-from sot_tui.comm.mounts import is_message_folder_never_read_stale
+from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
 from tests.seams import Machine
 
 ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")
@@ -129,7 +129,7 @@ def test_judge_when_any_field_is_unread_then_a_death_never_gets_easier_to_prove(
 
 def test_record_when_written_and_read_then_is_the_same() -> None:
     assert D.serialized_lock_file_line == "box:m1:b1:4026531836:42:77\n"
-    assert D.file_name_id == "box.m1.b1.4026531836.42.77"
+    assert D.id_for_file_names == "box.m1.b1.4026531836.42.77"
     assert parse_process_record(D.serialized_lock_file_line.encode()) == D
     assert parse_process_record(NOBODY.serialized_lock_file_line.encode()) == NOBODY
 
@@ -207,9 +207,7 @@ def test_system_when_asked_for_itself_then_agrees_with_the_kernel(tmp_path: Path
     assert procs.read_process_start_time(os.getpid()) == start_by_ps(os.getpid())
     assert procs.boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
     assert f"pid:[{procs.pid_namespace()}]" == os.readlink("/proc/self/ns/pid")
-    record = build_record_for_this_process(
-        procs, fresh_reads=is_message_folder_never_read_stale(CommHome(str(tmp_path)))
-    )
+    record = build_record_for_this_process(procs, fresh_reads=comm_home_guarantees_fresh_reads(CommHome(str(tmp_path))))
     assert parse_process_record(record.serialized_lock_file_line.encode()) == record
 
 

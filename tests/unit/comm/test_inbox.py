@@ -290,7 +290,7 @@ def test_read_batch_when_lines_are_new_then_they_and_the_cursor_from_their_bytes
     assert batch == UnreadMessageBatch([LINE[:-1], b"garbage"], start=1, total=3)
     assert (comm_home / "read" / "a.cursor").read_bytes() == cursor.format_cursor(1, WHOLE).encode()
     (comm_home / "inbox" / "a.jsonl").write_bytes(b"")  # the cursor comes from the batch, never from the file again
-    assert inbox.write_cursor(home, "a", batch) == ReadPositionSaved()
+    assert inbox.save_read_position(home, "a", batch) == ReadPositionSaved()
     written = comm_home / "read" / "a.cursor"
     assert written.read_text() == cursor.format_cursor(3, b"garbage")
     assert stat.S_IMODE(written.stat().st_mode) == 0o600
@@ -307,14 +307,14 @@ def test_write_cursor_when_the_batch_is_empty_then_nothing_is_written(comm_home:
         total=1,
         note="note: the last line read from @a's inbox was cut back; reading from the line before it",
     )
-    assert inbox.write_cursor(home, "a", batch) == ReadPositionSaved()
+    assert inbox.save_read_position(home, "a", batch) == ReadPositionSaved()
     assert (comm_home / "read" / "a.cursor").read_bytes() == b"2 99-9"
 
 
 def test_write_cursor_when_the_folder_is_missing_then_it_is_made(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "read").rmdir()
-    assert inbox.write_cursor(home, "a", UnreadMessageBatch([b"x"])) == ReadPositionSaved()
+    assert inbox.save_read_position(home, "a", UnreadMessageBatch([b"x"])) == ReadPositionSaved()
     assert (comm_home / "read" / "a.cursor").read_text() == cursor.format_cursor(1, b"x")
     assert stat.S_IMODE((comm_home / "read").stat().st_mode) == 0o700
 
@@ -322,7 +322,7 @@ def test_write_cursor_when_the_folder_is_missing_then_it_is_made(comm_home: Path
 def test_write_cursor_when_the_disk_is_full_then_it_stays_and_nothing_is_left(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush=FULL))
     put(comm_home, WHOLE, b"0")
-    stays = inbox.write_cursor(home, "a", UnreadMessageBatch([b"x"]))
+    stays = inbox.save_read_position(home, "a", UnreadMessageBatch([b"x"]))
     assert stays == ReadPositionNotSaved(
         "WARNING: the read cursor for @a could not be written (No space left on device) — "
         "these messages will show again"
@@ -457,8 +457,8 @@ def test_mailbox_stamp_when_inbox_or_cursor_change_then_another_one(comm_home: P
     for change in (
         lambda: inbox.append_lines(home, "a", LINE),
         lambda: inbox.append_lines(home, "a", LINE),
-        lambda: inbox.write_cursor(home, "a", UnreadMessageBatch([LINE[:-1]])),
-        lambda: inbox.write_cursor(home, "a", UnreadMessageBatch([LINE[:-1]], start=1)),
+        lambda: inbox.save_read_position(home, "a", UnreadMessageBatch([LINE[:-1]])),
+        lambda: inbox.save_read_position(home, "a", UnreadMessageBatch([LINE[:-1]], start=1)),
     ):
         change()
         stamps.append(inbox.read_inbox_and_cursor_fingerprint(home, "a"))

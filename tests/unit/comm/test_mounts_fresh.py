@@ -19,9 +19,9 @@ from sot_tui.base.process_proof import _read_process_start_time
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import (
+    comm_home_guarantees_fresh_reads,
     find_comm_home_mount,
     find_mount,
-    is_message_folder_never_read_stale,
     mount_guarantees_fresh_reads,
     parse_mountinfo,
 )
@@ -127,7 +127,7 @@ def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_pat
 def test_home_when_its_mount_is_told_or_not_then_proves_only_what_is_known(
     tmp_path: Path, text: bytes | None, *, proves: bool
 ) -> None:
-    assert is_message_folder_never_read_stale(CommHome(str(tmp_path), Told(text))) is proves
+    assert comm_home_guarantees_fresh_reads(CommHome(str(tmp_path), Told(text))) is proves
 
 
 def test_home_when_on_a_real_mount_then_agrees_with_the_device_the_kernel_names(tmp_path: Path) -> None:

@@ -260,7 +260,7 @@ def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: Com
         assert isinstance(
             registry.update_registry_while_locked(home, held, set_summary("inside")), RegistryWriteSucceeded
         )
-        assert os.path.exists(home.lock_path)
+        assert os.path.exists(home.registry_lock_path)
     finally:
         release_registry_lock(home, held)
     assert book(home)["agents"]["a-box"]["summary"] == "inside"
@@ -273,8 +273,8 @@ def test_replace_when_the_lock_was_removed_by_hand_meanwhile_then_the_old_pictur
 
     def frozen(found: Registry) -> bool:
         found.entries_by_handle["a-box"]["summary"] = "old picture"
-        os.unlink(home.lock_path)
-        with open(home.lock_path, "w", encoding="ascii") as file:
+        os.unlink(home.registry_lock_path)
+        with open(home.registry_lock_path, "w", encoding="ascii") as file:
             file.write("other:m2:b2:1:5:6\n")
         put(home, json.dumps({"agents": {"theirs": {}}}).encode())
         return True
@@ -282,16 +282,18 @@ def test_replace_when_the_lock_was_removed_by_hand_meanwhile_then_the_old_pictur
     outcome = update_registry(home, frozen, RegistryLockTimeout.RULED)
     assert outcome == RegistryWriteFailed("FAILED: the registry could not be read or updated, so nothing was written")
     assert book(home) == {"agents": {"theirs": {}}}
-    assert raw(home.lock_path) == b"other:m2:b2:1:5:6\n"
+    assert raw(home.registry_lock_path) == b"other:m2:b2:1:5:6\n"
     assert not os.path.exists(f"{home.registry_path}.tmp")
 
 
 def test_replace_when_the_lock_is_held_then_says_so_as_the_contract_words_it(home: CommHome) -> None:
-    with open(home.lock_path, "w", encoding="ascii") as file:
+    with open(home.registry_lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
     outcome = update_registry(home, set_summary("x"), RegistryLockTimeout.RULED)
     assert isinstance(outcome, RegistryWriteFailed)
-    assert outcome.message.startswith(f"ERROR: registry lock {home.lock_path} is held by otherbox pid 5 start 6 (")
+    assert outcome.message.startswith(
+        f"ERROR: registry lock {home.registry_lock_path} is held by otherbox pid 5 start 6 ("
+    )
     assert book(home) == BOOK
 
 
@@ -355,7 +357,7 @@ def test_touch_when_the_registry_is_no_good_then_is_silent(home: CommHome, data:
 
 
 def test_touch_when_the_lock_is_held_then_gives_up_silently_after_a_second(home: CommHome) -> None:
-    with open(home.lock_path, "w", encoding="ascii") as file:
+    with open(home.registry_lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
     began = home.clock.monotonic()
     registry.update_last_seen(home, "a-box")
@@ -420,7 +422,7 @@ def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: Comm
 
 def test_clear_done_when_the_lock_is_held_then_says_why_after_a_second(home: CommHome) -> None:
     put(home, done_book())
-    with open(home.lock_path, "w", encoding="ascii") as file:
+    with open(home.registry_lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
     outcome = registry.clear_done_flag(home, "a-box", "box")
     assert isinstance(outcome, RegistryWriteFailed)

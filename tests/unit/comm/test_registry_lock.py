@@ -66,7 +66,7 @@ class World:
             file.write(record.serialized_lock_file_line.encode() if isinstance(record, ProcessRecord) else record)
 
     def marker(self, record: ProcessRecord) -> str:
-        return f"{self.lock}.reclaim.{record.file_name_id}"
+        return f"{self.lock}.reclaim.{record.id_for_file_names}"
 
     def holder(self, path: str = "") -> str:
         with open(path or self.lock, encoding="ascii") as file:
@@ -203,7 +203,7 @@ def test_take_when_the_lock_is_anothers_then_a_failed_link_is_no_take(world: Wor
 def test_take_when_a_temp_file_has_its_name_then_it_is_neither_used_nor_touched(world: World) -> None:
     """Two takers of one temp file would each find it to be the lock."""
     home = world.process()
-    left = f"{world.lock}.tmp.{world.record(home).file_name_id}.1"
+    left = f"{world.lock}.tmp.{world.record(home).id_for_file_names}.1"
     world.hold(b"left\n", left)
     os.link(left, world.lock)
     world.hold(ELSEWHERE)  # the same file under both names
@@ -381,7 +381,7 @@ def test_take_when_the_home_is_missing_then_says_what_could_not_be_written(world
     home = world.process()._replace(path=f"{world.path}/none")
     sentence = refused(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert sentence == (
-        f"registry lock {home.lock_path} was not taken: its record could not be written in {home.path}: "
+        f"registry lock {home.registry_lock_path} was not taken: its record could not be written in {home.path}: "
         "ENOENT (No such file or directory)"
     )
     assert world.clock.slept == []
@@ -1018,7 +1018,7 @@ def test_lock_when_a_field_would_lead_out_of_the_home_then_no_marker_is_made_of_
 def test_clear_when_free_then_says_so(world: World) -> None:
     assert clear_stale_lock(world.process()) == LockAlreadyFree(f"registry lock {world.lock} is free")
     home = world.process()._replace(path=f"{world.path}/none")
-    assert clear_stale_lock(home) == LockAlreadyFree(f"registry lock {home.lock_path} is free")
+    assert clear_stale_lock(home) == LockAlreadyFree(f"registry lock {home.registry_lock_path} is free")
     assert not os.path.exists(home.path)
 
 

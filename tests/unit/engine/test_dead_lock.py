@@ -35,7 +35,7 @@ async def watching(comm_home, *, remote=False):
     """Yield an engine and its window, once that shows a dead lock and a row's stamp is due."""
     home = put(comm_home, anna=DONE)._replace(clock=Ahead())
     kill(hold_lock(home))
-    dead = Path(home.lock_path).rename(comm_home.parent / "dead")
+    dead = Path(home.registry_lock_path).rename(comm_home.parent / "dead")
     async with AsyncExitStack() as stack:
         window = engine = Engine(home, environ(), window=not remote, tick_s=0.1, why_not_user=lambda *_: "")
         await stack.enter_async_context(engine)
@@ -45,7 +45,7 @@ async def watching(comm_home, *, remote=False):
             window = await served(home, engine, pool)
             stack.push_async_callback(window.close)
         await until(lambda: window.fleet.operator in window.fleet.agents and engine.rows, "the join")
-        await engine.core.run_in_thread("registry", lambda: dead.rename(home.lock_path))
+        await engine.core.run_in_thread("registry", lambda: dead.rename(home.registry_lock_path))
         await until(lambda: window.fleet.lock.dead, "the dead lock")
         passes = []
 
@@ -53,7 +53,7 @@ async def watching(comm_home, *, remote=False):
             passes.append(None)
             return ("anna",)
 
-        engine.rows.read_running_agent_handles = handles
+        engine.rows.read_running_agent_addresses = handles
         await until(lambda: len(passes) > 2, "two whole passes")
         yield engine, window
 
@@ -78,7 +78,7 @@ def _quick(monkeypatch):
 async def test_dead_lock_when_a_window_is_open_then_it_stays_until(comm_home, then, by):
     async with watching(comm_home, remote=then in {"recover", "closed"}) as (engine, window):
         home, record = engine.core.home, window.fleet.lock.record
-        assert os.path.exists(home.lock_path)
+        assert os.path.exists(home.registry_lock_path)
         match then:
             case "recover":
                 await window.run_command(ClearStaleRegistryLock(record))
@@ -87,7 +87,7 @@ async def test_dead_lock_when_a_window_is_open_then_it_stays_until(comm_home, th
             case "session":
                 await asyncio.to_thread(forks.run, ["sot-tui", "join"], None, comm_home.parent, environ())
             case "removed":
-                os.unlink(home.lock_path)
+                os.unlink(home.registry_lock_path)
             case "five minutes":
                 home.clock.mono = 300
             case "suspend":
@@ -109,13 +109,13 @@ async def test_dead_lock_when_the_setting_is_auto_then_a_stamp_clears_it(comm_ho
 async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_home):
     home = put(comm_home)
     kill(hold_lock(home))
-    dead = Path(home.lock_path).rename(comm_home.parent / "dead")
+    dead = Path(home.registry_lock_path).rename(comm_home.parent / "dead")
     async with Engine(home, environ(), stamp_s=0.05) as engine:
         leaves, asked = engine._stamps._should_skip_heartbeat, []
 
         async def crash_first(*args):
             if not asked:
-                dead.rename(home.lock_path)
+                dead.rename(home.registry_lock_path)
             asked.append(args)
             return await leaves(*args)
 

@@ -22,7 +22,7 @@ from sot_tui.engine.service_supervisor import (
     FIRST_BACKOFF_SECS,
     SHARED_TICK_SECS,
     ServiceSupervisor,
-    shorten_to_shared_tick,
+    align_delay_with_other_pollers,
 )
 from sot_tui.session import identity
 
@@ -181,7 +181,9 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
     home, hints, disk = CommHome(str(comm_home)), asyncio.Queue[str](), SingleThreadExecutor("disk")
     ensure_comm_home(home)
     begun = asyncio.Event()
-    watching = asyncio.create_task(home_watch.watch_comm_home(home, disk, lambda: hints.put_nowait("hint"), begun.set))
+    watching = asyncio.create_task(
+        home_watch.watch_mail_folder(home, disk, lambda: hints.put_nowait("hint"), begun.set)
+    )
     await asyncio.wait_for(begun.wait(), 60)
     (comm_home / first).write_text("")
     await asyncio.wait_for(hints.get(), 60)
@@ -224,7 +226,7 @@ def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_ho
             held.record.serialized_lock_file_line.rstrip("\n")
         )
         assert found.what is LockRecoveryStatus.REFUSED
-        assert found.sentence.startswith(f"registry lock {home.lock_path} is held by ")
+        assert found.sentence.startswith(f"registry lock {home.registry_lock_path} is held by ")
         assert (comm_home / ".registry.lock").exists()
     finally:
         registry_lock.release_registry_lock(home, held)
@@ -263,7 +265,7 @@ def test_operator_when_the_home_is_reached_otherwise_or_was_moved_then_is_the_sa
 @pytest.mark.parametrize("seconds", [2.0, 5.0, 30.0, 3600.0])
 def test_poll_delay_when_services_start_apart_then_they_wake_on_a_shared_tick_and_never_late(seconds: float) -> None:
     for now in (100.0, 100.25, 101.75):
-        delay = shorten_to_shared_tick(seconds, now)
+        delay = align_delay_with_other_pollers(seconds, now)
         assert (now + delay) % SHARED_TICK_SECS == 0
         assert seconds - SHARED_TICK_SECS < delay <= seconds
-    assert shorten_to_shared_tick(0.5, 101.75) == 0.5
+    assert align_delay_with_other_pollers(0.5, 101.75) == 0.5

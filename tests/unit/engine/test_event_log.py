@@ -171,7 +171,7 @@ def test_memory_when_it_is_full_then_holds_the_newest_lines_and_counts_on() -> N
         EventLogEntry(book.last_number - 1, 1.0, EventTopic.MAIL, f"line {book.last_number - 2}"),
         EventLogEntry(book.last_number, 1.0, EventTopic.MAIL, f"line {book.last_number - 1}"),
     )
-    book.mark_written(book.last_number - 1)
+    book.mark_lines_written_to_file(book.last_number - 1)
     assert [line.number for line in book.get_unwritten_lines()] == [book.last_number]
     assert len(book.get_lines_after(0)) == event_log.MEMORY_LINES
 

@@ -42,7 +42,7 @@ async def watching(home):
         asyncio.Event(),
         asyncio.Event(),
     )
-    task = asyncio.create_task(home_watch.watch_comm_home(home, disk, hint.set, begun.set, boxes))
+    task = asyncio.create_task(home_watch.watch_mail_folder(home, disk, hint.set, begun.set, boxes))
     try:
         await until(begun.is_set, "it watches")
         assert boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
@@ -80,7 +80,7 @@ async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_
 
 def test_mailboxes_when_no_event_names_them_then_each_has_its_turn():
     boxes = home_watch.MailboxChangeTracker()
-    boxes.reset(reliable=True)
+    boxes.mark_all_mailboxes_changed(reliable=True)
     boxes.take_mailboxes_to_check(NAMES)
     assert sorted(name for _ in range(4) for name in boxes.take_mailboxes_to_check(NAMES)) == sorted(NAMES)
 

@@ -51,7 +51,7 @@ def test_stamp_when_rows_run_then_only_their_last_seen_is_new(home: CommHome) ->
 def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_says_whose(home: CommHome) -> None:
     """LIV-05: if the lock is unavailable, the daemon skips the stamp and warns."""
     put(home, {"a-box": {"host": "box", "last_seen": ""}})
-    with open(home.lock_path, "w", encoding="utf-8") as file:
+    with open(home.registry_lock_path, "w", encoding="utf-8") as file:
         file.write("no record")
     said = liveness.update_agents_last_seen(home, ["a-box"], "box")
     assert said.startswith(

@@ -25,12 +25,12 @@ def test_older_waiter_when_our_lock_stands_then_its_mkdir_fails_and_ours_stays(t
     ensure_comm_home(home)
     held = acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT)
     assert isinstance(held, HeldRegistryLock)
-    record = Path(home.lock_path).read_bytes()
+    record = Path(home.registry_lock_path).read_bytes()
     with pytest.raises(FileExistsError):
-        os.mkdir(home.lock_path)
-    assert Path(home.lock_path).read_bytes() == record
+        os.mkdir(home.registry_lock_path)
+    assert Path(home.registry_lock_path).read_bytes() == record
     release_registry_lock(home, held)
-    os.mkdir(home.lock_path)
+    os.mkdir(home.registry_lock_path)
     assert inspect_lock(home).state is LockFileState.OLDER_VERSION
     assert isinstance(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT), LockNotAcquired)
-    assert os.path.isdir(home.lock_path)
+    assert os.path.isdir(home.registry_lock_path)

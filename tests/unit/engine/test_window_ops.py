@@ -362,6 +362,8 @@ async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_d
                 assert (await caller.frame("workspace.activate"))["payload"] == {"workspace_id": rows[0]}
         finally:
             kill(holder)
-            os.unlink(home.lock_path)  # its holder is of another machine than this test's, and would be waited for
+            os.unlink(
+                home.registry_lock_path
+            )  # its holder is of another machine than this test's, and would be waited for
         for row in rows:
             assert "error" not in await burst(path, "workspace.destroy", {"workspace_id": row}, host="box")

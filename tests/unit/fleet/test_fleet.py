@@ -18,7 +18,7 @@ from sot_tui.fleet.status.attention import (
     DashboardHeaderCounts,
     capture_state_for_snooze,
     collect_attention_items,
-    compute_fleet_counts,
+    compute_dashboard_header_counts,
     get_reason_agent_needs_user,
     is_snoozed,
     sorted_agent_keys,
@@ -191,7 +191,7 @@ def test_order_when_nothing_is_needed_then_goes_by_state_and_name() -> None:
 
 def test_counts_when_taken_then_name_every_state_and_the_operators_mail() -> None:
     fleet = fleet_of({"a": BLOCKED, "b": WORKING, "c": WORKING, "me": entry()}, {"me": 3})
-    found = compute_fleet_counts(fleet, NOW)
+    found = compute_dashboard_header_counts(fleet, NOW)
     assert isinstance(found, DashboardHeaderCounts)
     assert (found.needs, found.mail, found.by_state[State.WORKING], found.by_state[State.IDLE]) == (2, 3, 2, 0)
     assert set(found.by_state) == set(State)
@@ -296,7 +296,7 @@ def aside(fleet: Fleet, *handles: str) -> Fleet:
 def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> None:
     fleet = aside(fleet_of({"a": BLOCKED, "b": WORKING, "z": DONE}, {"me": 0}), "a")
     assert [wanted.handle for wanted in collect_attention_items(fleet, NOW)] == ["z"]
-    assert compute_fleet_counts(fleet, NOW).needs == 1
+    assert compute_dashboard_header_counts(fleet, NOW).needs == 1
     assert sorted_agent_keys(fleet, NOW) == ("z", "a", "b")
     told = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
     assert told["set aside"] == "by you, until something changes: it is waiting for your answer"

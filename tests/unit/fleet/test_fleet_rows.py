@@ -12,7 +12,7 @@ from sot_tui.engine.rows.row import Row, generate_run_id
 from sot_tui.fleet import as_json, overview
 from sot_tui.fleet.explanation import explain_agent_state
 from sot_tui.fleet.filters import filter_agent_list
-from sot_tui.fleet.queries.turn_progress import get_turn_progress
+from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.state import (
     describe_how_program_ended,
@@ -24,7 +24,7 @@ from sot_tui.fleet.state import (
     list_agents,
     make_agent_key_for_terminal,
 )
-from sot_tui.fleet.status.attention import collect_attention_items, compute_fleet_counts, sorted_agent_keys
+from sot_tui.fleet.status.attention import collect_attention_items, compute_dashboard_header_counts, sorted_agent_keys
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import (
@@ -76,7 +76,7 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
     assert one is not None
     assert (one.handle == make_agent_key_for_terminal(row.id), find_terminal(fleet, one)) == (alone, row)
     assert sorted(sorted_agent_keys(fleet, NOW)) == sorted(keys)
-    assert sum(compute_fleet_counts(fleet, NOW).by_state.values()) == len(keys)
+    assert sum(compute_dashboard_header_counts(fleet, NOW).by_state.values()) == len(keys)
 
 
 @pytest.mark.parametrize(
@@ -263,7 +263,7 @@ def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fiel
     assert (line.state_label, line.why) == ("Starting", None)
     listed = as_json.serialize_agent(fleet, line.agent, NOW)
     assert (listed["state"], listed["summary"], listed["needs_you"]) == ("no signal", "starting", None)
-    assert get_turn_progress(fleet, line.agent, NOW, turn_is_due=False, awaits_reply=False).outcome is None
+    assert check_whether_turn_has_ended(fleet, line.agent, NOW, turn_is_due=False, awaits_reply=False).outcome is None
 
 
 @pytest.mark.parametrize(

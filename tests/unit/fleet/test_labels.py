@@ -125,9 +125,10 @@ def test_command_when_a_project_has_two_agents_then_it_refuses_and_names_both(ho
 def test_title_when_the_user_has_named_the_line_then_that_wins_and_the_name_stays():
     fleet = fleet_of(CODEX)
     (agent,) = rules.list_agents(fleet)
-    assert labels.build_agent_label(fleet, agent).heading == "shop · Rate limiter"
+    assert labels.build_agent_label(fleet, agent).name_and_title == "shop · Rate limiter"
     assert (
-        labels.build_agent_label(fleet, agent, UserMarks({agent.handle: {"name": "urgent"}})).heading == "shop · urgent"
+        labels.build_agent_label(fleet, agent, UserMarks({agent.handle: {"name": "urgent"}})).name_and_title
+        == "shop · urgent"
     )
 
 

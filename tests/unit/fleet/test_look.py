@@ -111,8 +111,8 @@ def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_a
     assert isinstance(clock, JumpingClock)
     Path(home.registry_path).write_text('{"agents": {}}')
     if age_s is not None:
-        Path(home.lock_path).write_text("box:m9:b9:1:4242:77\n")
-        os.utime(home.lock_path, (clock.now() - age_s, clock.now() - age_s))
+        Path(home.registry_lock_path).write_text("box:m9:b9:1:4242:77\n")
+        os.utime(home.registry_lock_path, (clock.now() - age_s, clock.now() - age_s))
     found = seen(home)
     assert clock.slept == [scan.LOCK_RECHECK_SECS] * (looks - 1)
     assert (found.lock.phase is RegistryLockPhase.FREE) is (age_s is None)
@@ -121,11 +121,11 @@ def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_a
 def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what_is_snoozed(home, monkeypatch):
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     settings = config.load_config(os.environ)
-    assert from_registry.build_startup_fleet(home, os.environ, settings) is None
+    assert from_registry.build_startup_agent_snapshot(home, os.environ, settings) is None
     entries = {"a": {"state": "blocked"}, from_registry.get_user_mail_address("box", settings): {}}
     Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
     assert not snoozes.write_snoozes(home, os.environ, {"a": AgentStateWhenSnoozed("blocked", "", 0, "")})
-    found = from_registry.build_startup_fleet(home, os.environ, settings)
+    found = from_registry.build_startup_agent_snapshot(home, os.environ, settings)
     assert (list(found.agents), list(found.aside), found.host, found.operator) == (["a"], ["a"], "box", "")
 
     path = Path(endpoints.local_socket_path(home, os.environ))
@@ -133,5 +133,7 @@ def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what
     with socket.socket(socket.AF_UNIX) as engine:
         engine.bind(str(path))
         engine.listen()
-        assert from_registry.build_startup_fleet(home, os.environ, settings) is None
-    assert from_registry.build_startup_fleet(home, os.environ, settings), "a dead engine's socket counts as none"
+        assert from_registry.build_startup_agent_snapshot(home, os.environ, settings) is None
+    assert from_registry.build_startup_agent_snapshot(home, os.environ, settings), (
+        "a dead engine's socket counts as none"
+    )

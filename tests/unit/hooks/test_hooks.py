@@ -220,7 +220,7 @@ def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSessi
 def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(session: JoinedSession) -> None:
     """WRI-06, BND-05: the heartbeat tries the registry lock once, without waiting or complaining."""
     session.facts(floor="user")
-    Path(session.home.lock_path).write_text("box-b:m:b:1:1:1\n")
+    Path(session.home.registry_lock_path).write_text("box-b:m:b:1:1:1\n")
     before = session.h
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=True)
     assert session.h == before

@@ -165,7 +165,7 @@ def test_hold_when_it_could_not_be_told_then_nothing_is_remembered_of_it(session
     hold = session.check(turn)
     assert isinstance(hold, turn_end.ContinueTurnDecision)
     assert session.scratch(f"mail-{KEY}.tick") is None
-    turn_end.discard_turn_extension(session.home, hold)
+    turn_end.discard_unsent_notice_files(session.home, hold)
     assert list(Path(session.home.state_folder).iterdir()) == []
     assert session.held() == MAIL
 

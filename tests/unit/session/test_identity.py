@@ -13,7 +13,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError
 from sot_tui.comm import names
 from sot_tui.session import identity
-from sot_tui.session.identity import FixedSelfFileAndProject, HandleOwnerKind
+from sot_tui.session.identity import HandleOwnerKind, UserIdentityFileAndProject
 from tests.sessions import Session
 
 if TYPE_CHECKING:
@@ -273,7 +273,7 @@ def test_process_when_refused_then_nothing_is_made(session: Session) -> None:
 
 def test_pin_when_the_program_states_its_own_identity_then_variables_do_not_count(session: Session) -> None:
     session.environ.update(SOT_COMM_SELF_FILE="/nowhere/box-a__ws-1.txt", SOT_WORKSPACE_ID="ws-1")
-    pin = FixedSelfFileAndProject(
+    pin = UserIdentityFileAndProject(
         f"{session.home.session_identity_files_folder}/operator-my__box.txt",
         identity.build_project_for_folder(session.home.path),
     )

@@ -435,7 +435,7 @@ def test_judge_when_there_is_no_box_then_a_dialog_is_said_only_where_one_waits(
 @pytest.mark.parametrize(("width", "rows"), [(42, 1), (41, 2), (22, 2), (21, 3), (14, 3), (13, 4), (11, 4), (1, 4)])
 def test_room_when_a_box_is_just_wide_enough_then_the_line_takes_no_row_more(width: int, rows: int) -> None:
     """Its words as they are wrapped: `[sot-comm] you` has 14 signs, `mail: run comm-poll.sh` 22, the whole line 42."""
-    assert prompt.count_wake_line_rows(width) == rows
+    assert prompt.count_new_mail_notice_rows(width) == rows
 
 
 @pytest.mark.parametrize(("columns", "verdict"), [(18, InputBoxAvailability.FREE), (17, InputBoxAvailability.REFUSED)])

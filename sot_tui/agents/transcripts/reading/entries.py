@@ -151,7 +151,7 @@ def build_tool_call_entry(call_id: str, tool: str, arguments: object) -> Transcr
     return TranscriptEntry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
 
 
-def update_entry(earlier: TranscriptEntry, later: TranscriptEntry) -> TranscriptEntry:
+def merge_entry_versions(earlier: TranscriptEntry, later: TranscriptEntry) -> TranscriptEntry:
     """Return `later`, the newer version of a transcript entry, with the sort key of the `earlier` version.
 
     If the earlier version was a tool call marked as refused, the result is marked as refused too.
@@ -161,7 +161,7 @@ def update_entry(earlier: TranscriptEntry, later: TranscriptEntry) -> Transcript
     return later._replace(key=earlier.key)
 
 
-def mark_tool_call_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
+def label_tool_call_with_outcome(call: TranscriptEntry, result: TranscriptEntry | None) -> TranscriptEntry:
     """Return a tool call's entry with its leading verb, such as "Ran", changed to reflect the result.
 
     The verb becomes "Pending:" if there is no result yet, and says what went wrong if the call failed. A successful

@@ -80,5 +80,5 @@ FORMAT = TranscriptSummaryRules(
     _add_record_to_summary,
     rb'\{"type": ?"(?!user"|assistant"|system"|custom-title"|ai-title")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?(?:true|false, ?"attachment")',
-    lambda summary: summary.shows_how_last_turn_ended,  # Claude Code repeats the title near the end
+    lambda summary: summary.is_last_turn_outcome_known,  # Claude Code repeats the title near the end
 )

@@ -22,7 +22,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     payload, now = record.get("payload"), parse_record_timestamp(record)
     kind = get_nested_text(payload, "type")
     if record.get("type") == "turn_context" or kind == "token_count":
-        return summary._replace(usage=_update_usage(summary.usage, record))
+        return summary._replace(usage=_update_usage_from_record(summary.usage, record))
     if kind == "task_started":
         return summary.with_turn_started(now)
     if kind == "turn_aborted":
@@ -59,7 +59,7 @@ def _apply_response_item(summary: ConversationSummary, kind: str, item: object, 
     return summary
 
 
-def _update_usage(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
+def _update_usage_from_record(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:
     """Update the usage figures from a log record.
 
     Figures that the record lacks keep their values. Rate limits that apply to only one model are ignored.
@@ -92,5 +92,5 @@ FORMAT = TranscriptSummaryRules(
     _add_record_to_summary,
     rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|event_msg"|turn_context")'
     rb'|event_msg", ?"payload": ?\{"type": ?"item_)',
-    lambda summary: summary.shows_how_last_turn_ended and bool(summary.usage.model and summary.usage.windows),
+    lambda summary: summary.is_last_turn_outcome_known and bool(summary.usage.model and summary.usage.windows),
 )

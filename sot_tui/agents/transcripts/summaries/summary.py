@@ -60,11 +60,11 @@ class ConversationSummary(NamedTuple):
         return "" if self.turn != WORKING else self.calls[-1].activity if self.calls else self.last_step
 
     @property
-    def shows_how_last_turn_ended(self) -> bool:
+    def is_last_turn_outcome_known(self) -> bool:
         """Whether the last turn is known to have failed, been interrupted, or finished with an answer."""
         return self.turn in {ERROR, INTERRUPTED} or (self.turn == DONE and bool(self.answer))
 
-    def add_summary_fields_to_session(self, session: Session, started_at: float) -> Session:
+    def fill_session_from_summary(self, session: Session, started_at: float) -> Session:
         """Return `session` with the conversation's title, current activity and last answer filled in.
 
         A turn from before the agent's process started (`started_at`) is not shown as running or as just finished.

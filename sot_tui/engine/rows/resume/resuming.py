@@ -45,7 +45,7 @@ def find_latest_conversation_id(
     return stored_id
 
 
-def last_permission_mode(
+def find_last_permission_mode(
     home: CommHome, table: AgentDefinition, agent_env: Mapping[str, str], conversation: str, row_folder: str
 ) -> str | None:
     """Return the permission mode that a conversation last used, or None if it is unknown.
