@@ -160,9 +160,9 @@ def read_cwd(pid: int) -> str | UnknownProcessInfo:
     return _query_process_backend(pid, lambda backend: backend.read_cwd(pid), "")
 
 
-def read_stdin_terminal(pid: int) -> str:
+def find_terminal_of_stdin(pid: int) -> str:
     """Return the terminal that a process is known to read from, such as `pts/3` or `ttys003`."""
-    return _query_process_backend(pid, lambda backend: backend.read_stdin_terminal(pid), "") or ""
+    return _query_process_backend(pid, lambda backend: backend.find_terminal_of_stdin(pid), "") or ""
 
 
 def read_controlling_terminal(pid: int) -> str:

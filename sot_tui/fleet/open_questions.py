@@ -1,4 +1,4 @@
-"""Adds the unanswered questions that agents have mailed to the user to the summary of the user's inbox.
+"""Finds the unanswered questions in the user's inbox, and lists them in the inbox's summary.
 
 A question does not also count as a new message, because the agent list already shows its sender as waiting for the
 user.

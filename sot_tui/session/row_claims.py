@@ -28,7 +28,7 @@ _UNKNOWN_ROW = "unknown"
 
 
 class AddressAvailability(NamedTuple):
-    """The daemon's answer to whether an agent terminal (row) holds an address (handle)."""
+    """The daemon's answer to whether a mail address is already used by one of its terminals."""
 
     held: bool
     row: str

@@ -46,7 +46,7 @@ _PREFIX_LABEL = re.compile(r"Yes, and don.t ask again for: (.+) \*")
 
 
 class PermissionChoice(NamedTuple):
-    """One option of a permission dialog, with the hook decision that selects it."""
+    """One option of a permission dialog, and the reply that our hook gives Claude Code when the user picks it."""
 
     label: str
     effect: str

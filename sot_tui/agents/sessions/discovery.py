@@ -305,10 +305,12 @@ class SessionScanner:
         The Codex server does not report the pid. So the candidates are the Codex clients that run in the session's
         folder, and one is chosen only if there is no ambiguity.
         """
-        taken = {"", *map(processes.read_stdin_terminal, known_pids)}
+        taken = {"", *map(processes.find_terminal_of_stdin, known_pids)}
         candidates = (pid for pid, identity in self._running.items() if identity == (session.agent, folder))
         clients = {
-            processes.read_stdin_terminal(pid): pid for pid in candidates if processes.read_cwd(pid) == session.folder
+            processes.find_terminal_of_stdin(pid): pid
+            for pid in candidates
+            if processes.read_cwd(pid) == session.folder
         }
         free = [pid for terminal, pid in clients.items() if terminal not in taken]
         free = [pid for pid in free if not codex.socket_path_from_argv(processes.read_arguments_or_process_name(pid))]
@@ -427,13 +429,13 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
 
 
 def _find_process_terminal(pid: int) -> _ProcessTerminalLocation:
-    terminal, ancestors, row = processes.read_stdin_terminal(pid), [], ""
+    terminal, ancestors, row = processes.find_terminal_of_stdin(pid), [], ""
     for other in processes.iter_ancestors(pid):
         argv = processes.read_arguments_or_process_name(other)
         if processes.is_capsule_command(argv):
             row = next((os.path.basename(arg) for arg in argv[1:] if "/workspaces/" in arg), "")
             break
-        if terminal and processes.read_stdin_terminal(other) not in {"", terminal}:
+        if terminal and processes.find_terminal_of_stdin(other) not in {"", terminal}:
             break  # it has a terminal of its own
         ancestors.append(other)
     tmux = processes.read_selected_env_vars(pid, ("TMUX", "TMUX_PANE")) or {}

@@ -78,7 +78,7 @@ def read_interactive_agent_process(
         processes.read_selected_env_vars(pid, _VARIABLES) or {},
     )
     parent = next(processes.iter_ancestors(pid), 0)
-    if variables.get("HOME") != paths.home_folder(environ) or not processes.read_stdin_terminal(pid):
+    if variables.get("HOME") != paths.home_folder(environ) or not processes.find_terminal_of_stdin(pid):
         return None
     programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == table.program]
     if not programs or arguments.has_option_or_subcommand(table, argv[programs[0] + 1 :], table.options.batch):

@@ -71,7 +71,7 @@ def read_controlling_terminal(pid: int) -> str:
     return {136: f"pts/{os.minor(device)}", 4: f"tty{os.minor(device)}"}.get(os.major(device), "")
 
 
-def read_stdin_terminal(pid: int) -> str:
+def find_terminal_of_stdin(pid: int) -> str:
     path = os.readlink(f"{ROOT}/{pid}/fd/0")
     return path.removeprefix("/dev/") if path.startswith(("/dev/pts/", "/dev/tty")) else ""
 

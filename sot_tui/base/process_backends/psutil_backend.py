@@ -79,7 +79,7 @@ def read_controlling_terminal(pid: int) -> str:
         return (psutil.Process(pid).terminal() or "").removeprefix("/dev/")
 
 
-def read_stdin_terminal(pid: int) -> str:
+def find_terminal_of_stdin(pid: int) -> str:
     """Return the process's controlling terminal as an approximation, since psutil cannot tell what stdin is."""
     return read_controlling_terminal(pid)
 

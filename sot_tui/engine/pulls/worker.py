@@ -50,7 +50,7 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
     is_merged = plan.step is PullRequestStep.CLEAN_UP
     stays = f"Its folder stays: {plan.removal.keep_reason}" if plan.removal and plan.removal.keep_reason else ""
     return PullRequestPreview(
-        steps.fingerprint_plan(plan),
+        steps.compute_plan_fingerprint(plan),
         wording.format_plan_title(plan),
         wording.format_pull_request_button_label(plan),
         details,
@@ -69,7 +69,7 @@ def _run_confirmed_pull_request_step(
     engine: MergeWorkerConnection, home: CommHome, folder: str, command: RunPlannedPullRequestStep
 ) -> PullRequestJobProgress:
     plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), command.into)
-    if steps.fingerprint_plan(plan) != command.fingerprint:
+    if steps.compute_plan_fingerprint(plan) != command.fingerprint:
         raise RefusedError(steps.describe_outdated_plan(plan))
     reporter = ProgressReporter(engine)
     context = MergeContext(

@@ -43,7 +43,7 @@ class PullRequestOptions(NamedTuple):
     """The user has agreed to replace the commits that the plan lists."""
 
 
-def fingerprint_plan(plan: PullRequestPlan) -> str:
+def compute_plan_fingerprint(plan: PullRequestPlan) -> str:
     """Return a hash of the parts of a pull request plan that the user confirms, to detect a later change."""
     import hashlib  # noqa: PLC0415  (slow to import)
 
@@ -87,7 +87,7 @@ def _validate_and_run_pull_request_step(
             plan = plan_pull_request(context.home, shown.folder, context.list_occupants(), shown.into)
             if shown.removal and plan.removal and shown.removal.keep_reason:  # the caller may have its own reason
                 plan = plan._replace(removal=shown.removal)
-            if plan.blocker or fingerprint_plan(plan) != fingerprint_plan(shown):
+            if plan.blocker or compute_plan_fingerprint(plan) != compute_plan_fingerprint(shown):
                 raise RefusedError(plan.blocker or describe_outdated_plan(shown))
         context.raise_if_cancelled()
         return MergeResult(ok=True, message=_run_pull_request_step(context, plan, options))

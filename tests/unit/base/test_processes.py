@@ -70,7 +70,7 @@ def test_running_process_is_described_exactly(start, monkeypatch):
     assert processes.read_arguments(pid)[-5:] == ODD_ARGUMENTS
     assert processes.read_selected_env_vars(pid, ["ODD", "MISSING"]) == {"ODD": "a=b c\nd"}
     assert processes.read_cwd(pid) == str(process.folder)
-    assert processes.read_controlling_terminal(pid) == processes.read_stdin_terminal(pid) == process.terminal
+    assert processes.read_controlling_terminal(pid) == processes.find_terminal_of_stdin(pid) == process.terminal
     assert processes.list_children(pid) == [process.child]
     assert processes.list_listening_ports(pid) == [process.port]
     assert (processes.has_file_open(pid, lock), processes.has_file_open(process.child, lock)) == (True, False)
