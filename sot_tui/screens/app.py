@@ -106,8 +106,6 @@ class SotApp(App[None]):
         for custom_theme in themes.CUSTOM_THEMES:
             self.register_theme(custom_theme)
         self._set_initial_theme(theme if theme in self.available_themes else themes.DEFAULT)
-        if self.theme != theme:
-            self._report_unknown_theme(theme)
         self._unsubscribe: Callable[[], None] | None = None
         self._osc, self._bell = osc, bell
         self.reports_tab_status = True
@@ -119,6 +117,8 @@ class SotApp(App[None]):
         """Set once the first frame is painted."""
         self.crash: BaseException | None = None
         """The unhandled exception that ended the app."""
+        if self.theme != theme:
+            self._report_unknown_theme(theme)
 
     def _set_initial_theme(self, theme: str) -> None:
         """Set the theme before the first frame, without the reload of all style sheets that Textual would do."""
