@@ -425,7 +425,7 @@ _ACTIONS = (
         KeyContext.DRAFTS, "reply", ("r",), "prompt", "Make it a prompt for an agent of your choice.", writes=True
     ),
     UserAction(KeyContext.DRAFTS, "copy", ("y",), "copy", "Copy its text."),
-    UserAction(KeyContext.DRAFTS, "delete", ("delete", "D", "x"), "delete", "Delete it. Asks first.", writes=True),
+    UserAction(KeyContext.DRAFTS, "delete", ("delete", "D"), "delete", "Delete it. Asks first.", writes=True),
     UserAction(KeyContext.DRAFTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
     UserAction(KeyContext.DRAFTS, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.CONFIRM, "confirm", ("y",), "", "Yes: press the button after Cancel."),

@@ -57,12 +57,12 @@ run = AgentRun(SystemClock(), child, emulation, kept.create_recorder(SystemClock
 deadline = time.monotonic() + 60
 while time.monotonic() < deadline:
     run.read_output()
-    run.run_due_work()
-    rows = ["".join(cell.data for cell in row).rstrip() for row in run.screen().rows]
+    run.feed_emulator_and_check_exit()
+    rows = ["".join(cell.data for cell in row).rstrip() for row in run.get_screen_snapshot().rows]
     if "drawn anew" in rows:
         break
     time.sleep(0.01)
-print(emulation.error_count, run.phase, [row for row in rows if row])
+print(emulation.error_count, run.lifecycle_phase, [row for row in rows if row])
 os.killpg(child.pid, signal.SIGKILL)
 """
 

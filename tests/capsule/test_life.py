@@ -495,7 +495,7 @@ def late(*given, spawn=PtyProcess.spawn, **named):
     return process
 PtyProcess.spawn = late
 child = AgentProcess(["sh", "-c", 'stty -a | grep -o "[-]*iutf8"; exec cat'], os.environ, 80, 24)
-print(child.read().decode())
+print(child.read_available_output().decode())
 """
 
 

@@ -126,11 +126,12 @@ subprocess.run([sys.executable, "-c", ask])
 
 def test_worktree_is_kept_while_a_program_works_in_it(any_system):
     machine, folder = any_system, any_system.project
-    assert run(machine, "python", "-c", REMOVAL_BLOCKER, folder) == ""
+    # Any process on this machine that changes its account during the scan makes the answer "unknown" for a moment.
+    until(lambda: run(machine, "python", "-c", REMOVAL_BLOCKER, folder) == "")
     shell = start_shell_row(machine)
     assert shell.pid
     until(lambda: run(machine, "python", "-c", REMOVAL_BLOCKER, folder) == f"process {shell.pid} works in it")
-    assert run(machine, "python", "-c", REMOVAL_BLOCKER, folder, shell.row) == "", "its own agent is about to end"
+    until(lambda: run(machine, "python", "-c", REMOVAL_BLOCKER, folder, shell.row) == "")  # its own agent will end
 
 
 @simulated

@@ -151,8 +151,15 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
     lock_cleared=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
 )
+
+
+def has_no_nan(fleet):
+    """Hypothesis sometimes fills in a field that is not listed above, and NaN would not equal itself."""
+    return "=nan" not in repr(fleet)
+
+
 FLEET = st.lists(st.sampled_from(sorted(FIELDS)), max_size=10).flatmap(
-    lambda names: st.builds(Fleet, **{name: FIELDS[name] for name in ("agents", *names)})
+    lambda names: st.builds(Fleet, **{name: FIELDS[name] for name in ("agents", *names)}).filter(has_no_nan)
 )
 """Some fields at a time: two fleets with every field drawn are more data than Hypothesis allows for one example."""
 

@@ -55,7 +55,7 @@ async def test_warnings_when_the_file_changes_then_they_come_and_go(comm_home, p
     async with joined(comm_home, (200, 30), tick_s=0.05) as opened:
         follow_settings(opened)
         await save(opened, path, '[keys]\n\nnew_agent = "x"\n')
-        await opened.until(lambda: "key for end in the list of agents (line 3)" in opened.says("#message"))
+        await opened.until(lambda: "action 'end' in the list of agents (line 3)" in opened.says("#message"))
         assert "n new agent" in opened.says("#keys")
         await save(opened, path, "bel = true\ndoubt_secs = 7\n")
         await opened.until(lambda: "'bel' is not known" in opened.says("#message") and opened.fleet.doubt_secs == 7)

@@ -207,6 +207,8 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
             keys.discard("ctrl+r")  # what opens it confirms it
         if action.name in {"confirm", "back"}:
             keys -= {"y", "n"}  # yes and no in a confirmation
+        if action.name == "confirm_alternative":
+            keys.discard("A")  # labels a confirmation's third button, as y and n do the other two
         for key in keys:
             meanings.setdefault(key, set()).add(_meaning(action))
     assert {key: names for key, names in meanings.items() if len(names) > 1} == {}
@@ -228,7 +230,7 @@ def _meaning(action: actions.UserAction) -> str:
         "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
         "resume": "go in", "edit": "go in", "pause": "snooze", "threads": "conversation",
         "switch_view": "conversation", "undo": "undo", "add": "new_agent", "reconnect": "again", "remove": "end",
-        "next_machine": "machines",
+        "next_machine": "machines", "delete": "end",
     }  # fmt: skip
     return about.get(action.name, action.name)
 

@@ -99,12 +99,12 @@ def test_rows_when_any_line_is_selected_then_it_is_in_sight_and_folds_count_all_
         layout.AgentListRowArranger(),
     )
     for chosen in data.draw(st.lists(st.sampled_from(lines), max_size=4)):
-        slots = rows.arrange_rows(lines, height, chosen.key_with_machine_prefix, narrow=narrow)
+        slots = rows.arrange_rows(lines, height, chosen.key, narrow=narrow)
         seen = [slot.key for slot in slots if slot.kind in {ListRowKind.LINE, ListRowKind.FIRST}]
         folded = [
             int(word) for slot in slots if slot.kind is ListRowKind.FOLD for word in slot.text.split() if word.isdigit()
         ]
-        assert chosen.key_with_machine_prefix in seen
+        assert chosen.key in seen
         assert len(slots) <= height
         assert height < 4 or len(seen) + sum(folded) == len(lines)
         needs = [line.key for line in lines if line.section is AgentListSection.NEEDS]
