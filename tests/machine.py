@@ -24,9 +24,9 @@ from tests import preloaded
 DEADLINE_SECS = 60.0
 
 
-def until(fact, what=str, secs=DEADLINE_SECS):
+def until(fact, what=str):
     """Poll `fact` until it is truthy and return its value. On timeout, fail with the message from `what`."""
-    deadline = time.monotonic() + secs
+    deadline = time.monotonic() + DEADLINE_SECS
     pause = 0.05
     while not (found := fact()):
         assert time.monotonic() < deadline, what()
@@ -99,8 +99,7 @@ class Machine:
         return json.loads((self.folder / "comm" / "registry.json").read_text())["agents"].get(handle, {})
 
     def mail(self, handle="Api-box"):
-        # A heartbeat that runs just before the entry is written misses it, and the next one comes a minute later.
-        until(lambda: self.entry(handle).get("last_seen"), secs=2 * DEADLINE_SECS)
+        until(lambda: self.entry(handle).get("last_seen"))
         said = self.ask("comm.file", **{"from": "other-box", "to": handle, "text": "numbers please"})
         assert said.get("ok"), said
 

@@ -43,21 +43,27 @@ class HeartbeatSchedule:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._handles: tuple[str, ...] = ()
+        self._unregistered: frozenset[str] = frozenset()
         self._last_monotonic = self._last_wall_time = float("-inf")
 
-    def is_due(self, handles: tuple[str, ...]) -> bool:
-        """Return whether `last_seen` should be updated now for these agent addresses."""
+    def is_due(self, handles: tuple[str, ...], unregistered: frozenset[str] = frozenset()) -> bool:
+        """Return whether `last_seen` should be updated now for these agent addresses.
+
+        `unregistered` are those without a registry entry. An agent can be running before its entry is written, so the
+        update is repeated when the entry appears.
+        """
         if not handles and not self._handles:
             return False
         elapsed = max(self._clock.monotonic() - self._last_monotonic, abs(self._clock.now() - self._last_wall_time))
-        return handles != self._handles or elapsed >= PASS_SECS
+        return handles != self._handles or bool(self._unregistered - unregistered) or elapsed >= PASS_SECS
 
-    def record_heartbeat_round(self, handles: tuple[str, ...]) -> None:
+    def record_heartbeat_round(self, handles: tuple[str, ...], unregistered: frozenset[str] = frozenset()) -> None:
         """Record that an update of these agents' `last_seen` times was just attempted.
 
         Call this after a failure too, so that the retry waits until the next update is due.
         """
         self._handles, self._last_monotonic, self._last_wall_time = handles, self._clock.monotonic(), self._clock.now()
+        self._unregistered = unregistered
 
 
 def find_agents_awaiting_user_answer(fleet: Fleet) -> list[str]:

@@ -131,14 +131,16 @@ class RegistryHeartbeatSender:
                 *outside,
                 *liveness.find_agents_awaiting_user_answer(self._core.fleet),
             )
-            if passes.is_due(handles) and not await self._should_skip_heartbeat(handles, liveness.TICK_SECS):
+            unregistered = frozenset(handle for handle in handles if handle not in self._core.fleet.agents)
+            is_due = passes.is_due(handles, unregistered)
+            if is_due and not await self._should_skip_heartbeat(handles, liveness.TICK_SECS):
                 await self._core.may_write.wait()
                 host = self._core.fleet.host
                 write_heartbeats = partial(liveness.update_agents_last_seen, self._home, handles, host)
                 warning = await self._core.run_registry_write(
                     "our own write (the stamps of the rows)", write_heartbeats
                 )
-                passes.record_heartbeat_round(handles)
+                passes.record_heartbeat_round(handles, unregistered)
                 if warning:
                     self._core.apply_event(LogOnlyEvent(EventTopic.ROW, warning, good=False))
             mark_healthy()

@@ -103,3 +103,12 @@ def test_pass_when_the_wall_clock_alone_has_moved_then_is_due_at_once(step: floa
     assert passes.is_due(("a",))
     passes.record_heartbeat_round(("a",))
     assert not passes.is_due(("a",))
+
+
+def test_pass_when_an_agent_is_registered_after_its_first_heartbeat_then_is_due_again() -> None:
+    passes = liveness.HeartbeatSchedule(JumpingClock())
+    passes.record_heartbeat_round(("a",), unregistered=frozenset({"a"}))
+    assert not passes.is_due(("a",), unregistered=frozenset({"a"}))
+    assert passes.is_due(("a",))
+    passes.record_heartbeat_round(("a",))
+    assert not passes.is_due(("a",))
