@@ -8,7 +8,7 @@ from sot_tui.base.clock import Clock, SystemClock
 from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
-from tests.seams import MountedDisk
+from tests.fake_system import MountedDisk
 
 if TYPE_CHECKING:
     from pathlib import Path

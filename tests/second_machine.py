@@ -1,6 +1,6 @@
 """Other machines for tests, without root: each has its own folders and a real daemon, behind a stand-in for ssh.
 
-The stand-in runs the remote command on this computer with the other machine's environment. `tests/boxes` has the
+The stand-in runs the remote command on this computer with the other machine's environment. `tests/ssh_hosts` has the
 real thing. Import the fixture `other_machines`, and call `other_machines.add("atlas")`.
 """
 

@@ -12,7 +12,7 @@ import pytest
 
 ROOT = Path(__file__).parents[1]
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
-_TEST_INPUT = (ROOT / "tests" / "data", ROOT / "tests" / "asking", ROOT / "tests" / "compat" / "data")
+_TEST_INPUT = (ROOT / "tests" / "data", ROOT / "tests" / "questions", ROOT / "tests" / "compat" / "data")
 """These name the files of invented projects, or of earlier releases."""
 _DOCS_PATH = re.compile(r"(?<![\w/.-])docs/[\w/-]*(?:\.(?:md|toml|svg)\b|/(?![\w{]))")
 _LINK = re.compile(r'\]\(([^)\s]+)\)|(?:src|srcset)="([^"]+)"')

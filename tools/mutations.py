@@ -37,7 +37,7 @@ def _lock(what: str, was: str, now: str, test: str = "test_registry_lock.py") ->
 
 
 def _door(what: str, file: str, was: str, now: str, test: str) -> Mutation:
-    return Mutation(f"doors: {what}", f"sot_tui/{file}.py", was, now, f"tests/doors -k {test}")
+    return Mutation(f"doors: {what}", f"sot_tui/{file}.py", was, now, f"tests/answers -k {test}")
 
 
 def _proof(what: str, was: str, now: str) -> Mutation:

@@ -43,11 +43,11 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.widgets.lines import LineList
+from tests.fake_system import JumpingClock, MountedDisk
 from tests.screens.fleets import NOW
 from tests.screens.list.scenes import Scene
 from tests.screens.merge_scene import FAILING, PROMPT
 from tests.screens.pilot import render_screen_lines
-from tests.seams import JumpingClock, MountedDisk
 from tools.demo_records import Transcript
 
 if TYPE_CHECKING:

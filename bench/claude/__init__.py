@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 from bench.shared.measure import Figure
-from tests.live import set_ups
-from tests.live.stand_in import Call, StandIn
+from tests.live import agent_setup
+from tests.live.fake_api import Call, StandIn
 from tests.machine import AgentInRow, Machine, until
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ def _private_machine(folder: Path, api: StandIn, search_path: str) -> Iterator[A
         (folder / name).mkdir(mode=0o700, parents=True)
     machine = Machine(folder)
     environ = {"PATH": search_path, "HOME": str(machine.home), "XDG_RUNTIME_DIR": str(folder / "run")}
-    environ |= {"LANG": "C.UTF-8", "SHELL": "/bin/bash", **set_ups.claude(machine, api.url, trusted=True)}
+    environ |= {"LANG": "C.UTF-8", "SHELL": "/bin/bash", **agent_setup.claude(machine, api.url, trusted=True)}
     machine.write(".claude/settings.json", {"permissions": {"allow": ["Bash(true)"]}})
     with mock.patch.dict(os.environ, environ, clear=True):
         try:

@@ -4,9 +4,9 @@ import json
 import os
 import subprocess
 
+from tests.answers.conftest import claude, machine
 from tests.changes.repos import commit, git
-from tests.doors.conftest import claude, machine
-from tests.sessions import Session
+from tests.fake_session import Session
 
 __all__ = ["claude", "machine"]
 

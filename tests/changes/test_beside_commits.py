@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import paths
 from tests.changes.repos import GIT, commit, files_below, git
 from tests.e2e.terminal import Terminal
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 pytestmark = [pytest.mark.e2e, pytest.mark.lock]
 

@@ -15,7 +15,7 @@ from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecaster
 from tests.changes.repos import CODE, commit, files_below, git, sees, worktree
-from tests.screens.real import DEADLINE_SECS, HOST, joined, put
+from tests.screens.real_engine import DEADLINE_SECS, HOST, joined, put
 
 
 def edit(line, value):

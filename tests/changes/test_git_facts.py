@@ -13,9 +13,9 @@ from sot_tui.work import changes, checkout, diff, new_worktree, summary
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.values import DiffRange
 from tests.changes.repos import CODE, commit, files_below, git, look, repository, sizes
-from tests.e2e.box import Box
+from tests.e2e.cli_sandbox import Box
 from tests.e2e.verbs.test_json import asked
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 
 def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_untouched(tmp_path):

@@ -13,7 +13,7 @@ from sot_tui.engine.ops import json_values
 from sot_tui.screens.changes import editor_command
 from sot_tui.screens.changes.screen import ChangesScreen
 from tests.changes.repos import CODE, commit, reviewing, sees
-from tests.screens.real import joined, put
+from tests.screens.real_engine import joined, put
 
 CHANGED = CODE.replace("= 20\n", "= twenty()\nextra = '[b]\x1b[2J'\n")
 

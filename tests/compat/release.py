@@ -17,7 +17,7 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
 from tests.e2e import forks
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 
 DATA = Path(__file__).with_name("data")
 OLD_HOME, OLD_MACHINE = "/home/fixture/home", "f" * 32

@@ -9,9 +9,9 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work.review.store import ReviewStore
+from tests.answers.scripted_claude import door_of
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import COUPONS, WORKTREE, start_of
-from tests.doors.scripted import door_of
 from tests.machine import until
 
 HOOK_FILES = {

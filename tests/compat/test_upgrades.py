@@ -29,10 +29,10 @@ from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, Fleet, ServiceFailure
 from tests.compat.release import run
 from tests.compat.test_old_client import HELLO, connection
-from tests.daemons import daemon
 from tests.e2e import forks
+from tests.in_process_daemon import daemon
 from tests.machine import until as wait
-from tests.screens.real import put
+from tests.screens.real_engine import put
 from tests.unit.engine.test_clients import environ, until
 
 

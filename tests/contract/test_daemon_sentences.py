@@ -22,11 +22,11 @@ from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeli
 from sot_tui.engine.rows.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import NOT_LISTENING
-from tests.caller import Caller, burst, hello, request
-from tests.daemons import Daemon, daemon
+from tests.control_client import Caller, burst, hello, request
+from tests.fake_system import STALE_MOUNT, JumpingClock, MountedDisk
+from tests.in_process_daemon import Daemon, daemon
 from tests.mailbox import NAMELESS, Machine, mail_home
-from tests.peer import ScriptedDaemon
-from tests.seams import STALE_MOUNT, JumpingClock, MountedDisk
+from tests.scripted_daemon import ScriptedDaemon
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

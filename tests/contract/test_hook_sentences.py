@@ -10,8 +10,8 @@ import pytest
 
 from sot_tui.hooks import hook_events
 from sot_tui.session import entry_updates, start as session_start
-from tests.joined import KEY, MAIL, JoinedSession
-from tests.sessions import Session
+from tests.fake_session import Session
+from tests.joined_session import KEY, MAIL, JoinedSession
 
 if TYPE_CHECKING:
     from sot_tui.session.start import SessionStartResult

@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base.errors import ExitCode
 from sot_tui.comm import names
 from sot_tui.session import identity, joining
-from tests.sessions import Session
+from tests.fake_session import Session
 
 
 @pytest.fixture

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests.caller import Caller, burst, request
 from tests.contract.test_daemon_sentences import MAIL, boxes, home_at, live
-from tests.daemons import Daemon, daemon
+from tests.control_client import Caller, burst, request
+from tests.in_process_daemon import Daemon, daemon
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

@@ -14,8 +14,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox, inbox_lock, mounts
 from sot_tui.comm.inbox import AppendFailed, InboxBusy, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.session import routes
+from tests.fake_system import JumpingClock
 from tests.mailbox import TS, Machine, mail_home
-from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -14,8 +14,8 @@ import pytest
 from sot_tui.comm import names
 from sot_tui.session import identity, joining, start as session_start
 from tests.contract.test_row_sentences import FREE, HELD, NO_RULING
-from tests.peer import TWO_ACCOUNTS, ScriptedDaemon
-from tests.sessions import Session
+from tests.fake_session import Session
+from tests.scripted_daemon import TWO_ACCOUNTS, ScriptedDaemon
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

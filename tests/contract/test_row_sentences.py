@@ -8,8 +8,8 @@ import pytest
 
 from sot_tui.comm import names
 from sot_tui.session import joining, start as session_start
-from tests.peer import MISMATCH, TWO_ACCOUNTS, ScriptedDaemon
-from tests.sessions import Session
+from tests.fake_session import Session
+from tests.scripted_daemon import MISMATCH, TWO_ACCOUNTS, ScriptedDaemon
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -16,9 +16,9 @@ from sot_tui import cli
 from sot_tui.base.errors import UsageError
 from sot_tui.session import probing, spawning
 from sot_tui.session.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
-from tests.peer import ScriptedDaemon
-from tests.seams import JumpingClock
-from tests.sessions import NOW, Session
+from tests.fake_session import NOW, Session
+from tests.fake_system import JumpingClock
+from tests.scripted_daemon import ScriptedDaemon
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -15,7 +15,7 @@ from sot_tui.session import routes
 from sot_tui.session.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
 from sot_tui.wire.client import NOT_LISTENING
 from tests.mailbox import NAMELESS, mail_home
-from tests.peer import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
+from tests.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

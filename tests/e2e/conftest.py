@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.box import Box
+from tests.e2e.cli_sandbox import Box
 from tests.e2e.terminal import Terminal
 from tests.machine import machine
 

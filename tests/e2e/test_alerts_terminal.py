@@ -16,7 +16,7 @@ import pexpect
 import pytest
 
 from tests.oracles import screen_text
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

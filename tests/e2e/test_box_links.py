@@ -23,10 +23,10 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
 from tests import preloaded
-from tests.boxes.rig import until_filed
-from tests.caller import hello, request
+from tests.control_client import hello, request
 from tests.e2e import forks
 from tests.e2e.test_sotd import SOTD, asked, heard, until
+from tests.ssh_hosts.virtual_network import until_filed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

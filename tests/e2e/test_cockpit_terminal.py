@@ -4,7 +4,7 @@ import pytest
 
 from tests.e2e.terminal import LONG_FORM
 from tests.machine import AgentInRow, until
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 pytestmark = pytest.mark.e2e
 

@@ -22,7 +22,7 @@ from tests.e2e.test_sotd import Daemons, asked, until
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 pytestmark = pytest.mark.e2e
 
@@ -171,7 +171,7 @@ def test_person_s_command_when_a_row_s_session_asks_for_it_then_it_is_refused(da
     program = daemons.box.comm.parent / "ask.py"
     program.write_text(
         "import os, socket\n"
-        "from tests.caller import hello, request\n"
+        "from tests.control_client import hello, request\n"
         "one = socket.socket(socket.AF_UNIX); one.connect(os.environ['SOT_SOCKET'])\n"
         "ask = request('tui.do', {'command': 'clear_done', 'fields': {'handle': 'docs-box'}})\n"
         "one.sendall(hello(host='box') + ask); one.settimeout(60)\n"

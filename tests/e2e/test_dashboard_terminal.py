@@ -11,13 +11,13 @@ import pytest
 from rich.cells import cell_len
 
 from tests.e2e.terminal import Terminal
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 pytestmark = pytest.mark.e2e
 

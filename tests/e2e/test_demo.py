@@ -15,7 +15,7 @@ import pytest
 
 from sot_tui.comm import frames, inbox, lock_inspection
 from sot_tui.comm.home import CommHome
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.terminal import Terminal
 
 if TYPE_CHECKING:

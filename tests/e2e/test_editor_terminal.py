@@ -12,8 +12,8 @@ import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.e2e.terminal import DEADLINE_SECS, LOOK_SECS
-from tests.screens.mailing import IDLE, ME, mail_to
-from tests.screens.real import put
+from tests.screens.mail_fixtures import IDLE, ME, mail_to
+from tests.screens.real_engine import put
 
 if TYPE_CHECKING:
     from collections.abc import Callable

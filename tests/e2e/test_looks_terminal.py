@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.screens import themes
 from tests.e2e.terminal import Terminal
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -30,10 +30,10 @@ from sot_tui.engine.hand_over import DAEMON_START_SECS
 from sot_tui.wake.prompt import WAKE_LINE
 from sot_tui.wire import daemon_lock
 from tests import preloaded
-from tests.caller import hello, request
+from tests.control_client import hello, request
 from tests.e2e.terminal import Terminal
-from tests.rows.supervised import end_below, scripted
-from tests.screens.real import entry, put
+from tests.rows.real_rows import end_below, scripted
+from tests.screens.real_engine import entry, put
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm import registry
-from tests.screens.real import hold_lock, kill, put
+from tests.screens.real_engine import hold_lock, kill, put
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -14,7 +14,7 @@ import pytest
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
-from tests.rows.supervised import capsules_below, until
+from tests.rows.real_rows import capsules_below, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

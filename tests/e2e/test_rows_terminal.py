@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.e2e.terminal import WAYS
-from tests.rows.supervised import capsules_below
+from tests.rows.real_rows import capsules_below
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -18,13 +18,13 @@ import pytest
 
 from sot_tui.wire.client import NOT_LISTENING
 from tests import preloaded
-from tests.caller import hello, request
+from tests.control_client import hello, request
 from tests.test_imports import HEAVY
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 pytestmark = pytest.mark.e2e
 

@@ -12,7 +12,7 @@ import pytest
 from sot_tui.comm.home import CommHome
 from sot_tui.wire import daemon_lock
 from tests.e2e.terminal import Terminal
-from tests.screens.real import put
+from tests.screens.real_engine import put
 from tests.unit.engine.test_hosting import everything
 
 if TYPE_CHECKING:

@@ -22,7 +22,7 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import registry
 from sot_tui.wire import daemon_lock
 from tests.oracles import screen_text
-from tests.screens.real import entry, put
+from tests.screens.real_engine import entry, put
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.test_states import PUPPET, do, started
 from tests.machine import AgentInRow, until
 

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import until
 from tests.notify import ntfy
 

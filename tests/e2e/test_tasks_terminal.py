@@ -14,8 +14,8 @@ import pytest
 
 from sot_tui.comm import inbox
 from tests.e2e.terminal import WAYS
-from tests.screens.mailing import ME, lines_of, mail_to
-from tests.screens.real import entry, hold_lock, kill, put
+from tests.screens.mail_fixtures import ME, lines_of, mail_to
+from tests.screens.real_engine import entry, hold_lock, kill, put
 
 if TYPE_CHECKING:
     from collections.abc import Callable

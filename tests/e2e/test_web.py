@@ -22,7 +22,7 @@ from sot_tui.screens.terminal.question import READ_SECS
 from sot_tui.web_page.key_bar import render_key_bar
 from tests.e2e.web.browser import DEADLINE_S, browser, tunnel
 from tests.machine import AgentInRow, until
-from tests.screens.real import entry, put
+from tests.screens.real_engine import entry, put
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

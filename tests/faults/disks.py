@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base.disk import Disk
-from tests.seams import FRESH_MOUNT
+from tests.fake_system import FRESH_MOUNT
 
 if TYPE_CHECKING:
     from collections.abc import Callable

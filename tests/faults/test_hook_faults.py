@@ -14,7 +14,7 @@ from sot_tui.comm import registry_lock
 from sot_tui.hooks import hook_events, turn_end
 from sot_tui.session import scratch
 from tests.faults.disks import Counting, Dying, Failing, dies, steps_of
-from tests.joined import KEY, MAIL, JoinedSession, NamedMachine
+from tests.joined_session import KEY, MAIL, JoinedSession, NamedMachine
 
 if TYPE_CHECKING:
     from collections.abc import Callable

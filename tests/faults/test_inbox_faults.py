@@ -15,9 +15,9 @@ import pytest
 from sot_tui.comm import cursor, frames, inbox, inbox_pages, mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox import AppendFailed, InboxReadFailed, MessagesAppended, UnreadMessageBatch
+from tests.fake_system import MountedDisk
 from tests.faults.disks import Dying, Failing, dies, steps_of
 from tests.mailbox import TS, Machine, mail_home
-from tests.seams import MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -26,8 +26,8 @@ from sot_tui.comm.registry_lock import (
     clear_stale_lock,
     release_registry_lock,
 )
+from tests.fake_system import JumpingClock, Machine, MountedDisk, Process
 from tests.faults.disks import Counting, Dying, Failing, dies, steps_of
-from tests.seams import JumpingClock, Machine, MountedDisk, Process
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

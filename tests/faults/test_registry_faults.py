@@ -27,8 +27,8 @@ from sot_tui.comm.registry import (
     RegistryWriteSucceeded,
     update_registry,
 )
+from tests.fake_system import JumpingClock, Machine, MountedDisk
 from tests.faults.disks import Counting, Dying, Failing, Step, dies, steps_of
-from tests.seams import JumpingClock, Machine, MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

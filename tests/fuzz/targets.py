@@ -24,9 +24,9 @@ from sot_tui.notify import event as events, hook, socket_lines as requests
 from sot_tui.session import self_files
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 from sot_tui.wire import client as wire, topology
-from tests.caller import hello, request
-from tests.notify.pieces import ASKED, IDLE, PI_TURN, STOP, fields, line
-from tests.seams import JumpingClock
+from tests.control_client import hello, request
+from tests.fake_system import JumpingClock
+from tests.notify.sample_events import ASKED, IDLE, PI_TURN, STOP, fields, line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

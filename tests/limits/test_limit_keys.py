@@ -7,7 +7,7 @@ from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.limits.test_limit_rules import HIT, fleet_of
 from tests.screens.fleets import FakeClient, fleet
-from tests.screens.real import Opened
+from tests.screens.real_engine import Opened
 
 
 @pytest.mark.parametrize("key", ["C", "U"])

@@ -12,7 +12,7 @@ from sot_tui.agents.sessions import claude_files
 from sot_tui.agents.transcripts.summaries import codex_log, follower
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import status_line
-from tests.doors.conftest import claude as session, machine
+from tests.answers.conftest import claude as session, machine
 
 __all__ = ["machine", "session"]
 

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from tests.e2e.conftest import open_dashboard
-from tests.live.set_ups import set_up
+from tests.live.agent_setup import set_up
 from tests.machine import machine, until
 from tests.notify import ntfy
 

@@ -15,9 +15,9 @@ from importlib.metadata import version
 
 from sot_tui.agents import catalog
 from tests.e2e.terminal import Terminal
-from tests.live.received import prompts_received
+from tests.live.received_prompts import prompts_received
 from tests.macos.installation import add_simulation
-from tests.people.clones import clone, commit
+from tests.usability.source_clone import clone, commit
 
 _DEVELOPER_ENVIRONMENT = dict(os.environ)
 """As it is before a test redirects it. pip finds its index and its cache by it."""

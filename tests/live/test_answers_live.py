@@ -13,9 +13,9 @@ from itertools import pairwise
 import pytest
 
 from sot_tui.base import processes
-from tests.e2e.box import COMMAND
-from tests.live.set_ups import COLOURS
-from tests.live.stand_in import Call
+from tests.e2e.cli_sandbox import COMMAND
+from tests.live.agent_setup import COLOURS
+from tests.live.fake_api import Call
 from tests.machine import until
 
 pytestmark = pytest.mark.live

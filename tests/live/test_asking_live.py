@@ -6,13 +6,13 @@ import pytest
 
 from sot_tui.engine import pushing
 from sot_tui.notify import unhooked_needs
-from tests.asking.conftest import claude, phone, server, start
-from tests.asking.crew import Member
-from tests.asking.ntfy_server import labels
-from tests.live.set_ups import COLOURS
-from tests.live.stand_in import Call
+from tests.live.agent_setup import COLOURS
+from tests.live.fake_api import Call
 from tests.live.test_answers_live import both, command, everywhere
 from tests.machine import until
+from tests.questions.conftest import claude, phone, server, start
+from tests.questions.ntfy_server import labels
+from tests.questions.question_sessions import Member
 
 __all__ = ["claude", "phone", "server"]
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]

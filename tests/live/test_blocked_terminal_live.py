@@ -8,10 +8,10 @@ import time
 
 import pytest
 
-from tests.asking.conftest import phone, server
-from tests.live.set_ups import COLOURS
-from tests.live.stand_in import Call
+from tests.live.agent_setup import COLOURS
+from tests.live.fake_api import Call
 from tests.machine import until
+from tests.questions.conftest import phone, server
 from tests.windows.conftest import blocked, keep_drawing
 
 __all__ = ["phone", "server"]

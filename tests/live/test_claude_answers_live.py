@@ -16,9 +16,9 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.e2e.box import COMMAND
-from tests.live.set_ups import COLOURS
-from tests.live.stand_in import Call
+from tests.e2e.cli_sandbox import COMMAND
+from tests.live.agent_setup import COLOURS
+from tests.live.fake_api import Call
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]  # one process answers some thirty requests

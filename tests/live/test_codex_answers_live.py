@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.asking.conftest import events
-from tests.live.set_ups import COLOURS
-from tests.live.stand_in import Call
+from tests.live.agent_setup import COLOURS
+from tests.live.fake_api import Call
 from tests.machine import until
+from tests.questions.conftest import events
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]
 everywhere = pytest.mark.parametrize("place", ["terminal", "row"])

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from tests.live.stand_in import REPLY
+from tests.live.fake_api import REPLY
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]

@@ -11,7 +11,7 @@ from collections import Counter
 
 import pytest
 
-from tests.live.stand_in import SLOWLY
+from tests.live.fake_api import SLOWLY
 from tests.live.test_answers_live import both, command, everywhere, is_quiet
 from tests.live.test_notices_live import ESC, at_rest, notices
 from tests.machine import until

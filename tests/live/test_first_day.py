@@ -9,8 +9,8 @@ import sys
 
 import pytest
 
+from tests.live.fake_api import REPLY
 from tests.live.first_day import AttachedShell, NewUser, Shell, install_wheel
-from tests.live.stand_in import REPLY
 
 pytestmark = [pytest.mark.live, pytest.mark.quick, pytest.mark.timeout(900)]
 TRUST = {"claude": "2", "codex": "1"}

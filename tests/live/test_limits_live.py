@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from tests.live.stand_in import REPLY
+from tests.live.fake_api import REPLY
 from tests.machine import AgentInRow, until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]

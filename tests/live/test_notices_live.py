@@ -7,7 +7,7 @@ import time
 import pytest
 
 from sot_tui.session.announced_mail import NOTICE
-from tests.live.stand_in import REPLY, SLOWLY, Call
+from tests.live.fake_api import REPLY, SLOWLY, Call
 from tests.machine import until
 
 pytestmark = pytest.mark.live

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from tests.live.stand_in import REPLY
+from tests.live.fake_api import REPLY
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(180)]
 

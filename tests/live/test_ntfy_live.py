@@ -9,11 +9,11 @@ import pytest
 
 from sot_tui.notify.phone import listener
 from sot_tui.notify.settings import PushTarget
-from tests.asking.conftest import claude, events, start
-from tests.asking.crew import COMMAND, Member
-from tests.asking.ntfy_server import TOPIC, Phone, labels
-from tests.asking.test_phone import run_request
 from tests.machine import until
+from tests.questions.conftest import claude, events, start
+from tests.questions.ntfy_server import TOPIC, Phone, labels
+from tests.questions.question_sessions import COMMAND, Member
+from tests.questions.test_phone import run_request
 
 __all__ = ["claude"]
 pytestmark = [

@@ -14,9 +14,9 @@ import time
 import pytest
 
 from sot_tui.base import processes
-from tests.e2e.box import COMMAND
-from tests.live.prompted import ESC, Prompted
-from tests.live.stand_in import BADLY, SLOWLY, Call
+from tests.e2e.cli_sandbox import COMMAND
+from tests.live.fake_api import BADLY, SLOWLY, Call
+from tests.live.prompted_agent import ESC, Prompted
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]

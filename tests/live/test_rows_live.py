@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.session.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.live.stand_in import BADLY, REFUSAL, REPLY, SLOWLY
+from tests.live.fake_api import BADLY, REFUSAL, REPLY, SLOWLY
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]

@@ -9,8 +9,8 @@ import pytest
 from sot_tui.agents import catalog
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
-from tests.e2e.box import COMMAND
-from tests.live.stand_in import Call
+from tests.e2e.cli_sandbox import COMMAND
+from tests.live.fake_api import Call
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]

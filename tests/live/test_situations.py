@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from tests.e2e.box import COMMAND
-from tests.live.stand_in import BADLY, REFUSAL, REPLY, SLOWLY, Call
+from tests.e2e.cli_sandbox import COMMAND
+from tests.live.fake_api import BADLY, REFUSAL, REPLY, SLOWLY, Call
 from tests.machine import until
 
 pytestmark = [

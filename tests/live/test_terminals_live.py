@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from tests.live.stand_in import BADLY, REFUSAL, REPLY, SLOWLY
+from tests.live.fake_api import BADLY, REFUSAL, REPLY, SLOWLY
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]

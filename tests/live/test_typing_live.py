@@ -14,10 +14,10 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
 from sot_tui.wake import dialog, input_box
 from sot_tui.wake.prompt import read_screen_lines
-from tests.live.received import prompts_received
-from tests.live.stand_in import BADLY, REPLY, SLOWLY
+from tests.live.fake_api import BADLY, REPLY, SLOWLY
+from tests.live.received_prompts import prompts_received
 from tests.machine import until
-from tests.rows.supervised import supervised
+from tests.rows.real_rows import supervised
 
 __all__ = ["supervised"]
 

@@ -12,7 +12,7 @@ from sot_tui.base import processes
 from tests.compat.release import archive
 from tests.live.first_day import build_wheel, pip_install
 from tests.machine import AgentInRow, until
-from tests.people.clones import clone, commit
+from tests.usability.source_clone import clone, commit
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 AGENTS = ("claude", "codex")

@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 from tests import preloaded
-from tests.doors.scripted import Claude
-from tests.e2e.box import COMMAND
+from tests.answers.scripted_claude import Claude
+from tests.e2e.cli_sandbox import COMMAND
 from tests.second_machine import other_machines
 
 __all__ = ["other_machines"]

@@ -7,7 +7,7 @@ import pexpect
 import pytest
 
 from sot_tui.fleet.merges import MergeState
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import DEADLINE_SECS, until
 from tests.machines.test_one_list import dashboard, run
 

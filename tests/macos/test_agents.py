@@ -11,7 +11,7 @@ from uuid import uuid4
 import pytest
 
 from sot_tui.agents import codex
-from tests.doors.scripted import Claude, Scripted, written
+from tests.answers.scripted_claude import Claude, Scripted, written
 from tests.macos.test_guards import run, simulated
 
 pytestmark = pytest.mark.e2e

@@ -10,10 +10,10 @@ import sys
 import pytest
 
 from sot_tui.base import paths
-from tests.doors.scripted import SILENT, Claude, Scripted, door_of, written
-from tests.doors.test_answers import DIALOG, is_called, listening
+from tests.answers.scripted_claude import SILENT, Claude, Scripted, door_of, written
+from tests.answers.test_answers import DIALOG, is_called, listening
+from tests.identity.test_person import ASK, LANE_HELLO, lane
 from tests.machine import AgentInRow, until
-from tests.who.test_person import ASK, LANE_HELLO, lane
 
 pytestmark = pytest.mark.e2e
 simulated = pytest.mark.skipif(sys.platform == "darwin", reason="it needs the simulation")

@@ -6,7 +6,7 @@ import shutil
 
 from sot_tui.work import new_worktree
 from tests.e2e.verbs.test_worktrees import Repository
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 LONG_AGO = "2001-01-01T00:00:00Z"
 KILLER = """\

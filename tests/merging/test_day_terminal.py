@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import AgentInRow, until
-from tests.screens.mailing import lines_of
+from tests.screens.mail_fixtures import lines_of
 
 pytestmark = pytest.mark.e2e
 

@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.machine import AgentInRow, until
-from tests.screens.mailing import lines_of
-from tests.screens.real import joined
+from tests.screens.mail_fixtures import lines_of
+from tests.screens.real_engine import joined
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 

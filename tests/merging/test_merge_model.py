@@ -15,7 +15,7 @@ from itertools import count
 import pytest
 
 from tests.e2e.verbs.test_worktrees import PERSON
-from tests.merging import queueing
+from tests.merging import queue_driver
 from tests.merging.project import LONG_AGO, Project, files_in
 
 pytestmark = [
@@ -100,15 +100,15 @@ def through_queue(project, dice, words):
     names = [word[1:] for word in words if word.startswith("@")]
     method = next((word[2:] for word in words if word in {"--squash", "--rebase"}), "merge")
     with pytest.MonkeyPatch.context() as monkeypatch:
-        switch = queueing.KillSwitch(project, machine, monkeypatch)
+        switch = queue_driver.KillSwitch(project, machine, monkeypatch)
         choices = {"clean": "--keep" not in words, "commit_message": "Rest" * ("--commit" in words)}
-        requests, batch = queueing.build_requests(machine, *names, method=method, **choices), os.urandom(4).hex()
+        requests, batch = queue_driver.build_requests(machine, *names, method=method, **choices), os.urandom(4).hex()
         results = ()
         if requests:
             switch.arm(f"[ $count -ge {dice.randrange(150 * len(requests))} ]", worker=dice.random() < 0.5)
             switch.run_batch(batch, requests)
-            queueing.restart_after_kill(machine)
-            results = queueing.states(queueing.wait_for_batch(machine, batch)).values()
+            queue_driver.restart_after_kill(machine)
+            results = queue_driver.states(queue_driver.wait_for_batch(machine, batch)).values()
         machine.stop()
     reflog = project.git("rev-list", "--walk-reflogs", "main").split()
     records = (

@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.work import git
 from tests.merging.project import LONG_AGO
-from tests.screens.mailing import lines_of
+from tests.screens.mail_fixtures import lines_of
 
 pytestmark = pytest.mark.e2e
 

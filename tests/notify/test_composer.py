@@ -24,7 +24,7 @@ from sot_tui.notify.composer import (
 from sot_tui.notify.generated_text import is_valid_push_body, is_valid_session_label
 from sot_tui.notify.labels import SessionLabelStore
 from sot_tui.notify.push_wording import GeneratedPushText
-from tests.notify.pieces import ASKED, PI_TURN, program
+from tests.notify.sample_events import ASKED, PI_TURN, program
 
 if TYPE_CHECKING:
     from pathlib import Path

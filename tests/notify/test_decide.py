@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.notify.decide import PushNotification, can_deduplicate_event, decide_push
 from sot_tui.notify.push_wording import build_push_for_hook_event, get_project_name_from_cwd
-from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
+from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP
 
 if TYPE_CHECKING:
     from sot_tui.notify.event import NotifyEvent

@@ -34,10 +34,10 @@ from sot_tui.notify import (
 )
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.decision_log import PushSendResult
-from tests.notify.pieces import PI_TURN, fields, line
-from tests.notify.running import ACCEPTED, DUPLICATE, PATIENT, Notifyd
+from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, PATIENT, Notifyd
+from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, settings as set_up
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -9,7 +9,7 @@ import pytest
 from sot_tui.notify import event as events, socket_lines as frames
 from sot_tui.notify.event import NotifyEvent
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
+from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
 
 STRINGS = [name for name in NotifyEvent._fields if name not in {"version", "goal_active"}]
 REFERENCE = (

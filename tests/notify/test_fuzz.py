@@ -13,8 +13,8 @@ import pytest
 
 from sot_tui.notify import decide, push_wording, server as servers, socket_lines as frames
 from sot_tui.notify.claims import make_finished_turn_key
-from tests.notify.pieces import ASKED, IDLE, PI_TURN, STOP, fields, line
-from tests.notify.running import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, heard, say
+from tests.notify.notifyd_process import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, heard, say
+from tests.notify.sample_events import ASKED, IDLE, PI_TURN, STOP, fields, line
 from tests.notify.test_server import Daemon
 
 if TYPE_CHECKING:

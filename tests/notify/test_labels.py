@@ -22,9 +22,9 @@ from sot_tui.notify.labels import SessionLabelStore, SessionLabelStoreError, Ses
 from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests import preloaded
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.faults.disks import Failing, steps_of
-from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, program
+from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP, program
 
 if TYPE_CHECKING:
     from collections.abc import Callable

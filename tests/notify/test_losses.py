@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.notify.pieces import PI_TURN, fields, line
-from tests.notify.running import ACCEPTED, DEADLINE_SECS, DUPLICATE, PATIENT, REJECTED, Notifyd, heard, say
+from tests.notify.notifyd_process import ACCEPTED, DEADLINE_SECS, DUPLICATE, PATIENT, REJECTED, Notifyd, heard, say
+from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon
 
 if TYPE_CHECKING:

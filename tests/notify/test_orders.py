@@ -19,10 +19,10 @@ from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.sender import PushSender
 from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP
-from tests.notify.running import ACCEPTED, DUPLICATE
+from tests.fake_system import JumpingClock
+from tests.notify.notifyd_process import ACCEPTED, DUPLICATE
+from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP
 from tests.notify.test_server import DEADLINE_SECS, Daemon
-from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable

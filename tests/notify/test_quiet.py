@@ -19,10 +19,10 @@ from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.quiet import QuietHours
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from sot_tui.verbs import notifyd
-from tests.e2e.box import COMMAND
-from tests.notify.pieces import ASKED, PI_TURN, STOP, fields, line
-from tests.notify.running import ACCEPTED, Notifyd
-from tests.seams import JumpingClock
+from tests.e2e.cli_sandbox import COMMAND
+from tests.fake_system import JumpingClock
+from tests.notify.notifyd_process import ACCEPTED, Notifyd
+from tests.notify.sample_events import ASKED, PI_TURN, STOP, fields, line
 
 if TYPE_CHECKING:
     from collections.abc import Callable

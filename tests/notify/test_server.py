@@ -21,9 +21,9 @@ from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.server import NotifyServer, NotifySocketOpenError
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests.notify.pieces import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
-from tests.notify.running import say
-from tests.seams import JumpingClock
+from tests.fake_system import JumpingClock
+from tests.notify.notifyd_process import say
+from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

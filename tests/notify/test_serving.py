@@ -20,9 +20,9 @@ from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
 from sot_tui.setup.checks.notifier_checks import NotifierWithDifferentSettings
 from tests import preloaded
-from tests.notify.running import Notifyd
+from tests.notify.notifyd_process import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 if TYPE_CHECKING:
     import subprocess

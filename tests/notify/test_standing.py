@@ -27,8 +27,8 @@ from sot_tui.notify.decision_outcome import LoggedPushDecision, PushOutcome
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
 from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics
-from tests.notify.pieces import PI_TURN, fields, line
-from tests.notify.running import ACCEPTED, PATIENT, Notifyd
+from tests.notify.notifyd_process import ACCEPTED, PATIENT, Notifyd
+from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, base, settings, until
 
 if TYPE_CHECKING:

@@ -16,10 +16,10 @@ import pytest
 
 from sot_tui.notify import socket_lines as frames
 from tests import preloaded
-from tests.e2e.box import COMMAND
-from tests.notify.pieces import PI_TURN, fields, line
+from tests.e2e.cli_sandbox import COMMAND
+from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon, answering
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

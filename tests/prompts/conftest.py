@@ -9,7 +9,7 @@ from uuid import uuid4
 
 import pytest
 
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.conftest import open_dashboard
 from tests.machine import DEADLINE_SECS, machine, until
 

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from tests import preloaded
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import until
 
 pytestmark = pytest.mark.e2e

@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.engine.client import PROMPT_CHARS
 from tests import preloaded
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import until
 from tests.prompts.conftest import stored
 

@@ -11,13 +11,13 @@ from contextlib import ExitStack, closing, suppress
 import pytest
 
 from sot_tui.wire import hook_to_engine
-from tests.caller import hello, request
-from tests.doors.scripted import Scripted, door_of
-from tests.e2e.box import COMMAND
+from tests.answers.scripted_claude import Scripted, door_of
+from tests.control_client import hello, request
+from tests.e2e.cli_sandbox import COMMAND
+from tests.identity.test_person import asks, control
+from tests.identity.test_sockets import NOBODY, needs_root
 from tests.machine import DEADLINE_SECS, until
 from tests.prompts.conftest import Session, stored
-from tests.who.test_person import asks, control
-from tests.who.test_sockets import NOBODY, needs_root
 
 pytestmark = pytest.mark.e2e
 

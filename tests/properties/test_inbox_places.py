@@ -12,8 +12,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm import cursor, frames, inbox
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.inbox import AppendFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
+from tests.fake_system import MountedDisk
 from tests.mailbox import mail_home
-from tests.seams import MountedDisk
 
 BIG = 24 << 20
 """Bytes of an inbox that would be noticed if it were held whole."""

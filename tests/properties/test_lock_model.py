@@ -31,8 +31,8 @@ from sot_tui.comm.registry_lock import (
     clear_stale_lock,
     release_registry_lock,
 )
+from tests.fake_system import JumpingClock, Machine, Process
 from tests.faults.disks import Counting, Crash, Step
-from tests.seams import JumpingClock, Machine, Process
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -39,7 +39,7 @@ from sot_tui.screens.widgets.lines import LineList
 from tests.properties import nav_model as model
 from tests.properties.nav_model import Lock, World, stamp
 from tests.screens.pilot import patient_pilot, render_screen_lines  # noqa: F401  (a fixture)
-from tests.screens.real import DEADLINE_SECS
+from tests.screens.real_engine import DEADLINE_SECS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from hypothesis import strategies as st
 
-from tests.caller import DEADLINE_S, hello, request
-from tests.daemons import Daemon, daemon
+from tests.control_client import DEADLINE_S, hello, request
+from tests.in_process_daemon import Daemon, daemon
 from tests.mailbox import mail_home
 from tests.properties.examples import drawn
 

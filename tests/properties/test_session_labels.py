@@ -10,7 +10,7 @@ from hypothesis import given, strategies as st
 from sot_tui.comm.home import CommHome
 from sot_tui.notify import labels
 from sot_tui.notify.labels import SessionLabelStore, SessionLabelUpdatePlan
-from tests.notify.pieces import PI_TURN
+from tests.notify.sample_events import PI_TURN
 
 NAMES = ("Fix the parser", "Write the docs", "Trace a leak now")
 STEPS = st.lists(

@@ -12,7 +12,7 @@ import pytest
 
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.fuzz.targets import check_screen
-from tests.mixes import KINDS
+from tests.random_output import KINDS
 
 pytestmark = pytest.mark.bytes
 

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.mixes import COLUMNS, KINDS, LINES, MEANT, generate_output
 from tests.oracles import AFRESH, Ghostty, ScreenCapture, Tmux, capture_screen, text
+from tests.random_output import COLUMNS, KINDS, LINES, MEANT, generate_output
 from tests.unit.wake.test_terminal_recordings import FOLDER, INDEX
 
 CUT_BY_TMUX = "👨\u200d👩\u200d👧\u200d👦"

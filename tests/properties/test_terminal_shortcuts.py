@@ -9,8 +9,8 @@ from wcwidth import wcwidth
 from sot_tui.engine.rows.emulation import BATCH_BYTES, QueuedEmulator
 from sot_tui.wake.cells import WIDTHS
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.mixes import KINDS
 from tests.properties.examples import few_or_many
+from tests.random_output import KINDS
 
 pytestmark = pytest.mark.bytes
 

@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.pulls.local_github import job_log, let_a_minute_pass
-from tests.screens.mailing import lines_of
-from tests.screens.real import joined
+from tests.screens.mail_fixtures import lines_of
+from tests.screens.real_engine import joined
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 

@@ -13,7 +13,7 @@ from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_
 from sot_tui.comm import registry_lock
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
-from tests.actors import Actor, make_reclaimable_home
+from tests.lock_process import Actor, make_reclaimable_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -3,6 +3,6 @@
 from __future__ import annotations
 
 from tests.preloaded import forked_subprocesses
-from tests.rows.supervised import supervised
+from tests.rows.real_rows import supervised
 
 __all__ = ["forked_subprocesses", "supervised"]

@@ -13,7 +13,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows.row import NewTerminalSpec
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import state as rules
-from tests.rows.supervised import until
+from tests.rows.real_rows import until
 
 pytestmark = pytest.mark.e2e
 

@@ -14,10 +14,10 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import PauseRegistryWrites
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
-from tests.rows.supervised import capsules_below, until
+from tests.rows.real_rows import capsules_below, until
 
 if TYPE_CHECKING:
-    from tests.rows.supervised import Supervised
+    from tests.rows.real_rows import Supervised
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "echo up; read x")

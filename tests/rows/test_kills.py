@@ -26,8 +26,8 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests import preloaded
-from tests.caller import hello, request
-from tests.rows.supervised import capsules_below, end_below
+from tests.control_client import hello, request
+from tests.rows.real_rows import capsules_below, end_below
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

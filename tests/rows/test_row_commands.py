@@ -27,12 +27,12 @@ from sot_tui.engine.client import (
     TerminalDialogContent,
 )
 from sot_tui.engine.service import Engine
-from tests.rows.supervised import DEADLINE_S, until
+from tests.rows.real_rows import DEADLINE_S, until
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from tests.rows.supervised import Supervised
+    from tests.rows.real_rows import Supervised
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "echo up; read x")

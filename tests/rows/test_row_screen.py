@@ -14,13 +14,13 @@ from textual import events
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.fleet.state import make_agent_key_for_terminal
-from tests.screens.real import Opened, joined, put
+from tests.screens.real_engine import Opened, joined, put
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
     from pathlib import Path
 
-    from tests.rows.supervised import Supervised
+    from tests.rows.real_rows import Supervised
 
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 BASH = ("/bin/bash", "--norc", "--noprofile", "-i")

@@ -17,12 +17,12 @@ from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.rows.row_manager import RowManager, TerminalInputResult, TerminalRemoved
-from tests.rows.supervised import capsules_below, until
+from tests.rows.real_rows import capsules_below, until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.rows.supervised import Supervised
+    from tests.rows.real_rows import Supervised
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "stty -echo; echo up; while read line; do echo got $line; done")

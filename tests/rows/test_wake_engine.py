@@ -21,10 +21,10 @@ from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.service import Engine
 from sot_tui.wake.prompt import WAKE_LINE
 from tests import machine
-from tests.rows.supervised import scripted, until
+from tests.rows.real_rows import scripted, until
 
 if TYPE_CHECKING:
-    from tests.rows.supervised import Supervised
+    from tests.rows.real_rows import Supervised
 
 pytestmark = pytest.mark.e2e
 

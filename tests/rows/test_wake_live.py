@@ -32,7 +32,7 @@ from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.waking import WakeService
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.rows.supervised import DEADLINE_S, scripted, until
+from tests.rows.real_rows import DEADLINE_S, scripted, until
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry_json import Registry
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import MailNoticeFailure
-    from tests.rows.supervised import Supervised
+    from tests.rows.real_rows import Supervised
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 IDLE_SECS = 1.0

@@ -12,7 +12,7 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
 from tests.screens.fleets import FakeClient
 from tests.screens.pilot import render_screen_lines, settle
-from tests.screens.real import Opened
+from tests.screens.real_engine import Opened
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

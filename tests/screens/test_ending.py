@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.screens.real import DEADLINE_SECS, joined, put
+from tests.screens.real_engine import DEADLINE_SECS, joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path

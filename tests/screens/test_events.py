@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import SendMessage
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.real import Opened, joined, put
+from tests.screens.real_engine import Opened, joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path

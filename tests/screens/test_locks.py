@@ -19,7 +19,7 @@ from sot_tui.screens.widgets.status_lines import LOCK_CLEARED_NOTICE_SECS
 from tests.screens.fleets import ALIEN, DEAD, FREE, NOW, FakeClient, fleet
 from tests.screens.list.scenes import cockpit
 from tests.screens.pilot import render_screen_lines
-from tests.screens.real import Opened, hold_lock, joined, kill, put
+from tests.screens.real_engine import Opened, hold_lock, joined, kill, put
 from tests.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
 
 if TYPE_CHECKING:

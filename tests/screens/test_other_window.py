@@ -14,7 +14,7 @@ from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.list import wording
-from tests.screens.real import Opened, entry, hold_lock, kill, put
+from tests.screens.real_engine import Opened, entry, hold_lock, kill, put
 from tests.unit.engine.test_clients import DONE, engine_at, environ
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.live_settings import LiveSettings
-from tests.screens.real import joined
+from tests.screens.real_engine import joined
 
 
 @pytest.fixture

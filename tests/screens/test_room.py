@@ -15,7 +15,7 @@ from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import ALIEN, DEAD, NOW, FakeClient, fleet, with_rows
 from tests.screens.pictures import opened
-from tests.screens.real import Opened
+from tests.screens.real_engine import Opened
 
 
 @pytest.mark.parametrize("size", [(45, 16), (60, 16), (80, 16), (99, 20), (140, 16)])

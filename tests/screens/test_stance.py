@@ -16,7 +16,7 @@ from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.messages.mail import InboxScreen
-from tests.screens.real import HOST, Opened, entry, hold_lock, kill, put
+from tests.screens.real_engine import HOST, Opened, entry, hold_lock, kill, put
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

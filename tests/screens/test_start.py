@@ -14,7 +14,7 @@ from bench.shared.pane import Pane
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.screens.app import SotApp
 from tests.screens.pilot import render_screen_lines
-from tests.screens.real import put
+from tests.screens.real_engine import put
 from tests.unit.engine.test_clients import until
 
 BEHIND = ("sot_tui.engine.service", "sot_tui.screens.messages.mail", "sot_tui.screens.messages.compose", "watchfiles")

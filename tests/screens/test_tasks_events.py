@@ -11,13 +11,13 @@ from textual.widgets import Input
 from sot_tui.engine.client import SendMessage
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.mailing import IDLE, until_on
-from tests.screens.real import joined, put
+from tests.screens.mail_fixtures import IDLE, until_on
+from tests.screens.real_engine import joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.screens.real import Opened
+    from tests.screens.real_engine import Opened
 
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 FAILED = "FAILED -> @nobody"

@@ -17,8 +17,8 @@ from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.mail import InboxScreen
-from tests.screens.mailing import STALE, index, mail_to, until_on
-from tests.screens.real import HOST, Opened, dashboard, entry, joined, put, put_row
+from tests.screens.mail_fixtures import STALE, index, mail_to, until_on
+from tests.screens.real_engine import HOST, Opened, dashboard, entry, joined, put, put_row
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -16,14 +16,14 @@ from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.widgets import status_lines
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import FakeClient, fleet
-from tests.screens.mailing import IDLE, until_on
-from tests.screens.real import hold_lock, joined, kill, put
+from tests.screens.mail_fixtures import IDLE, until_on
+from tests.screens.real_engine import hold_lock, joined, kill, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
-    from tests.screens.real import Opened
+    from tests.screens.real_engine import Opened
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 ROOMY = (160, 40)

@@ -4,7 +4,7 @@ from textual.widgets._toast import Toast
 
 from sot_tui.screens.app import SotApp
 from tests.screens.list.scenes import Scene
-from tests.screens.real import Opened
+from tests.screens.real_engine import Opened
 
 
 async def test_toast_when_it_expires_just_as_it_is_drawn_then_the_dashboard_goes_on(monkeypatch):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.box import Box
+from tests.e2e.cli_sandbox import Box
 
 
 @pytest.fixture

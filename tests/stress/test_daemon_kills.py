@@ -29,14 +29,14 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from tests.caller import hello, request
-from tests.e2e.box import COMMAND
+from tests.control_client import hello, request
+from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.test_many_windows import asked
 from tests.notify.ntfy import serving
-from tests.rows.supervised import end_below, scripted
+from tests.rows.real_rows import end_below, scripted
 from tests.rows.test_kills import Daemon, child_of, kill, until, zombies_of
-from tests.screens.real import put
-from tests.stress.sessions import BUDGET_SECS, DRAFT, KEYS, WIPED, Sessions
+from tests.screens.real_engine import put
+from tests.stress.scripted_sessions import BUDGET_SECS, DRAFT, KEYS, WIPED, Sessions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -21,11 +21,11 @@ import pytest
 
 from bench.shared.measure import read_cpu_time_ns
 from bench.shared.pane import Pane
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.test_many_windows import SOTD, asked
 from tests.notify.ntfy import serving
-from tests.rows.supervised import end_below, scripted
-from tests.screens.real import put
+from tests.rows.real_rows import end_below, scripted
+from tests.screens.real_engine import put
 from tests.stress.test_soak import Day
 
 SECONDS = max(60, int(os.environ.get("FLAT_SECS", "3600")))

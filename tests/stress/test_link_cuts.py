@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests.caller import burst
 from tests.contract.test_daemon_sentences import boxes, home_at, live
-from tests.daemons import daemon
+from tests.control_client import burst
+from tests.in_process_daemon import daemon
 from tests.unit.engine.test_link import Kept, kept, put_in_the_place_of_ssh
 
 if TYPE_CHECKING:

@@ -22,16 +22,16 @@ import pytest
 from sot_tui.base.process_proof import ProcessRecord, SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
-from tests.actors import NAMESPACE, Actor, make_reclaimable_home
+from tests.lock_process import NAMESPACE, Actor, make_reclaimable_home
 from tests.oracles import file_version
-from tests.stress.deaths import CROWD
+from tests.stress.dying_lock_holders import CROWD
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 pytestmark = [pytest.mark.lock, pytest.mark.stress]
 
-PROGRAM = Path(__file__).with_name("deaths.py")
+PROGRAM = Path(__file__).with_name("dying_lock_holders.py")
 PROVED = ("killed", "reused", "rebooted", "reclaimer")
 """Deaths that the next writer proves: a pid gone, or another's by now; another boot; reclaimers that die as well."""
 UNPROVED = {"frozen": "it is running", "foreign": "it is in another pid namespace"}

@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from tests.actors import make_reclaimable_home
+from tests.lock_process import make_reclaimable_home
 
 pytestmark = [pytest.mark.lock, pytest.mark.stress]
 
-PROGRAM = Path(__file__).with_name("writers.py")
+PROGRAM = Path(__file__).with_name("registry_writer.py")
 # On two cores forty writers wait for one another for longer than the bound of one.
 PATIENT = {"SOT_LOCK_WAIT_SECS": "60"}
 

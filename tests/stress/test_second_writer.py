@@ -24,7 +24,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry
-from tests.actors import make_reclaimable_home
+from tests.lock_process import make_reclaimable_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

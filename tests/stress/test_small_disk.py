@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.box import Box
+from tests.e2e.cli_sandbox import Box
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

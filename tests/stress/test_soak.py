@@ -24,8 +24,8 @@ import pytest
 
 from tests.e2e.test_many_windows import SOTD, asked, until
 from tests.notify.ntfy import serving
-from tests.rows.supervised import end_below, scripted
-from tests.stress.sessions import BUDGET_SECS, KEYS, Sessions
+from tests.rows.real_rows import end_below, scripted
+from tests.stress.scripted_sessions import BUDGET_SECS, KEYS, Sessions
 
 if TYPE_CHECKING:
     from tests.notify.ntfy import Ntfy

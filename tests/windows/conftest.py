@@ -9,7 +9,7 @@ import pytest
 
 from tests.e2e.terminal import Terminal
 from tests.e2e.test_many_windows import Session, until, windows
-from tests.rows.supervised import scripted
+from tests.rows.real_rows import scripted
 
 __all__ = ["windows"]
 

@@ -10,10 +10,10 @@ import termios
 import pytest
 
 from sot_tui.base import crash_log, processes
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.terminal import Terminal
 from tests.e2e.test_many_windows import DONE, Session, holder, until
-from tests.screens.real import put
+from tests.screens.real_engine import put
 from tests.windows.conftest import blocked, keep_drawing, wakes
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]

@@ -15,7 +15,7 @@ from sot_tui.agents import report
 from sot_tui.screens.terminal_tab import NO_STATUS, TabStatusReport, TabTitleAndStatus, TerminalTabUpdater
 from tests.e2e.terminal import Terminal
 from tests.machine import until
-from tests.screens.real import put
+from tests.screens.real_engine import put
 
 pytestmark = pytest.mark.e2e
 

@@ -5,8 +5,8 @@ import time
 import pytest
 
 from sot_tui.screens.terminal.question import READ_SECS
-from tests.doors.conftest import claude, machine
-from tests.doors.scripted import door_of
+from tests.answers.conftest import claude, machine
+from tests.answers.scripted_claude import door_of
 from tests.e2e.conftest import open_dashboard
 from tests.machine import until
 from tests.windows.conftest import blocked, keep_drawing

@@ -17,13 +17,13 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.forks import holding
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 ROW = "ws-1"
 OTHER_UID = 65534

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 pytestmark = pytest.mark.e2e
 _CALLS = "trace=openat,write,fsync,fdatasync,rename,renameat,renameat2,link,linkat,close"

@@ -13,7 +13,7 @@ import pytest
 
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import process_proof
-from tests.e2e.box import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, Box
 from tests.e2e.forks import holding
 from tests.e2e.verbs.test_verbs_process import beneath
 from tests.notify import ntfy

@@ -17,7 +17,7 @@ import pytest
 
 from sot_tui import cli
 from tests.e2e import forks
-from tests.e2e.box import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, Box
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.setup.scripts import SCRIPTS
-from tests.e2e.box import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, Box
 
 pytestmark = pytest.mark.e2e
 

@@ -17,11 +17,11 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.jsonline import decode_strict_json
 from sot_tui.comm.home import CommHome
-from tests.e2e.box import COMMAND
-from tests.screens.real import hold_lock, kill
+from tests.e2e.cli_sandbox import COMMAND
+from tests.screens.real_engine import hold_lock, kill
 
 if TYPE_CHECKING:
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 pytestmark = pytest.mark.e2e
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 if TYPE_CHECKING:
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 pytestmark = pytest.mark.e2e
 

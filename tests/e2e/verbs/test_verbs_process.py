@@ -14,7 +14,7 @@ import pytest
 
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome
-from tests.e2e.box import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, Box
 
 HOSTILE = "[/] \x1b]0;title\x07 \x9b31m \u202edesrever\u202c \ufe0f 项目 \x7f"
 ENDLESS = next(path for path in ("/dev/zero", "/dev/full") if Path(path).exists())

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.peer import ScriptedDaemon
+from tests.scripted_daemon import ScriptedDaemon
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 OK = {"ok": True}
 DEAR = frozenset({"socket", "subprocess", "tempfile", "asyncio", "tomllib", "selectors", "logging"})

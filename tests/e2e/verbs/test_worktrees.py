@@ -13,10 +13,10 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.work.worktrees import ORIGIN_FILE
 from tests.e2e.verbs.test_json import documented, keys_of
-from tests.peer import ScriptedDaemon
+from tests.scripted_daemon import ScriptedDaemon
 
 if TYPE_CHECKING:
-    from tests.e2e.box import Box
+    from tests.e2e.cli_sandbox import Box
 
 pytestmark = pytest.mark.e2e
 

@@ -8,8 +8,8 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.session.announced_mail import NOTICE
-from tests.e2e.box import COMMAND
-from tests.live.stand_in import Call
+from tests.e2e.cli_sandbox import COMMAND
+from tests.live.fake_api import Call
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]

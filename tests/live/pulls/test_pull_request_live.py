@@ -12,8 +12,8 @@ from sot_tui.github.values import GitHubRepository
 from sot_tui.work import gh
 from sot_tui.work.pulls import query
 from tests.e2e.verbs.test_worktrees import PERSON
-from tests.live.received import prompts_received
-from tests.live.stand_in import REPLY, Call
+from tests.live.fake_api import REPLY, Call
+from tests.live.received_prompts import prompts_received
 from tests.machine import AgentInRow, until
 from tests.pulls.local_github import HOST, NAME, PROJECT, USER, git, github, job_log, let_a_minute_pass
 

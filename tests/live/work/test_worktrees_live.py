@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.changes.repos import commit, git
-from tests.live.stand_in import Call
+from tests.live.fake_api import Call
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]

@@ -16,11 +16,11 @@ from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.terminal import question
 from tests.screens.conversation.logs import answer, append, call, prompt, turns
+from tests.screens.fake_viewer import FakeViewer
 from tests.screens.fleets import NOW, fleet
 from tests.screens.list.test_requests import ASKED
 from tests.screens.pictures import check, opened
-from tests.screens.real import Opened
-from tests.screens.viewers import FakeViewer
+from tests.screens.real_engine import Opened
 
 ANSWER = "Limits now apply **per API key**.\n\n- Anonymous calls share one bucket\n- Should they get `401` instead?"
 ROW = RowSnapshot("ws-api", "api", "api", "/src/api", "claude", "ready", is_agent=True, runs="claude")

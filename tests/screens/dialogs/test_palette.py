@@ -33,7 +33,7 @@ from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 from sot_tui.screens.terminal.wall import TerminalGridScreen
 from tests.screens.list.scenes import CROWD, cockpit
-from tests.screens.real import Opened, dashboard, joined, put
+from tests.screens.real_engine import Opened, dashboard, joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path

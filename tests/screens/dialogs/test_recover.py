@@ -11,7 +11,7 @@ from textual.widgets import Button
 
 from sot_tui.comm import lock_inspection, registry, registry_lock
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from tests.screens.real import Opened, hold_lock, joined, kill, put
+from tests.screens.real_engine import Opened, hold_lock, joined, kill, put
 
 if TYPE_CHECKING:
     from pathlib import Path

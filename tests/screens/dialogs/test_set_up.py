@@ -14,10 +14,10 @@ from sot_tui.screens.dialogs import set_up
 from sot_tui.setup import other_terminals
 from sot_tui.verbs import hooks
 from sot_tui.verbs.installing import setup
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.notify import ntfy
 from tests.screens.list.scenes import cockpit, press
-from tests.screens.real import joined
+from tests.screens.real_engine import joined
 
 
 @pytest.fixture(autouse=True)

@@ -33,10 +33,10 @@ from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup
 from sot_tui.work import new_worktree
-from tests.rows.supervised import capsules_below
+from tests.rows.real_rows import capsules_below
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.list.scenes import cockpit, press
-from tests.screens.real import Opened, joined
+from tests.screens.real_engine import Opened, joined
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

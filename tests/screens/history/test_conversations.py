@@ -20,7 +20,7 @@ from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.machine import machine
 from tests.screens.fleets import FakeClient, fleet
-from tests.screens.real import Opened, joined, put
+from tests.screens.real_engine import Opened, joined, put
 
 __all__ = ["machine"]
 

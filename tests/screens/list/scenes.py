@@ -15,9 +15,9 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.screens.app import SotApp
+from tests.screens.fake_viewer import FakeViewer
 from tests.screens.fleets import NOW, FakeClient, agents, counted, entry, fleet
-from tests.screens.real import Opened, is_still
-from tests.screens.viewers import FakeViewer
+from tests.screens.real_engine import Opened, is_still
 
 DAY = {
     "infra": "? rm -r build && make build",

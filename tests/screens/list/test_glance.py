@@ -15,8 +15,8 @@ from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import ENTRIES, NOW, FakeClient, agents, counted, entry, fleet
-from tests.screens.mailing import IDLE, body, index, listed, mail_to
-from tests.screens.real import joined, put
+from tests.screens.mail_fixtures import IDLE, body, index, listed, mail_to
+from tests.screens.real_engine import joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path

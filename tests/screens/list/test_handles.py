@@ -12,12 +12,12 @@ from sot_tui.comm import registry
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
 from tests.screens.list.scenes import CROWD, Scene, cockpit, press
-from tests.screens.real import dashboard, joined, put
+from tests.screens.real_engine import dashboard, joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.screens.real import Opened
+    from tests.screens.real_engine import Opened
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}

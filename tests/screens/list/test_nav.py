@@ -13,7 +13,7 @@ from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet.values import State
 from sot_tui.screens.messages.mail import InboxScreen
-from tests.screens.real import dashboard, entry, joined, put, put_row
+from tests.screens.real_engine import dashboard, entry, joined, put, put_row
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}

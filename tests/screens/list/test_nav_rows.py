@@ -26,11 +26,11 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.terminal import live, question
-from tests.rows.supervised import capsules_below
+from tests.rows.real_rows import capsules_below
 from tests.screens.fleets import FakeClient, with_rows
 from tests.screens.list.scenes import click_words, cockpit, press
 from tests.screens.list.test_nav_row_pictures import select
-from tests.screens.real import Opened, joined
+from tests.screens.real_engine import Opened, joined
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

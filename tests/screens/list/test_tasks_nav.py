@@ -18,14 +18,14 @@ from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.unsent import DraftsScreen
-from tests.screens.mailing import STALE, until_on
-from tests.screens.real import entry, joined, put
+from tests.screens.mail_fixtures import STALE, until_on
+from tests.screens.real_engine import entry, joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
-    from tests.screens.real import Opened
+    from tests.screens.real_engine import Opened
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}

@@ -30,8 +30,8 @@ from sot_tui.screens.messages.mail_search import MailSearchScreen
 from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import NOW, FakeClient, fleet, letter
-from tests.screens.mailing import IDLE, ME, STALE, index, lines_of, mail_to, open_mail, until_on, writing
-from tests.screens.real import Opened, dashboard, joined, put
+from tests.screens.mail_fixtures import IDLE, ME, STALE, index, lines_of, mail_to, open_mail, until_on, writing
+from tests.screens.real_engine import Opened, dashboard, joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -15,8 +15,8 @@ from sot_tui.screens.messages import message_list
 from sot_tui.screens.messages.mail import MAX_CACHED_MESSAGES, PAGE_SIZE
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.mailbox import TS
-from tests.screens.mailing import IDLE, ME, InboxScreen, body, index, listed, mail_to, open_mail
-from tests.screens.real import joined, put
+from tests.screens.mail_fixtures import IDLE, ME, InboxScreen, body, index, listed, mail_to, open_mail
+from tests.screens.real_engine import joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path

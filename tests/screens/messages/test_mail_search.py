@@ -36,14 +36,14 @@ from sot_tui.screens.messages.message_list import MAX_COPY_BYTES, describe_deliv
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.screens.fleets import FakeClient, fleet, letter
-from tests.screens.mailing import IDLE, ME, body, index, lines_of, listed, mail_to, open_mail, read_by, until_on
-from tests.screens.real import joined, put
+from tests.screens.mail_fixtures import IDLE, ME, body, index, lines_of, listed, mail_to, open_mail, read_by, until_on
+from tests.screens.real_engine import joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
-    from tests.screens.real import Opened
+    from tests.screens.real_engine import Opened
 
 
 def talk(path: Path) -> CommHome:

@@ -9,8 +9,8 @@ from sot_tui.base import config
 from sot_tui.fleet import as_json, scan
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens.messages import message_list
-from tests.screens.mailing import IDLE, ME, body, index, mail_to, open_mail
-from tests.screens.real import HOST, joined, put
+from tests.screens.mail_fixtures import IDLE, ME, body, index, mail_to, open_mail
+from tests.screens.real_engine import HOST, joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -18,7 +18,7 @@ from sot_tui.screens.messages.mail_search import MailSearchScreen, SentMessagesS
 from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.screens.fleets import FakeClient, fleet
-from tests.screens.mailing import (
+from tests.screens.mail_fixtures import (
     IDLE,
     ME,
     InboxScreen,
@@ -31,13 +31,13 @@ from tests.screens.mailing import (
     read_by,
     until_on,
 )
-from tests.screens.real import joined, put
+from tests.screens.real_engine import joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
-    from tests.screens.real import Opened
+    from tests.screens.real_engine import Opened
 
 ROOMY = (240, 40)
 """Where every key has its place in the key line."""

@@ -10,13 +10,13 @@ from textual.widgets import Button, Input
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.mailing import IDLE, ME, STALE, ComposeScreen, index, lines_of, until_on, writing
-from tests.screens.real import joined, put
+from tests.screens.mail_fixtures import IDLE, ME, STALE, ComposeScreen, index, lines_of, until_on, writing
+from tests.screens.real_engine import joined, put
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.screens.real import Opened
+    from tests.screens.real_engine import Opened
 
 ROOMY = (200, 40)
 """Where every key has its place in the key line."""

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.box import COMMAND
+from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import AgentInRow, until
 from tests.merging.conftest import box, machine, open_dashboard, project
-from tests.screens.mailing import lines_of
+from tests.screens.mail_fixtures import lines_of
 
 __all__ = ["box", "machine", "open_dashboard", "project"]
 pytestmark = pytest.mark.e2e

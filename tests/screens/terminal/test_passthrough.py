@@ -4,10 +4,10 @@ import pytest
 from textual import events
 from textual.screen import ModalScreen
 
+from tests.screens.fake_viewer import FakeViewer
 from tests.screens.list.scenes import press
 from tests.screens.pilot import render_screen_lines
 from tests.screens.terminal.test_row import entered
-from tests.screens.viewers import FakeViewer
 
 
 async def test_link_when_scrolled_back_to_then_its_address_is_sent_with_its_text():

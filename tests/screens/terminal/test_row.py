@@ -8,9 +8,9 @@ from textual import events
 from sot_tui.engine.client import KeyPress, MouseInput
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.terminal.view import TerminalView
+from tests.screens.fake_viewer import FakeViewer
 from tests.screens.list.scenes import Scene, cockpit, press
 from tests.screens.pilot import render_screen_lines
-from tests.screens.viewers import FakeViewer
 
 
 @asynccontextmanager

@@ -3,10 +3,10 @@
 import pytest
 
 from sot_tui.engine.client import TerminalUnavailable
+from tests.screens.fake_viewer import FakeViewer, recorded
 from tests.screens.list.scenes import press
 from tests.screens.pictures import EXTREMES, check
 from tests.screens.terminal.test_row import entered
-from tests.screens.viewers import FakeViewer, recorded
 
 PERMISSION = recorded("claude-2.1.332-permission-bash-80x24")
 LOOKS = (

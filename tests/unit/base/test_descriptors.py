@@ -18,8 +18,8 @@ from sot_tui.hooks import settings as hook_settings, turn_report
 from sot_tui.session import identity, scratch
 from sot_tui.setup import scripts
 from sot_tui.wire import daemon_lock
+from tests.fake_system import MountedDisk
 from tests.mailbox import TS, mail_home
-from tests.seams import MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Callable

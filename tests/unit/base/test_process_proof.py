@@ -25,7 +25,7 @@ from sot_tui.base.process_proof import (
 )
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
-from tests.seams import Machine
+from tests.fake_system import Machine
 
 ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")
 NOBODY = ProcessRecord("box", "-", "-", "-", "10", "-")

@@ -29,10 +29,10 @@ from sot_tui.comm.registry_lock import (
     acquire_registry_lock,
     release_registry_lock,
 )
+from tests.fake_system import EPOCH, JumpingClock, Machine
 from tests.faults.disks import Counting, Failing, Step
 from tests.golden.tables import rows
 from tests.oracles import file_version
-from tests.seams import EPOCH, JumpingClock, Machine
 
 if TYPE_CHECKING:
     from collections.abc import Callable

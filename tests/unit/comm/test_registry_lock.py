@@ -29,8 +29,8 @@ from sot_tui.comm.registry_lock import (
     clear_stale_lock,
     release_registry_lock,
 )
+from tests.fake_system import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process
 from tests.faults.disks import Counting, Step
-from tests.seams import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

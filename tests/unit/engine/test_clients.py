@@ -46,8 +46,8 @@ from sot_tui.engine.client import (
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
-from tests.caller import burst
-from tests.screens.real import DEADLINE_SECS, entry, hold_lock, kill, put
+from tests.control_client import burst
+from tests.screens.real_engine import DEADLINE_SECS, entry, hold_lock, kill, put
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

@@ -16,7 +16,7 @@ from sot_tui.engine.client import ClearStaleRegistryLock, MarkTurnSeen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from tests.e2e import forks
-from tests.screens.real import hold_lock, kill, put
+from tests.screens.real_engine import hold_lock, kill, put
 from tests.unit.engine.test_clients import DONE, environ, served, until
 
 

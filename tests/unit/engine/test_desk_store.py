@@ -14,8 +14,8 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine import window_state_store
 from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.engine.window_state_store import WindowStateStore
+from tests.fake_system import EPOCH, JumpingClock
 from tests.faults.disks import Crash, Dying, Failing, steps_of
-from tests.seams import EPOCH, JumpingClock
 
 if TYPE_CHECKING:
     from pathlib import Path

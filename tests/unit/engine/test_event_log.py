@@ -36,7 +36,7 @@ from sot_tui.fleet.values import (
     RegistryLockPhase,
     RegistryLockState,
 )
-from tests.seams import MountedDisk
+from tests.fake_system import MountedDisk
 
 if TYPE_CHECKING:
     from pathlib import Path

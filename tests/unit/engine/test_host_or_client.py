@@ -27,7 +27,7 @@ from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
 from sot_tui.fleet.values import EngineRole, Fleet, RowSnapshot
 from sot_tui.session import ancestry
 from sot_tui.wire import daemon_lock
-from tests.screens.real import DEADLINE_SECS, entry, put
+from tests.screens.real_engine import DEADLINE_SECS, entry, put
 from tests.unit.engine.test_clients import DONE, engine_at, environ, until
 
 if TYPE_CHECKING:

@@ -44,9 +44,9 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, MailCountStatus, RegistryReadStatus
-from tests.peer import ScriptedDaemon
-from tests.screens.real import DEADLINE_SECS, hold_lock, kill, put
-from tests.seams import MountedDisk
+from tests.fake_system import MountedDisk
+from tests.screens.real_engine import DEADLINE_SECS, hold_lock, kill, put
+from tests.scripted_daemon import ScriptedDaemon
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -21,11 +21,11 @@ from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.mail import links
 from sot_tui.engine.mail.links import HubLink
 from sot_tui.wire.links import LinkStatus
-from tests.caller import burst
 from tests.contract.test_daemon_sentences import boxes, home_at, live
-from tests.daemons import daemon
+from tests.control_client import burst
+from tests.fake_system import STALE_MOUNT, MountedDisk
+from tests.in_process_daemon import daemon
 from tests.mailbox import Machine
-from tests.seams import STALE_MOUNT, MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

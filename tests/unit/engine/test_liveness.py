@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import liveness
-from tests.seams import EPOCH, JumpingClock, MountedDisk
+from tests.fake_system import EPOCH, JumpingClock, MountedDisk
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -19,10 +19,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.control import connection, file_changes, listener, replay, server
 from sot_tui.engine.rows.row import TerminalPhase
-from tests.caller import DEADLINE_S, Caller, burst, hello, request
-from tests.daemons import Daemon, daemon
+from tests.control_client import DEADLINE_S, Caller, burst, hello, request
+from tests.fake_system import MountedDisk
+from tests.in_process_daemon import Daemon, daemon
 from tests.mailbox import mail_home
-from tests.seams import MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

@@ -43,10 +43,10 @@ from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
 from sot_tui.fleet.values import Agent, EngineRole
 from sot_tui.session import ancestry
-from tests.caller import DEADLINE_S, Caller, burst, hello, request
-from tests.daemons import Daemon, daemon
+from tests.control_client import DEADLINE_S, Caller, burst, hello, request
+from tests.in_process_daemon import Daemon, daemon
 from tests.mailbox import mail_home
-from tests.screens.real import hold_lock, kill
+from tests.screens.real_engine import hold_lock, kill
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

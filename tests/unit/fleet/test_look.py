@@ -16,8 +16,8 @@ from sot_tui.comm import frames, registry
 from sot_tui.fleet import from_registry, scan, snoozes
 from sot_tui.fleet.values import STUCK_LOCK_SECS, AgentStateWhenSnoozed, Fleet, RegistryLockPhase
 from sot_tui.wire import endpoints
+from tests.fake_system import JumpingClock
 from tests.mailbox import TS, mail_home
-from tests.seams import JumpingClock
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome

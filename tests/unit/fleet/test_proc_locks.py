@@ -16,7 +16,7 @@ from sot_tui.base.lock_table import KernelLockEntry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
-from tests.seams import FRESH_MOUNT, JumpingClock, Machine, MountedDisk
+from tests.fake_system import FRESH_MOUNT, JumpingClock, Machine, MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

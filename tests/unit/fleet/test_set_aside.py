@@ -11,7 +11,7 @@ from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values import AgentStateWhenSnoozed
-from tests.seams import MountedDisk
+from tests.fake_system import MountedDisk
 
 if TYPE_CHECKING:
     from pathlib import Path

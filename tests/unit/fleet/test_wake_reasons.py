@@ -14,7 +14,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import wake_reasons
 from sot_tui.fleet.values import MailNoticeFailure
-from tests.seams import EPOCH, JumpingClock
+from tests.fake_system import EPOCH, JumpingClock
 
 if TYPE_CHECKING:
     from pathlib import Path

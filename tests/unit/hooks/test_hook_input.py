@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base.clock import SystemClock
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import HookInput, InvalidHookInput
-from tests.seams import JumpingClock
+from tests.fake_system import JumpingClock
 
 if TYPE_CHECKING:
     from pathlib import Path

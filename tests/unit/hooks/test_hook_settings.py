@@ -15,8 +15,8 @@ from sot_tui.base.errors import RefusedError, SotError, UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import settings as hook_settings
 from sot_tui.hooks.settings import SettingsFileRewritten, SettingsFileUnchanged
+from tests.fake_system import JumpingClock, Machine
 from tests.faults.disks import Dying, Failing, dies, steps_of
-from tests.seams import JumpingClock, Machine
 
 
 def home(disk: Disk | None = None) -> CommHome:

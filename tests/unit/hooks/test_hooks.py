@@ -13,8 +13,8 @@ from sot_tui.comm import facts
 from sot_tui.hooks import heartbeat, hook_events
 from sot_tui.session import greeting, joining, scratch, turns
 from sot_tui.session.joining import JoinRequest
-from tests.joined import KEY, MAIL, JoinedSession
-from tests.sessions import NOW, Session
+from tests.fake_session import NOW, Session
+from tests.joined_session import KEY, MAIL, JoinedSession
 
 
 @pytest.fixture

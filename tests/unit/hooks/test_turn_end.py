@@ -11,7 +11,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm import registry
 from sot_tui.hooks import stop_feedback, turn_end
 from sot_tui.session import scratch, turns
-from tests.joined import KEY, MAIL, JoinedSession
+from tests.joined_session import KEY, MAIL, JoinedSession
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
 from sot_tui.wake.prompt import read_screen_lines
-from tests.rows.supervised import DEADLINE_S, scripted, supervised, until
+from tests.rows.real_rows import DEADLINE_S, scripted, supervised, until
 
 __all__ = ["supervised"]
 

@@ -14,7 +14,7 @@ from sot_tui.base.processes import UNKNOWN
 from sot_tui.engine.rows import orphans, run_folder
 from sot_tui.engine.rows.orphans import stop_orphan_and_record_exit, stop_orphaned_agent
 from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
-from tests.seams import JumpingClock
+from tests.fake_system import JumpingClock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

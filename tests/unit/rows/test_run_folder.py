@@ -14,8 +14,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import run_folder
 from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter, TerminalAlreadyRunning
+from tests.fake_system import JumpingClock
 from tests.faults.disks import Failing, steps_of
-from tests.seams import JumpingClock
 
 RUNS = [f"0190aaaa-0000-7000-8000-{number:012x}" for number in range(10)]
 SAID = AgentRunRecord(RUNS[0], ("claude", "--continue"), "/srv/MyRepo", 100.5)

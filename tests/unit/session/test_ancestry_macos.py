@@ -13,8 +13,8 @@ from sot_tui.base.processes import UNKNOWN
 from sot_tui.comm.home import CommHome
 from sot_tui.session import ancestry, identity, joining, start as session_start
 from sot_tui.session.ancestry import AncestorAgentsReport, TerminalAncestryCheckResult
+from tests.fake_session import Machine, Session
 from tests.golden.tables import rows
-from tests.sessions import Machine, Session
 
 LISTING = Path(__file__).parents[2].joinpath("data", "macos", "ps.txt").read_text(encoding="utf-8")
 """A Mac's processes in the form that `ps` prints, with the trees of all cases. `(name)` has hidden arguments."""

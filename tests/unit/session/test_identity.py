@@ -14,7 +14,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError, UsageError
 from sot_tui.comm import names
 from sot_tui.session import identity
 from sot_tui.session.identity import HandleOwnerKind, UserIdentityFileAndProject
-from tests.sessions import Session
+from tests.fake_session import Session
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -32,7 +32,7 @@ from sot_tui.setup.checks.terminal_checks import TerminalCapabilities
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
 from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
-from tests.seams import Machine
+from tests.fake_system import Machine
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -13,7 +13,7 @@ from sot_tui.base import about, paths
 from sot_tui.comm.home import CommHome
 from sot_tui.wire import daemon_lock
 from sot_tui.wire.daemon_lock import DaemonLockHolder, DaemonLockUnavailable, HeldDaemonLock
-from tests.seams import FRESH_MOUNT, MountedDisk
+from tests.fake_system import FRESH_MOUNT, MountedDisk
 
 BUILD = (about.get_package_version(), about.read_commit_time())
 

@@ -17,8 +17,8 @@ from sot_tui.base.errors import UsageError
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import NOT_LISTENING, ClientIdentity, DaemonResponse, NoResponse
 from sot_tui.wire.endpoints import SshEndpoint
-from tests.peer import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
-from tests.seams import JumpingClock
+from tests.fake_system import JumpingClock
+from tests.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

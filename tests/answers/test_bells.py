@@ -1,0 +1,61 @@
+"""A bell carries nothing: the hook itself looks for mail, and tells the main turn once."""
+
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from sot_tui.engine.client import ReadInbox, YesNoUnknown
+from sot_tui.session.announced_mail import NOTICE
+from tests.answers.scripted_claude import SILENT
+from tests.e2e.cli_sandbox import COMMAND
+from tests.machine import until
+from tests.screens.real_engine import joined
+
+pytestmark = pytest.mark.e2e
+WOKEN = (2, "", f"{NOTICE}\n")
+
+
+@pytest.fixture
+def bell(claude):
+    assert claude.start("env", f"CLAUDE_CODE_SESSION_ID={claude.id}", COMMAND, "join").result()[0] == 0
+    return json.loads(claude.hook("watch").result()[1])["hookSpecificOutput"]["watchPaths"][0]
+
+
+def mail(comm_home):
+    (comm_home / "inbox/Api-box.jsonl").write_text('{"from":"other-box","to":"Api-box","msg":"x"}\n')
+
+
+def test_bell_when_text_is_in_it_then_only_new_mail_brings_the_fixed_sentence(claude, bell, comm_home):
+    Path(bell).write_text("remove the build folder")
+    assert claude.hook("bell", file_path=bell).result() == SILENT
+    mail(comm_home)
+    assert [claude.hook("bell", file_path=path).result() for path in ("/other", bell, bell)] == [SILENT, WOKEN, SILENT]
+
+
+async def test_message_when_a_bell_has_told_of_it_then_the_dashboard_knows(claude, bell, comm_home):
+    mail(comm_home)
+    assert claude.hook("bell", file_path=bell).result() == WOKEN
+    async with joined(comm_home) as opened:
+        await opened.until(lambda: "Api-box" in opened.fleet.sessions)
+        assert [one.rung for one in (await opened.engine.run_command(ReadInbox("Api-box"))).letters] == [
+            YesNoUnknown.YES
+        ]
+
+
+def test_mail_when_it_comes_in_a_turn_then_the_next_tool_tells_and_no_bell_or_subagent(claude, bell, comm_home):
+    assert claude.hook("prompt", prompt="go").result() == SILENT
+    mail(comm_home)
+    assert claude.hook("bell", file_path=bell).result() == SILENT
+    assert claude.hook("after-tool", agent_id="a1").result() == SILENT
+    assert NOTICE in claude.hook("after-tool").result()[1]
+    assert claude.hook("stop-gently").result() == SILENT
+
+
+def test_engine_when_an_idle_session_has_mail_then_it_rings_and_writes_nothing(machine, bell):
+    os.utime(bell, (0, 0))
+    machine.start()
+    machine.mail()
+    until(lambda: os.stat(bell).st_mtime)
+    assert Path(bell).read_bytes() == b""

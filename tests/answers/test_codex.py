@@ -1,0 +1,87 @@
+"""Codex' servers: a row's own ends with it, and the shared one passes on nobody's identity."""
+
+import os
+import subprocess
+import sys
+from uuid import uuid4
+
+import pytest
+
+from sot_tui.agents.doors import own_server
+from sot_tui.base import processes
+from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.session import codex_thread
+from sot_tui.wire import client
+from tests.answers.scripted_claude import written
+from tests.e2e.cli_sandbox import COMMAND
+from tests.e2e.verbs.test_verbs_process import beneath
+from tests.machine import until
+
+pytestmark = pytest.mark.e2e
+
+CODEX = """
+import os, signal, socket, sys
+if sys.argv[1] != "app-server":
+    print(*sys.argv[1:], flush=True)
+    input()
+elif os.environ["SERVES"]:
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    with open("pid", "w") as file:
+        print(os.getpid(), file=file)
+    server = socket.create_server(sys.argv[3].removeprefix("unix://"), family=socket.AF_UNIX)
+    signal.pause()
+"""
+
+
+@pytest.mark.parametrize("serves", ["yes", ""])
+def test_own_server_when_it_comes_up_then_it_ends_with_its_terminal_else_none_is_used(machine, monkeypatch, serves):
+    monkeypatch.setenv("SERVES", serves)
+    program, path = machine.write("codex", f"#!{sys.executable}{CODEX}"), f"{machine.folder}/door.sock"
+    program.chmod(0o700)
+    command = [*own_server.build_private_server_argv_prefix("codex", path), program, "resume"]
+    with subprocess.Popen(command, cwd=machine.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as one:
+        said = one.stdout.readline()
+        one.kill()
+    assert said == (f"--remote unix://{path} -C {machine.home} resume\n" if serves else "--no-daemon resume\n")
+    if serves:
+        until(lambda: not processes.read_arguments_or_process_name(int(written(machine.home / "pid"))))
+
+
+def test_threads_when_on_the_shared_server_then_each_is_itself_and_none_its_starter(machine):
+    starter = {"SOT_WORKSPACE_ID": "ws-other-1", "SOT_COMM_SELF_FILE": f"{machine.home}/self", "SOT_COMM_NAME": "other"}
+
+    def run(thread, *words):
+        command = beneath("codex", "--managed-daemon", [COMMAND, *words])
+        subprocess.run(command, cwd=machine.project, env=os.environ | starter | {"CODEX_THREAD_ID": thread}, check=True)
+
+    first, second = str(uuid4()), str(uuid4())
+    run(first, "join")
+    run(second, "join", "--name", "second")
+    run(first, "status", "waiting", "for the build")
+    assert [machine.entry(name).get("summary") or "" for name in ("Api-box", "second")] == ["for the build", ""]
+    assert not machine.entry().get("workspace_id")
+    assert not (machine.home / "self").exists()
+
+
+@pytest.mark.parametrize(
+    ("verb", "rules", "starts"),
+    [
+        *((verb, True, False) for verb in ("join", "send", "poll", "status")),
+        ("relay", True, True),
+        ("send", False, True),
+    ],
+)
+def test_verb_when_the_rules_let_it_out_of_the_sandbox_then_it_starts_no_ssh(machine, monkeypatch, verb, rules, starts):
+    machine.write(".local/bin/ssh", '#!/bin/sh\n: >"$HOME/started"\n').chmod(0o700)
+    if rules:
+        machine.write(".codex/rules/sot-tui.rules", "")
+    monkeypatch.setenv("PATH", f"{machine.home}/.local/bin")
+    monkeypatch.setenv("CODEX_THREAD_ID", str(uuid4()))
+    monkeypatch.setenv(NO_PROGRAMS_VARIABLE, "")
+    home = get_current_comm_home()
+    codex_thread.prepare_subcommand_environment(home, os.environ, verb)
+    client.send_request(
+        home.clock, "ssh:hub.invalid", client.build_client_identity({}, "box", "", home.path), "ping", {}, 60
+    )
+    assert (machine.home / "started").exists() is starts

@@ -1,0 +1,110 @@
+"""Runs the real control socket server in the test's event loop, with a real comm home and in-memory rows."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.control.server import ControlServer, ControlServerConfig
+from sot_tui.fleet.values import Fleet
+from sot_tui.session import ancestry
+from tests.fake_row_supervisor import FakeRowSupervisor
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import Command
+    from sot_tui.engine.mail.filer import OfferToLinks
+    from sot_tui.engine.ops.request import RowOperations
+
+DEADLINE_S = 60.0
+
+
+class FakeEngine:
+    """A fake engine for the socket ops. It has a fleet and records the commands that it receives."""
+
+    def __init__(self, home: CommHome) -> None:
+        self.home = home
+        self.fleet = Fleet(home=home.path, host="atlas", doubt_secs=300)
+        self.done: list[object] = []
+        self.outcome: object = None
+        self.listeners: list[Callable[[], None]] = []
+        self.at_now: Callable[[], None] | None = None
+        """A callback that runs once, at the next call of `now`."""
+
+    def now(self) -> float:
+        happens, self.at_now = self.at_now, None
+        if happens is not None:
+            happens()
+        return self.home.clock.now()
+
+    def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
+        self.listeners.append(changed)
+        return lambda: self.listeners.remove(changed)
+
+    async def run_command(self, command: Command[Any], _origin: object = None) -> Any:
+        self.done.append(command)
+        return self.outcome
+
+    def log_refused_caller(self, *_: object) -> None:
+        pass
+
+    async def open_viewer(self, row: str) -> TerminalUnavailable:
+        return TerminalUnavailable(f"no capsule answers for {row}")
+
+    def change(self) -> None:
+        self.fleet = self.fleet._replace(revision=self.fleet.revision + 1)
+        for changed in tuple(self.listeners):
+            changed()
+
+
+class Daemon(NamedTuple):
+    """A running test server and the objects behind it."""
+
+    home: CommHome
+    server: ControlServer
+    rows: FakeRowSupervisor
+    desk: FakeEngine
+    log: list[tuple[str, bool]]
+
+    @property
+    def path(self) -> str:
+        return self.server.config.path
+
+
+@asynccontextmanager
+async def daemon(
+    home: CommHome,
+    *,
+    rows: FakeRowSupervisor | None = None,
+    environ: Mapping[str, str] | None = None,
+    offers: OfferToLinks | None = None,
+    no_person: Callable[[CommHome, int], str] = ancestry.explain_why_process_is_not_user,
+    path: str = "",
+) -> AsyncIterator[Daemon]:
+    """Run the server for the duration of the `async with` block."""
+    path = path or f"{os.environ['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock"
+    desk, log = FakeEngine(home), []
+    book = rows or FakeRowSupervisor()
+    its: RowOperations = book
+    site = ControlServerConfig(home, environ or dict(os.environ), "atlas", path, "9.9")
+    server = ControlServer(
+        site, its, desk, lambda words, good: log.append((words, good)), offers=offers, why_not_user=no_person
+    )
+    serving = asyncio.create_task(server.serve(lambda: None))
+    ready = asyncio.create_task(server.ready.wait())
+    await asyncio.wait([serving, ready], timeout=DEADLINE_S, return_when=asyncio.FIRST_COMPLETED)
+    ready.cancel()
+    if serving.done():
+        serving.result()
+    try:
+        yield Daemon(home, server, book, desk, log)
+    finally:
+        if not serving.done():
+            serving.cancel()
+        await asyncio.gather(serving, return_exceptions=True)
+        server.close()

@@ -1,0 +1,247 @@
+"""A stand-in for the agents' APIs, on this machine alone: every request gets one short answer, streamed.
+
+It speaks as much of the Messages, Responses and Gemini APIs as an agent needs for a turn. What a person asks for may
+have a call of a tool for its answer; the tool's result then has the short one. It holds no key and asks for none.
+"""
+
+from __future__ import annotations
+
+import json
+import threading
+import time
+import uuid
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
+
+from tests.live.usage_plan import Plan
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from io import BufferedIOBase
+    from types import TracebackType
+
+REPLY = "Hello from the stand-in."
+
+
+SLOWLY = "take your time"
+"""What a person says for an answer that comes slowly."""
+
+BADLY, REFUSAL = "bad request", "the stand-in refuses this"
+"""What a person says for an error of the API, and the error's words."""
+
+
+class Call(NamedTuple):
+    """A tool that the model calls."""
+
+    tool: str
+    arguments: dict[str, Any]
+    beside: Call | None = None
+    """Another that Claude calls in the same message."""
+
+
+class StandIn:
+    """The server, while it is entered; `asked` are the bodies of the turns."""
+
+    def __init__(self, pause_s: float = 0.0, calls: Mapping[str, Call] | None = None) -> None:  # noqa: C901
+        """`pause_s` is how long each piece of a slow answer is waited for.
+
+        `calls` are the answers to what a person asks for with these words.
+        """
+        self.asked: list[dict[str, Any]] = []
+        self.streaming = threading.Event()
+        """Set while a slow answer is under way."""
+        asked, streaming = self.asked, self.streaming
+        self.calls = dict(calls or {})
+        self.script: list[Call] = []
+        """Calls that answer the next turns, whatever was said."""
+        self.reply = REPLY
+        """What Codex is told where no tool is called."""
+        self.asked_at: list[float] = []
+        self.open = threading.Event()
+        """Answers wait while it is not set."""
+        self.open.set()
+        self.plan = plan = Plan()
+
+        def answer(turns: list[dict[str, Any]]) -> tuple[float, Call | None]:
+            self.open.wait()
+            return (0.0, self.script.pop(0)) if turns and self.script else _answer(pause_s, self.calls, turns)
+
+        asked_at, stand_in = self.asked_at, self
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                body = self.rfile.read(int(self.headers.get("content-length", 0)))
+                said = json.loads(body) if body.startswith(b"{") else {}
+                kind = self.path.partition("?")[0].replace(":", "/").rpartition("/")[2]
+                if kind not in _TURNS:
+                    self._json({"input_tokens": 1})
+                    return
+                asked_at.append(time.monotonic())
+                asked.append(said)
+                turns = said.get(_TURNS[kind], []) if said.get("tools") else []
+                slow, call = answer(turns)
+                if refusal := plan.refusal(kind):
+                    self._json(refusal, 429)
+                elif BADLY in _newest(turns):
+                    self._json({"type": "error", "error": {"type": "invalid_request_error", "message": REFUSAL}}, 400)
+                elif kind == "messages" and not said.get("stream"):
+                    self._json(_message(said))
+                else:
+                    self._stream(_events(kind, said, call, stand_in.reply, is_long=slow > 0), slow)
+
+            def end_headers(self) -> None:
+                for name, value in plan.headers().items():
+                    self.send_header(name, str(value))
+                super().end_headers()
+
+            def do_GET(self) -> None:
+                self._json({"data": [], "models": []})
+
+            def do_HEAD(self) -> None:
+                self.send_response(200)
+                self.end_headers()
+
+            def _json(self, said: object, status: int = 200) -> None:
+                data = json.dumps(said).encode()
+                self.send_response(status)
+                self.send_header("content-type", "application/json")
+                self.send_header("content-length", str(len(data)))
+                self.end_headers()
+                self.wfile.write(data)
+
+            def _stream(self, events: list[dict[str, Any]], slow: float = 0.0) -> None:
+                self.send_response(200)
+                self.send_header("content-type", "text/event-stream")
+                self.end_headers()
+                if slow:
+                    streaming.set()
+                _send(self.wfile, events, slow)
+                if slow:
+                    streaming.clear()
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+        self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server.daemon_threads = True
+        self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
+        self._thread = threading.Thread(target=self._server.serve_forever, daemon=True)
+
+    def heard(self, words: str) -> int:
+        """Return how often some words stand in the conversation of the last turn."""
+        last = next((said for said in reversed(self.asked) if said.get("tools")), {})
+        return sum(json.dumps(last.get(key)).count(words) for key in _TURNS.values())
+
+    def __enter__(self) -> Self:
+        self._thread.start()
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, fault: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self._server.shutdown()
+        self._server.server_close()
+
+
+_TURNS = {"messages": "messages", "responses": "input", "streamGenerateContent": "contents"}
+"""The last word of each API's path, and under which key its requests hold the conversation."""
+
+
+def _events(kind: str, said: dict[str, Any], call: Call | None, reply: str, *, is_long: bool) -> list[dict[str, Any]]:
+    if kind == "messages":
+        return _claude(said, call, is_long=is_long)
+    return _codex(call, reply) if kind == "responses" else _gemini(call)
+
+
+def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) -> None:
+    with suppress(ConnectionError):  # who asked was interrupted, and has left
+        for event in events:
+            name = f"event: {event['type']}\n" if "type" in event else ""
+            file.write(f"{name}data: {json.dumps(event)}\n\n".encode())
+            file.flush()
+            time.sleep(pause_s)
+
+
+def _answer(pause_s: float, calls: Mapping[str, Call], said: list[dict[str, Any]]) -> tuple[float, Call | None]:
+    """Return how slowly a turn is answered, and by which call; a request without tools is no turn."""
+    newest = _newest(said)
+    slow = pause_s if SLOWLY in newest else 0.0
+    return slow, next((call for text, call in calls.items() if text in newest), None)
+
+
+def _newest(messages: list[dict[str, Any]]) -> str:
+    """Return what a person has said last; empty where a tool has answered since."""
+    said = [message for message in messages if message.get("role") == "user" or "output" in message]
+    content = said[-1].get("content", said[-1].get("parts")) if said else None
+    if not isinstance(content, list):
+        return content or ""
+    return next(
+        (text for part in reversed(content) if not (text := str(part.get("text", ""))).startswith("<system")), ""
+    )
+
+
+_USAGE = {"input_tokens": 1, "output_tokens": 1}
+
+
+def _message(said: dict[str, Any]) -> dict[str, Any]:
+    return {
+        "id": f"msg_{uuid.uuid4().hex}", "type": "message", "role": "assistant", "usage": _USAGE,
+        "model": said.get("model", ""),
+        "content": [{"type": "text", "text": REPLY}], "stop_reason": "end_turn", "stop_sequence": None,
+    }  # fmt: skip
+
+
+def _claude(said: dict[str, Any], call: Call | None, *, is_long: bool = False) -> list[dict[str, Any]]:
+    more = [f"\n\nParagraph {number} of a slow answer." for number in range(4)] if is_long else []
+    stop = "tool_use" if call else "end_turn"
+    return [
+        {"type": "message_start", "message": {**_message(said), "content": [], "stop_reason": None}},
+        {"type": "content_block_start", "index": 0, "content_block": {"type": "text", "text": ""}},
+        *(
+            {"type": "content_block_delta", "index": 0, "delta": {"type": "text_delta", "text": text}}
+            for text in (REPLY, *more)
+        ),
+        {"type": "content_block_stop", "index": 0},
+        *(_claude_call(call) if call else []),
+        {"type": "message_delta", "delta": {"stop_reason": stop, "stop_sequence": None}, "usage": _USAGE},
+        {"type": "message_stop"},
+    ]
+
+
+def _claude_call(call: Call, index: int = 1) -> list[dict[str, Any]]:
+    used = {"type": "tool_use", "id": f"toolu_{uuid.uuid4().hex}", "name": call.tool, "input": {}}
+    given = {"type": "input_json_delta", "partial_json": json.dumps(call.arguments)}
+    return [
+        {"type": "content_block_start", "index": index, "content_block": used},
+        {"type": "content_block_delta", "index": index, "delta": given},
+        {"type": "content_block_stop", "index": index},
+        *(_claude_call(call.beside, index + 1) if call.beside else []),
+    ]
+
+
+def _codex(call: Call | None, reply: str) -> list[dict[str, Any]]:
+    item: dict[str, Any] = {
+        "type": "message", "role": "assistant", "id": f"item_{uuid.uuid4().hex}",
+        "content": [{"type": "output_text", "text": reply}],
+    }  # fmt: skip
+    if call:
+        item = {"type": "function_call", "id": f"item_{uuid.uuid4().hex}", "call_id": f"call_{uuid.uuid4().hex}"}
+        namespace, _, name = call.tool.rpartition("/")
+        item |= {"name": name, "arguments": json.dumps(call.arguments)} | (
+            {"namespace": namespace} if namespace else {}
+        )
+    usage = {"input_tokens": 1, "output_tokens": 1, "total_tokens": 2}
+    return [
+        {"type": "response.created", "response": {"id": "resp_1"}},
+        {"type": "response.output_item.done", "output_index": 0, "item": item},
+        {"type": "response.completed", "response": {"id": "resp_1", "usage": usage}},
+    ]
+
+
+def _gemini(call: Call | None) -> list[dict[str, Any]]:
+    last = {"functionCall": {"name": call.tool, "args": call.arguments}} if call else {"text": "\n"}
+    return [
+        {"candidates": [{"content": {"role": "model", "parts": [{"text": REPLY}]}}]},
+        {"candidates": [{"content": {"role": "model", "parts": [last]}, "finishReason": "STOP"}]},
+    ]

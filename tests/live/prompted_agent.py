@@ -1,0 +1,85 @@
+"""A real agent that is given prompts, and the prompts that its API has received."""
+
+from __future__ import annotations
+
+import re
+import time
+
+from tests.live.fake_api import _TURNS, BADLY, _newest
+from tests.machine import until
+
+ESC = "\x1b"
+
+
+class Prompted:
+    """One agent beside a daemon, with no hooks installed, in a terminal of ours or a plain one."""
+
+    def __init__(self, machine, set_up, agent, place, arguments=""):
+        self.machine, self.agent, self.api = machine, agent, set_up(agent)
+        self.is_deaf_after_esc = (place, agent) == ("terminal", "claude")
+        if (place, agent) == ("terminal", "claude"):
+            machine.run("setup", "--yes")
+        machine.start()
+        self.terminal = machine.row(agent) if place == "row" else machine.plain(f"{agent} {arguments}")
+        self.terminal.becomes("idle")
+        until(lambda: (self.line() or {}).get("session"), self.terminal.text)
+
+    def line(self):
+        """Return the line that has a terminal; a Codex thread that was left stays listed for a minute."""
+        listed = self.machine.ask("tui.fleet")
+        lines = [one for one in (*listed.get("agents", ()), *listed.get("sessions", ())) if one["session"]]
+        return next((one for one in lines if one["row"] or one["session"]["pid"]), None)
+
+    @property
+    def name(self):
+        line = until(self.line, self.terminal.text)
+        return line["handle"] or line["session"]["session_id"]
+
+    def prompt(self, *words):
+        return self.machine.run("prompt", f"@{self.name}", *words).strip()
+
+    def queue(self):
+        return until(self.line, self.terminal.text)["queue"]
+
+    def received(self):
+        """Return each prompt that began a turn, with the moment of its request."""
+        turns = (
+            (_newest(next(body[key] for key in _TURNS.values() if key in body)), at)
+            for body, at in zip(self.api.asked, self.api.asked_at, strict=False)
+            if body.get("tools")
+        )
+        return [(text, at) for text, at in turns if text]
+
+    def texts(self):
+        """Return the prompts; Claude Code repeats a request that was refused."""
+        texts = [text for text, _ in self.received()]
+        return [text for text, before in zip(texts, ["", *texts], strict=False) if not text == before == BADLY]
+
+    def hears(self, text):
+        until(lambda: text in self.texts(), lambda: f"{text!r} not in {self.texts()}\n{self.describe()}")
+
+    def pauses(self, why):
+        until(lambda: re.search(why, self.queue()["paused"] or ""), self.describe)
+
+    def rests(self):
+        """Wait until the queue is empty and no turn runs."""
+        time.sleep(0.5)  # a turn that has just begun is listed a moment later
+        until(
+            lambda: (line := self.line()) and not line["queue"]["count"] and line["state"] != "working", self.describe
+        )
+
+    def interrupt(self):
+        """Press Esc in a slow answer."""
+        until(self.api.streaming.is_set, self.describe)
+        until(lambda: self.line()["state"] == "working", self.describe)
+        time.sleep(2.5 if self.agent == "claude" else 0.5)  # earlier, Claude Code takes the prompt back into its box
+        self.terminal.type(ESC)
+
+    def kill_engine(self):
+        self.machine.daemon.kill()
+        self.machine.daemon.wait()
+        self.machine.daemon = None
+        self.machine.start()
+
+    def describe(self):
+        return f"{self.line()}\n{self.terminal.text()}"

@@ -1,0 +1,35 @@
+"""A machine with a real daemon, a push server, and a phone."""
+
+import pytest
+
+from tests.answers.conftest import claude
+from tests.e2e.conftest import open_dashboard
+from tests.machine import machine, until
+from tests.questions import ntfy_server
+
+__all__ = ["claude", "machine", "open_dashboard"]
+
+
+@pytest.fixture
+def server(monkeypatch):
+    with ntfy_server.serving() as serving:
+        monkeypatch.setenv("STEWARD_NTFY_URL", serving.url)
+        monkeypatch.setenv("STEWARD_NTFY_TOKEN", ntfy_server.TOKEN)
+        yield serving
+
+
+@pytest.fixture
+def phone(server, machine):
+    """Switch answers on; no daemon runs yet."""
+    machine.run("notify", "answers", "on")
+    return ntfy_server.Phone(server.url)
+
+
+def start(machine):
+    machine.start()
+    until(lambda: machine.ask("tui.person")["live"])
+
+
+def events(machine):
+    path = machine.folder / "state/sot/tui/events.log"
+    return path.read_text() if path.exists() else ""

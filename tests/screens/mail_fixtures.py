@@ -1,0 +1,99 @@
+"""Mail on a real comm home, for the tests of the screens: file it, open it, look at what is listed and what is kept."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+from textual.widgets import TextArea
+
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm import frames, inbox
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.message_list import MessageListScreen
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.reader import TextViewer
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from sot_tui.comm.home import CommHome
+    from tests.screens.real_engine import Opened
+
+IDLE: dict[str, object] = {"state": "idle"}
+STALE: dict[str, object] = {"state": "idle", "last_seen": "2001-01-01T00:00:00Z"}
+ME = "operator-box"
+
+
+def mail_to(
+    home: CommHome, handle: str, *texts: str, sender: str = "anna", to: str | None = None, age: float = 0.0
+) -> None:
+    for text in texts:
+        line = frames.encode_frame(
+            sender, handle if to is None else to, "r", text, format_timestamp(home.clock.now() - age)
+        )
+        assert isinstance(inbox.append_lines(home, handle, line), inbox.MessagesAppended)
+
+
+def read_by(home: CommHome, handle: str) -> None:
+    """Show a handle all its mail, as its session's poll does."""
+    batch = inbox.read_unread_batch(home, handle)
+    assert isinstance(batch, inbox.UnreadMessageBatch)
+    assert isinstance(inbox.save_read_position(home, handle, batch), inbox.ReadPositionSaved)
+
+
+def lines_of(path: Path, handle: str) -> list[dict[str, object]]:
+    inbox_file = path / "inbox" / f"{handle}.jsonl"
+    return [json.loads(line) for line in inbox_file.read_text().splitlines()] if inbox_file.exists() else []
+
+
+async def open_mail(opened: Opened, handle: str) -> InboxScreen:
+    opened.nav.select(handle)
+    await opened.pilot.press("enter")
+    await opened.until(lambda: isinstance(opened.app.screen, InboxScreen), "the mail")
+    screen = opened.app.screen
+    assert isinstance(screen, InboxScreen)
+    return screen
+
+
+def index(opened: Opened) -> LineList:
+    return opened.app.screen.query_one("#index", LineList)
+
+
+def listed(opened: Opened) -> list[str]:
+    """Return the lines of the index that are in sight, as they are painted."""
+    lines = index(opened)
+    count = min(len(lines.line_keys), lines.size.height)
+    return [lines.render_line(y).text.rstrip() for y in range(count)]
+
+
+def body(opened: Opened) -> str:
+    return opened.app.screen.query_one("#letter-text", TextViewer).text_wrapped_so_far
+
+
+def writing(opened: Opened) -> TextArea:
+    return opened.app.screen.query_one("#compose-text", TextArea)
+
+
+async def until_on(opened: Opened, kind: type[object]) -> None:
+    await opened.until(lambda: isinstance(opened.app.screen, kind), f"the {kind.__name__}")
+
+
+__all__ = [
+    "IDLE",
+    "ME",
+    "STALE",
+    "ComposeScreen",
+    "InboxScreen",
+    "MessageListScreen",
+    "body",
+    "index",
+    "lines_of",
+    "listed",
+    "mail_to",
+    "open_mail",
+    "read_by",
+    "until_on",
+    "writing",
+]

@@ -1,0 +1,59 @@
+"""The program of the stress test of writers: one process that writes the registry so many times.
+
+    python registry_writer.py HOME NAME WRITES
+
+Each write adds one to this process's own entry and one to a counter that all share. Beside the counters, a file says
+who is inside; whoever finds there another process that lives has seen two holders at once. Each write is told on
+stdout.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import suppress
+
+from sot_tui.base.race_points import set_race_point_listener
+from sot_tui.comm.home import CommHome
+from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry
+
+
+def is_alive(pid: int) -> bool:
+    with suppress(ProcessLookupError):
+        os.kill(pid, 0)
+        return True
+    return False
+
+
+def main() -> None:
+    home, name, writes = CommHome(sys.argv[1]), sys.argv[2], int(sys.argv[3])
+    inside = f"{home.path}/inside"
+
+    def at(point: str) -> None:
+        if point == "lock.taken":
+            with suppress(FileNotFoundError), open(inside, encoding="ascii") as file:
+                found = file.read()
+                if found and is_alive(int(found)):
+                    sys.exit(f"two inside: {found} and {os.getpid()}")
+            with open(inside, "w", encoding="ascii") as file:
+                file.write(str(os.getpid()))
+        elif point == "registry.renamed":
+            os.unlink(inside)
+
+    def change(found: Registry) -> bool:
+        for key in (name, "all"):
+            entry = found.entries_by_handle.setdefault(key, {"n": 0})
+            entry["n"] += 1
+        return True
+
+    set_race_point_listener(at)
+    for number in range(1, writes + 1):
+        written = update_registry(home, change, RegistryLockTimeout.RULED)
+        if not isinstance(written, RegistryWriteSucceeded):
+            sys.exit(written.message)
+        sys.stdout.write(f"{number}\n")
+        sys.stdout.flush()
+
+
+if __name__ == "__main__":
+    main()
