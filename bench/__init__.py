@@ -1,1 +1,1 @@
-"""Figures that mean something on any machine: each is taken beside a bare loop that does the least the job can do."""
+"""Benchmarks. Most are measured beside a baseline in the same run, so that the ratio is meaningful on any machine."""

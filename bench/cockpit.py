@@ -1,7 +1,7 @@
-"""A step of the selection until that agent's terminal is painted; what the wall takes with nine busy terminals.
+"""The time from moving the selection to that agent's terminal, and the CPU usage of a grid of nine busy terminals.
 
-Each agent prints twenty coloured lines a second, so every line in sight is another one in each frame. The dashboard
-runs the rows itself: its share holds the engine's, but not that of the capsules.
+Each agent prints twenty coloured lines a second, so every visible line changes in each frame. The dashboard runs the
+engine itself, so its CPU usage includes the engine's, but not that of the terminal hosts.
 """
 
 from __future__ import annotations
@@ -12,17 +12,17 @@ from functools import partial
 from itertools import cycle
 from typing import TYPE_CHECKING
 
-from bench.idle import share
-from bench.shared.daemon import Box
+from bench.idle import measure_cpu_share
+from bench.shared.daemon import PrivateDaemon
 from bench.shared.fleets import COMMAND
-from bench.shared.measure import Figure, needs
+from bench.shared.measure import Figure, require_kernel_file
 from bench.shared.pane import Pane
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-SCROLLS = r"""
+SCROLLING_AGENT = r"""
 import itertools, os, time
 name = os.environ["SOT_WORKSPACE"]
 print("\x1b]7501;state=working:app=claude-code\a")
@@ -32,52 +32,52 @@ for at in itertools.count():
 """
 _NAMES = [f"busy-{number}" for number in range(9)]
 _SIZE = (200, 60)
-_STEPS, _SHARES = 32, 3
-_REST_SECS = (0.2, 0.25)
-"""Before each step; a cursor that moves on sooner than this opens no terminal until it rests."""
+_MOVE_ROUNDS, _CPU_ROUNDS = 32, 3
+_PAUSE_SECS = (0.2, 0.25)
+"""The pause before each move. If the cursor moves faster than this, no terminal opens until it stops."""
 _random = random.Random(0)
 
 
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield both figures, in a large window."""
-    needs("/proc/self/schedstat")
+    require_kernel_file("/proc/self/schedstat")
     folder.mkdir()
-    (folder / "scrolls").write_text(SCROLLS)
-    box = Box(folder, dict.fromkeys(_NAMES, str(folder / "scrolls")))
+    (folder / "scrolls").write_text(SCROLLING_AGENT)
+    daemon = PrivateDaemon(folder, dict.fromkeys(_NAMES, str(folder / "scrolls")))
     try:
         for name in _NAMES:
-            box.make(name, "claude")
-        box.until_ready()
-        box.leave()
+            daemon.create_terminal(name, "claude")
+        daemon.wait_until_terminals_ready()
+        daemon.stop_daemon()
         (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
-        with Pane([COMMAND], box.environ, str(folder), _SIZE) as pane:
-            yield from _in_window(pane, "{}x{}".format(*_SIZE))
+        with Pane([COMMAND], daemon.environ, str(folder), _SIZE) as pane:
+            yield from _dashboard_figures(pane, "{}x{}".format(*_SIZE))
     finally:
-        box.close()
+        daemon.close()
 
 
-def _in_window(pane: Pane, size: str) -> Iterator[Figure]:
-    pane.until(f"{len(_NAMES)} working")
+def _dashboard_figures(pane: Pane, size: str) -> Iterator[Figure]:
+    pane.wait_for(f"{len(_NAMES)} working")
     pane.press(b"g")
     pane.drain(2.0)
-    path = cycle([(b"j", name) for name in _NAMES[1:]] + [(b"k", name) for name in _NAMES[-2::-1]])
-    step, rest = partial(_step, pane, path), partial(_rest, pane)
-    yield Figure(f"selection to its terminal painted, {size}", step, None, 1, "p99 <= 100 ms", rest, _STEPS)
-    pane.forget()
+    moves = cycle([(b"j", name) for name in _NAMES[1:]] + [(b"k", name) for name in _NAMES[-2::-1]])
+    move, pause = partial(_time_selection_move, pane, moves), partial(_pause, pane)
+    yield Figure(f"selection to its terminal painted, {size}", move, None, 1, "p99 <= 100 ms", pause, _MOVE_ROUNDS)
+    pane.discard_output()
     pane.press(b"w")
     for name in _NAMES:
-        pane.until(f"{name} says")
-    wall = f"wall of {len(_NAMES)} busy terminals, {size}, of a core"
-    yield Figure(wall, partial(share, pane), None, 1, "", rounds=_SHARES, sample_unit="%")
+        pane.wait_for(f"{name} says")
+    grid_name = f"wall of {len(_NAMES)} busy terminals, {size}, of a core"
+    yield Figure(grid_name, partial(measure_cpu_share, pane), None, 1, "", rounds=_CPU_ROUNDS, sample_unit="%")
 
 
-def _rest(pane: Pane) -> None:
-    pane.drain(_random.uniform(*_REST_SECS))
+def _pause(pane: Pane) -> None:
+    pane.drain(_random.uniform(*_PAUSE_SECS))
 
 
-def _step(pane: Pane, path: Iterator[tuple[bytes, str]]) -> float:
-    key, name = next(path)
-    pane.forget()
+def _time_selection_move(pane: Pane, moves: Iterator[tuple[bytes, str]]) -> float:
+    key, name = next(moves)
+    pane.discard_output()
     began = time.perf_counter()
     pane.press(key)
-    return pane.until(f"{name} says") - began
+    return pane.wait_for(f"{name} says") - began

@@ -16,15 +16,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.shared import transcripts
-from bench.shared.fleets import Fleet
-from bench.shared.measure import Figure, needs
+from bench.shared.fleets import SimulatedAgents
+from bench.shared.measure import Figure, require_kernel_file
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from bench.shared.pane import Pane
 
-_LARGE, _SMALL = 100 << 20, 1 << 20
+_LARGE_BYTES, _SMALL_BYTES = 100 << 20, 1 << 20
 _ANSWER = (
     "Limits now apply **per API key**.\n\n" + "- `limits.py` counts by key, and the tests cover a burst.\n" * 12
 ) + "\n```python\nlimit = bucket(request.key).take()\n```\n\n"
@@ -33,11 +33,15 @@ _PEER = "1 MB"
 
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield the time from a key to the last answer, and the dashboard's memory after scrolling."""
-    needs("/proc/self/status")
+    require_kernel_file("/proc/self/status")
     with ExitStack() as stack:
-        large, small = (_dashboard(stack, folder / str(size), size) for size in (_LARGE, _SMALL))
+        large, small = (
+            _open_dashboard_with_transcript(stack, folder / str(size), size) for size in (_LARGE_BYTES, _SMALL_BYTES)
+        )
         name = "selection to the last answer of a 100 MB transcript"
-        yield Figure(name, partial(_select, large), partial(_select, small), 1, "<= 150 ms", rounds=5, peer=_PEER)
+        yield Figure(
+            name, partial(_time_selection, large), partial(_time_selection, small), 1, "<= 150 ms", rounds=5, peer=_PEER
+        )
         name = "peak memory after scrolling in 100 MB, beyond that for 1 MB"
         yield Figure(
             name,
@@ -50,36 +54,38 @@ def figures(folder: Path) -> Iterator[Figure]:
         )
 
 
-def _dashboard(stack: ExitStack, folder: Path, size: int) -> Pane:
+def _open_dashboard_with_transcript(stack: ExitStack, folder: Path, size: int) -> Pane:
     """Open a dashboard on two idle sessions of Claude Code. The second has a transcript of this size."""
-    fleet, home = Fleet(folder, 0), folder / "home"
+    fleet, home = SimulatedAgents(folder, 0), folder / "home"
     (home / ".claude/sessions").mkdir(parents=True)
     for project, length in (("first", 0), ("second", size)):
         session, process = str(uuid.uuid4()), stack.enter_context(subprocess.Popen(["cat"], stdin=subprocess.PIPE))
         answer = f"{_ANSWER}{'Filler. ' * 40}End of the {project}."
-        path = transcripts.write(home, "claude", f"/src/{project}", "Limit by key", session=session, answered=answer)
+        path = transcripts.write_transcript(
+            home, "claude", f"/src/{project}", "Limit by key", session=session, answered=answer
+        )
         turns = path.read_bytes()
         with path.open("ab") as file:
             file.writelines(turns for _ in range(length // len(turns)))
         record = {"pid": process.pid, "sessionId": session, "cwd": f"/src/{project}", "status": "idle"}
         (home / f".claude/sessions/{process.pid}.json").write_text(json.dumps(record | {"kind": "interactive"}))
-    pane = stack.enter_context(fleet.dashboard())
-    pane.until("second")
+    pane = stack.enter_context(fleet.open_dashboard())
+    pane.wait_for("second")
     pane.drain(2.0)
     pane.press(b"g")
     pane.drain(1.0)
     return pane
 
 
-def _select(pane: Pane) -> float:
-    pane.forget()
+def _time_selection(pane: Pane) -> float:
+    pane.discard_output()
     began = time.perf_counter()
     pane.press(b"j")
-    took = pane.until("End of the second") - began
+    seconds = pane.wait_for("End of the second") - began
     pane.press(b"k")
-    pane.until("End of the first")
+    pane.wait_for("End of the first")
     pane.drain(0.2)
-    return took
+    return seconds
 
 
 def _memory_after_scrolling(pane: Pane) -> float:

@@ -1,4 +1,4 @@
-"""Hooks from start to exit against an interpreter that does nothing: they run at each event of each session's turns."""
+"""The run time of hooks, compared with an empty Python program. Agents run them on every event of every turn."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.shared.measure import BARE_PYTHON, Figure
-from bench.verbs import COMMAND, prepare, run
+from bench.verbs import COMMAND, create_private_home, run_verb
 from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.hooks import status_line
 
@@ -32,19 +32,19 @@ _TIMED_EVENTS = {"prompt", "after-tool", "stop"}
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield one figure for each hook that every turn runs, in a comm home with two sessions of this box."""
-    environ = {**prepare(folder), "CLAUDE_CODE_SESSION_ID": SESSION}
-    here = folder / "project"
-    run(environ, here, "join")
+    """Yield a figure for each hook that every turn runs, with two agents registered on this machine."""
+    environ = {**create_private_home(folder), "CLAUDE_CODE_SESSION_ID": SESSION}
+    project = folder / "project"
+    run_verb(environ, project, "join")
     transcript = folder / "transcript.jsonl"
     write_transcript(transcript)
-    bare = partial(run_with_input, [sys.executable, "-I", "-c", "pass"], environ, here, b"")
+    baseline = partial(run_with_input, [sys.executable, "-I", "-c", "pass"], environ, project, b"")
     for event, fields in HOOKS:
         if event not in _TIMED_EVENTS:
             continue
-        given = json.dumps({**fields, "transcript_path": str(transcript)}).encode()
-        ours = partial(run_with_input, [COMMAND, "hook", event], environ, here, given)
-        yield Figure(f"hook {event}, start to exit", ours, bare, 1, "", peer=BARE_PYTHON)
+        stdin = json.dumps({**fields, "transcript_path": str(transcript)}).encode()
+        ours = partial(run_with_input, [COMMAND, "hook", event], environ, project, stdin)
+        yield Figure(f"hook {event}, start to exit", ours, baseline, 1, "", peer=BARE_PYTHON)
     yield _status_line_figure(folder / "status")
 
 
@@ -53,26 +53,26 @@ def _status_line_figure(folder: Path) -> Figure:
 
     def run_repeatedly(command: str) -> None:
         for _ in range(_STATUS_LINE_RUNS):
-            subprocess.run(["/bin/sh", "-c", command], input=given, stdout=subprocess.PIPE, check=True)
+            subprocess.run(["/bin/sh", "-c", command], input=stdin, stdout=subprocess.PIPE, check=True)
 
     environ, session = {"XDG_STATE_HOME": str(folder)}, str(uuid.uuid4())
     Path(usage_data_folder(environ)).mkdir(parents=True)
     fields = {"session_id": session, "context_window": {"used_percentage": 42}}
-    given = json.dumps(fields).ljust(_STATUS_LINE_BYTES).encode() + b"\n"
+    stdin = json.dumps(fields).ljust(_STATUS_LINE_BYTES).encode() + b"\n"
     ours = partial(
         run_repeatedly, status_line.with_status_line_installed({}, environ, session)[status_line.KEY]["command"]
     )
-    bare = partial(run_repeatedly, ":")
-    return Figure("status line, start to exit", ours, bare, _STATUS_LINE_RUNS, "", peer="sh -c :")
+    baseline = partial(run_repeatedly, ":")
+    return Figure("status line, start to exit", ours, baseline, _STATUS_LINE_RUNS, "", peer="sh -c :")
 
 
 def write_transcript(transcript: Path) -> None:
-    """Write the transcript of a turn with a hundred tools."""
+    """Write the transcript of a turn with a hundred tool calls."""
     user = {"type": "user", "message": {"role": "user", "content": "go"}}
     result = {"type": "user", "message": {"role": "user", "content": [{"type": "tool_result", "content": "x" * 5000}]}}
     text = {"type": "assistant", "message": {"role": "assistant", "content": [{"type": "text", "text": "on with it"}]}}
     transcript.write_text("".join(json.dumps(line) + "\n" for line in (user, *[text, result] * 100)))
 
 
-def run_with_input(command: list[str], environ: dict[str, str], cwd: Path, given: bytes) -> None:
-    subprocess.run(command, env=environ, cwd=cwd, input=given, stdout=subprocess.DEVNULL, check=True)
+def run_with_input(command: list[str], environ: dict[str, str], cwd: Path, stdin: bytes) -> None:
+    subprocess.run(command, env=environ, cwd=cwd, input=stdin, stdout=subprocess.DEVNULL, check=True)

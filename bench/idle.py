@@ -1,7 +1,7 @@
-"""What dashboards and a daemon take of a core while nothing happens, and the processes that they start: none.
+"""The CPU usage of idle dashboards and an idle daemon, and how many processes they start (it should be none).
 
-All of them and their peers rest side by side, and are counted by the kernel over the same seconds. The system calls
-that start a process are counted by strace where there is one, else by what the kernel keeps of children.
+All programs and their peers run side by side, and the kernel's CPU times are read over the same seconds. Process starts
+are counted with strace if it is installed, and otherwise from the kernel's statistics about children.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.shared.daemon import Box
-from bench.shared.fleets import COMMAND, Fleet
-from bench.shared.measure import BARE_TEXTUAL, Figure, needs, read_cpu_time_ns
+from bench.shared.daemon import PrivateDaemon
+from bench.shared.fleets import COMMAND, SimulatedAgents
+from bench.shared.measure import BARE_TEXTUAL, Figure, read_cpu_time_ns, require_kernel_file
 from bench.shared.pane import Pane
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
@@ -26,7 +26,7 @@ from sot_tui.comm.home import CommHome
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-BARE = """\
+BARE_APP = """\
 import time
 from textual.app import App
 from textual.widgets import Static
@@ -42,7 +42,7 @@ class Bare(App):
 
 Bare().run()
 """
-"""The least that shows that time passes."""
+"""The smallest Textual app that shows a clock."""
 BARE_DAEMON = """\
 import sys
 from watchfiles import watch
@@ -69,28 +69,29 @@ _SETTLE_SECS = 14.0
 """A new engine reads the screen of every row for ten seconds, and some reads outlast them."""
 _WINDOW_SECS = 1.5
 _FORK_WINDOW_SECS = 6.0
-_FORKS = "fork,vfork,clone,clone3,execve"
+_FORK_SYSCALLS = "fork,vfork,clone,clone3,execve"
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the shares at rest, and the processes started."""
-    needs("/proc/self/schedstat")
-    few, many = Fleet(folder / "few", _AGENTS), Fleet(folder / "many", _NAMES)
+    require_kernel_file("/proc/self/schedstat")
+    few, many = SimulatedAgents(folder / "few", _AGENTS), SimulatedAgents(folder / "many", _NAMES)
     with ExitStack() as stack:
         programs = (
-            ([COMMAND], _idle_rows(folder / "rows", stack).environ),
+            ([COMMAND], _start_idle_agents(folder / "rows", stack).environ),
             ([COMMAND], few.environ),
             ([str(Path(COMMAND).with_name("sotd")), "run"], many.environ),
-            ([sys.executable, "-c", BARE], few.environ),
+            ([sys.executable, "-c", BARE_APP], few.environ),
             ([sys.executable, "-c", BARE_DAEMON, many.home.path], many.environ),
         )
         panes = [stack.enter_context(Pane(*program, str(folder))) for program in programs]
-        panes[0].until(f"{_AGENTS} inactive")
-        panes[1].until("Project-")
+        panes[0].wait_for(f"{_AGENTS} inactive")
+        panes[1].wait_for("Project-")
         wait_until_no_child_ends(panes[0], 3.0)  # a new dashboard runs git once in each folder
-        _shares(panes, _SETTLE_SECS - _FORK_WINDOW_SECS)
-        forks = _forks(panes[1], folder)
-        rows, agents, daemon, app, watcher = zip(*(_shares(panes, _REST_SECS) for _ in range(_ROUNDS)), strict=True)
+        _measure_cpu_shares(panes, _SETTLE_SECS - _FORK_WINDOW_SECS)
+        forks = _count_process_starts(panes[1], folder)
+        rows, agents, daemon, app, watcher = zip(
+            *(_measure_cpu_shares(panes, _REST_SECS) for _ in range(_ROUNDS)), strict=True
+        )
     for name, ours, theirs, target, peer in (
         (f"dashboard at rest, running {_AGENTS} terminals", rows, app, "<= 1.5", BARE_TEXTUAL),
         (f"dashboard at rest, listing {_AGENTS} agents", agents, app, "", BARE_TEXTUAL),
@@ -101,53 +102,55 @@ def figures(folder: Path) -> Iterator[Figure]:
     yield Figure("processes that a dashboard starts at rest", partial(float, forks), None, 1, "<= 0 forks", rounds=2)
 
 
-def _idle_rows(folder: Path, stack: ExitStack) -> Box:
-    """Return rows whose agents have joined and have a session's file, for a dashboard to take over."""
+def _start_idle_agents(folder: Path, stack: ExitStack) -> PrivateDaemon:
+    """Start terminals whose agents have joined and written a session file, for a dashboard to take over."""
     folder.mkdir()
     (folder / "idle").write_text(IDLE_AGENT)
     programs = {f"idle-{number}": str(folder / "idle") for number in range(_AGENTS)}
-    box = Box(folder, programs)
-    stack.callback(box.close)
+    daemon = PrivateDaemon(folder, programs)
+    stack.callback(daemon.close)
     for label in programs:
-        box.make(label, "claude")
-    box.until_ready()
+        daemon.create_terminal(label, "claude")
+    daemon.wait_until_terminals_ready()
     while len(getattr(registry.read_registry(CommHome(str(folder / "comm"))), "entries_by_handle", ())) < _AGENTS:
         time.sleep(0.1)
-    box.leave()
+    daemon.stop_daemon()
     (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
-    return box
+    return daemon
 
 
 def wait_until_no_child_ends(pane: Pane, secs: float = 1.0) -> None:
-    """Wait until no child of the dashboard has ended for so long."""
-    was = None
-    while was != (was := Path(f"/proc/{pane.pid}/stat").read_text().rpartition(")")[2].split()[8]):
+    """Wait until no child process of the dashboard has exited for `secs` seconds."""
+    child_faults = None
+    while child_faults != (child_faults := Path(f"/proc/{pane.pid}/stat").read_text().rpartition(")")[2].split()[8]):
         pane.drain(secs)
 
 
-def share(pane: Pane, secs: float = _WINDOW_SECS) -> float:
-    """Return the share of a core that all threads of a program took over a while."""
-    return _shares([pane], secs)[0]
+def measure_cpu_share(pane: Pane, secs: float = _WINDOW_SECS) -> float:
+    """Return the fraction of a core that a program uses, in all its threads, over `secs` seconds."""
+    return _measure_cpu_shares([pane], secs)[0]
 
 
-def _shares(panes: list[Pane], secs: float) -> list[float]:
+def _measure_cpu_shares(panes: list[Pane], secs: float) -> list[float]:
     before, began = [read_cpu_time_ns([pane.pid]) for pane in panes], time.perf_counter()
-    while (took := time.perf_counter() - began) < secs:
+    while (elapsed := time.perf_counter() - began) < secs:
         for pane in panes:
             pane.drain(0.1)
-            pane.forget()
-    return [(read_cpu_time_ns([pane.pid]) - was) / 1e9 / took for pane, was in zip(panes, before, strict=True)]
+            pane.discard_output()
+    return [
+        (read_cpu_time_ns([pane.pid]) - previous) / 1e9 / elapsed for pane, previous in zip(panes, before, strict=True)
+    ]
 
 
-def _forks(pane: Pane, folder: Path) -> float:
-    """Return how many processes a program started over a while; a thread is none."""
+def _count_process_starts(pane: Pane, folder: Path) -> float:
+    """Return how many processes a program starts within a few seconds. Threads do not count."""
     strace = shutil.which("strace")
     if strace is None:
-        before = _children(pane.pid)
+        before = _read_child_activity(pane.pid)
         pane.drain(_FORK_WINDOW_SECS)
-        return float(_children(pane.pid) - before)
+        return float(_read_child_activity(pane.pid) - before)
     log = folder / "calls"
-    command = [strace, "-f", "-qq", "-e", f"trace={_FORKS}", "-o", str(log), "-p", str(pane.pid)]
+    command = [strace, "-f", "-qq", "-e", f"trace={_FORK_SYSCALLS}", "-o", str(log), "-p", str(pane.pid)]
     tracer = subprocess.Popen(command)
     pane.drain(_FORK_WINDOW_SECS)
     tracer.terminate()
@@ -156,8 +159,8 @@ def _forks(pane: Pane, folder: Path) -> float:
     return float(sum(not re.search("CLONE_THREAD|resumed>", call) for call in calls))
 
 
-def _children(pid: int) -> int:
-    """Return a number that grows with every child: page faults of those that ended, and those that run."""
+def _read_child_activity(pid: int) -> int:
+    """Return a number that grows with every child: the page faults of exited children plus the running ones."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     tasks = Path(f"/proc/{pid}/task")
     return int(fields[8]) + sum(len((task / "children").read_text().split()) for task in tasks.iterdir())

@@ -1,6 +1,6 @@
-"""A key until the nav shows what it did, while sessions write the registry fifty times a second.
+"""The time from a key to the updated list, while the registry is written fifty times a second.
 
-Beside it a Textual app that only counts keys, without any writes: what the key line, the terminal and Textual take.
+The peer is a Textual app that only counts keys, without any writes. It shows the cost of the terminal and Textual.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from itertools import count, cycle
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.shared.fleets import Fleet, on_screen
+from bench.shared.fleets import SimulatedAgents, get_listed_name
 from bench.shared.measure import BARE_TEXTUAL, Figure
 from bench.shared.pane import Pane
 from sot_tui.comm import registry
@@ -22,7 +22,7 @@ from sot_tui.comm import registry
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-BARE = """\
+BARE_APP = """\
 from itertools import count
 from textual.app import App
 from textual.widgets import Static
@@ -41,43 +41,43 @@ class Bare(App):
 
 Bare().run()
 """
-"""The least that shows that a key came."""
-_WRITES_A_SECOND = 50
+"""The smallest Textual app that reacts to a key."""
+_WRITES_PER_SECOND = 50
 _STEPS = 15
-"""Lines that the selection goes down before it goes up again: all of them in sight."""
+"""How far the selection moves down before it turns back. All these lines are visible."""
 _ROUNDS = 60
 _PAUSE_SECS = (0.02, 0.06)
 _random = random.Random(0)
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the figure for each size, and the rate of writes that was reached meanwhile."""
+    """Yield the key latency for each registry size, and the write rate that was actually reached."""
     folder.mkdir()
     script = folder / "bare.py"
-    script.write_text(BARE)
+    script.write_text(BARE_APP)
     for handles in (100, 1000):
-        fleet = Fleet(folder / str(handles), handles)
+        fleet = SimulatedAgents(folder / str(handles), handles)
         command = [sys.executable, str(script)]
-        with Pane(command, fleet.environ, str(folder)) as bare, fleet.dashboard() as pane:
-            bare.until("ready")
-            pane.until("Project-")
+        with Pane(command, fleet.environ, str(folder)) as bare_app, fleet.open_dashboard() as pane:
+            bare_app.wait_for("ready")
+            pane.wait_for("Project-")
             pane.drain(2.0)
             writer = _start_writer(fleet)
             try:
-                began, before = time.perf_counter(), _writes(fleet)
-                name = f"key to the list, {handles:,} names, {_WRITES_A_SECOND} writes/s"
-                ours = partial(_key_round, pane, _path(fleet))
+                began, before = time.perf_counter(), _read_write_count(fleet)
+                name = f"key to the list, {handles:,} names, {_WRITES_PER_SECOND} writes/s"
+                ours = partial(_time_cursor_move, pane, _plan_cursor_moves(fleet))
                 yield Figure(
                     name,
                     ours,
-                    partial(_bare_round, bare, count(1)),
+                    partial(_time_bare_app_key, bare_app, count(1)),
                     1,
                     "p99 <= 100 ms",
                     partial(_pause, pane),
                     _ROUNDS,
                     BARE_TEXTUAL,
                 )
-                rate = (_writes(fleet) - before) / (time.perf_counter() - began)
+                rate = (_read_write_count(fleet) - before) / (time.perf_counter() - began)
                 yield Figure(
                     "writes to the address book meanwhile",
                     partial(float, rate),
@@ -91,43 +91,43 @@ def figures(folder: Path) -> Iterator[Figure]:
                 writer.communicate()
 
 
-def _path(fleet: Fleet) -> Iterator[tuple[bytes, str]]:
-    """Return the keys to press for ever, each with the handle that is selected then: who works or waits is on top."""
+def _plan_cursor_moves(fleet: SimulatedAgents) -> Iterator[tuple[bytes, str]]:
+    """Return endless keys, each with the agent that it selects. Working and waiting agents are on top."""
     working = sorted(fleet.handles[1::5] + fleet.handles[3::5])[: _STEPS + 1]
     down = [(b"j", handle) for handle in working[1:]]
     up = [(b"k", handle) for handle in reversed(working[:-1])]
     return cycle(down + up)
 
 
-def _key_round(pane: Pane, path: Iterator[tuple[bytes, str]]) -> float:
-    key, handle = next(path)
-    pane.forget()
+def _time_cursor_move(pane: Pane, moves: Iterator[tuple[bytes, str]]) -> float:
+    key, handle = next(moves)
+    pane.discard_output()
     began = time.perf_counter()
     pane.press(key)
-    return pane.until(f"▌[●◌] {on_screen(handle)}") - began
+    return pane.wait_for(f"▌[●◌] {get_listed_name(handle)}") - began
 
 
-def _bare_round(bare: Pane, numbers: Iterator[int]) -> float:
-    _pause(bare)
-    bare.forget()
+def _time_bare_app_key(bare_app: Pane, numbers: Iterator[int]) -> float:
+    _pause(bare_app)
+    bare_app.discard_output()
     began = time.perf_counter()
-    bare.press(b"j")
-    return bare.until(rf"key {next(numbers)}\.") - began
+    bare_app.press(b"j")
+    return bare_app.wait_for(rf"key {next(numbers)}\.") - began
 
 
 def _pause(pane: Pane) -> None:
     pane.drain(_random.uniform(*_PAUSE_SECS))
 
 
-def _start_writer(fleet: Fleet) -> subprocess.Popen[bytes]:
+def _start_writer(fleet: SimulatedAgents) -> subprocess.Popen[bytes]:
     return subprocess.Popen(
-        [sys.executable, "-m", "bench.shared.writer", fleet.home.path, str(_WRITES_A_SECOND)],
+        [sys.executable, "-m", "bench.shared.writer", fleet.home.path, str(_WRITES_PER_SECOND)],
         cwd=Path(__file__).parents[1],
         stdin=subprocess.PIPE,
     )
 
 
-def _writes(fleet: Fleet) -> int:
-    book = registry.read_registry(fleet.home)
-    assert isinstance(book, registry.Registry)
-    return int(book.entries_by_handle[max(book.entries_by_handle)].get("writes", 0))
+def _read_write_count(fleet: SimulatedAgents) -> int:
+    current = registry.read_registry(fleet.home)
+    assert isinstance(current, registry.Registry)
+    return int(current.entries_by_handle[max(current.entries_by_handle)].get("writes", 0))

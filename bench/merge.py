@@ -13,7 +13,7 @@ import time
 from itertools import count
 from typing import TYPE_CHECKING
 
-from bench.shared.fleets import COMMAND, IDLE, Fleet
+from bench.shared.fleets import COMMAND, IDLE, SimulatedAgents
 from bench.shared.measure import Figure
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ _numbers = count()
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield the time of a merge beside the same steps in plain git, and beside an unchecked `git merge`."""
     files = int(os.environ.get("FILES", "10000"))
-    project = _Project(folder, files)
+    project = _MergeRepository(folder, files)
     name, ours = f"merge, {files:,} files", project.merge_with_sot_tui
     yield Figure(name, ours, project.merge_by_hand, 1, "", rounds=_ROUNDS, peer="the same steps in git")
     yield Figure(
@@ -37,9 +37,9 @@ def figures(folder: Path) -> Iterator[Figure]:
     )
 
 
-class _Project:
+class _MergeRepository:
     def __init__(self, folder: Path, files: int) -> None:
-        self._fleet = Fleet(folder, 1)
+        self._fleet = SimulatedAgents(folder, 1)
         self._environ = self._fleet.environ | {
             f"GIT_{role}_{field}": "bench" for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")
         }
@@ -47,12 +47,12 @@ class _Project:
         self._git(folder, "init", "-b", "main", "main")
         start = "blob\nmark :1\ndata 2\nx\n\ncommit refs/heads/main\ncommitter B <b@example.com> 0 +0000\ndata 0\n"
         listing = "".join(f"M 644 :1 src/{number // 100}/{number}.py\n" for number in range(files))
-        self._git(self._main, "fast-import", feed=start + listing)
+        self._git(self._main, "fast-import", stdin=start + listing)
         self._git(self._main, "reset", "--hard")
         self._git(self._main, "config", "sot-tui.check", "true")
         self._git(self._main, "worktree", "add", "-b", "work", str(self._agent), "main")
         self._git(self._main, "worktree", "add", "--detach", str(self._spare))
-        self._fleet.change({self._fleet.handles[0]: IDLE | {"root": str(self._agent)}})
+        self._fleet.update_entries({self._fleet.handles[0]: IDLE | {"root": str(self._agent)}})
         self.merge_with_sot_tui()
         time.sleep(_RACY_SECS)
         self.merge_with_sot_tui()
@@ -88,8 +88,8 @@ class _Project:
             self._git(tree, "commit", "-m", name)
         return time.perf_counter()
 
-    def _git(self, where: Path, *words: str, feed: str = "") -> str:
+    def _git(self, cwd: Path, *arguments: str, stdin: str = "") -> str:
         result = subprocess.run(
-            ["git", *words], cwd=where, input=feed, env=self._environ, check=True, capture_output=True, text=True
+            ["git", *arguments], cwd=cwd, input=stdin, env=self._environ, check=True, capture_output=True, text=True
         )
         return result.stdout.strip()

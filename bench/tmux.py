@@ -1,7 +1,7 @@
-"""Rows beside panes of tmux, which a person would take instead: their memory, and how soon a build log is through.
+"""Our terminals compared with tmux panes: their memory, and how fast a build log passes through.
 
-Each has two thousand lines behind its screen, as tmux keeps by itself. Memory is what the machine spends on the
-processes that keep the screens: ours has one for each row, tmux one for all panes. What runs inside counts for neither.
+Each has 2,000 lines of history, tmux's default. Memory covers the processes that hold the screens: we have one for each
+terminal, and tmux has one for all panes. The programs inside count for neither.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bench.shared.measure import Figure, needs
+from bench.shared.measure import Figure, require_kernel_file
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-LOGS = r"""
+BUILD_LOG_SCRIPT = r"""
 import sys
 def log(lines):
     sys.stdout.write("".join(f"\x1b[3{at % 8}mline {at}\x1b[m of what a build says\n" for at in range(lines)))
@@ -38,39 +38,44 @@ for number in range(1, 10**9):
     log(30_000)
     print(f"through {number}.", flush=True)
 """
-_ROWS = 10
+_TERMINALS = 10
 _ROUNDS = 5
-_LATEST_SECS = 60
+_TIMEOUT_SECS = 60
 
 
-class Row:
-    """A capsule, and a lane to it."""
+class TerminalHost:
+    """A running terminal host process, and a connection to its socket."""
 
     def __init__(self, folder: Path, *argv: str) -> None:
         folder.mkdir(parents=True)
-        words = [str(folder), "--run", str(uuid.uuid4()), "--cols", "80", "--lines", "24", "--", *argv]
-        done = subprocess.run(
-            [f"{os.path.dirname(sys.executable)}/sot-capsule", "-E", "-P", "-m", "sot_tui.engine.rows.capsule", *words],
+        arguments = [str(folder), "--run", str(uuid.uuid4()), "--cols", "80", "--lines", "24", "--", *argv]
+        result = subprocess.run(
+            [
+                f"{os.path.dirname(sys.executable)}/sot-capsule",
+                "-E",
+                "-P",
+                "-m",
+                "sot_tui.engine.rows.capsule",
+                *arguments,
+            ],
             executable=sys.executable,
             capture_output=True,
             stdin=subprocess.DEVNULL,
             start_new_session=True,
             check=True,
         )
-        self.pid = int(json.loads(done.stdout)["pid"])
+        self.pid = int(json.loads(result.stdout)["pid"])
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._socket.connect(f"{folder}/lane.sock")
         self._lines = self._socket.makefile("rb")
-        self.ask("hello", lane=1)
+        self.send_request("hello", lane=1)
 
-    def ask(self, op: str, **more: Any) -> dict[str, Any]:
-        """Ask, and return the answer."""
-        self._socket.sendall(json.dumps({"id": 1, "op": op, **more}).encode() + b"\n")
-        said: dict[str, Any] = json.loads(self._lines.readline())
-        return said
+    def send_request(self, op: str, **fields: Any) -> dict[str, Any]:
+        self._socket.sendall(json.dumps({"id": 1, "op": op, **fields}).encode() + b"\n")
+        response: dict[str, Any] = json.loads(self._lines.readline())
+        return response
 
     def close(self) -> None:
-        """End it."""
         self._lines.close()
         self._socket.close()
         with suppress(ProcessLookupError):
@@ -78,82 +83,98 @@ class Row:
 
 
 @contextmanager
-def _row(folder: Path, *argv: str) -> Iterator[Row]:
-    row = Row(folder, *argv)
+def _run_terminal_host(folder: Path, *argv: str) -> Iterator[TerminalHost]:
+    host = TerminalHost(folder, *argv)
     try:
-        yield row
+        yield host
     finally:
-        row.close()
+        host.close()
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the memory of ten, and the time of a log of a megabyte."""
-    needs("/proc/self/smaps_rollup")
+    """Yield the memory of ten terminals, and the time for a log of one megabyte."""
+    require_kernel_file("/proc/self/smaps_rollup")
     folder.mkdir()
-    command = (sys.executable, "-I", "-c", LOGS)
+    command = (sys.executable, "-I", "-c", BUILD_LOG_SCRIPT)
     with ExitStack() as stack:
-        rows = [stack.enter_context(_row(folder / "workspaces" / f"ws-{at}", *command)) for at in range(_ROWS)]
-        for row in rows:
-            _until(partial(_shown, row), "ready")
-        ours = partial(_pss_mb, [row.pid for row in rows])
-        through = partial(_through, partial(_enter, rows[0]), partial(_shown, rows[0]), count(1))
-        theirs, their_through = None, None
-        if shutil.which("tmux"):
-            tmux = stack.enter_context(_server(folder, command))
-            theirs = partial(_pss_mb, [int(tmux("display-message", "-p", "#{pid}"))])
-            shown = partial(tmux, "capture-pane", "-p", "-t", ":0")
-            their_through = partial(_through, partial(tmux, "send-keys", "-t", ":0", "Enter"), shown, count(1))
-        yield Figure(
-            f"memory of {_ROWS} terminals, history full", ours, theirs, 1, "", rounds=2, peer="tmux", sample_unit="MB"
+        hosts = [
+            stack.enter_context(_run_terminal_host(folder / "workspaces" / f"ws-{number}", *command))
+            for number in range(_TERMINALS)
+        ]
+        for host in hosts:
+            _wait_for_text(partial(_read_screen, host), "ready")
+        ours = partial(_read_memory_mb, [host.pid for host in hosts])
+        our_log_time = partial(
+            _time_build_log, partial(_press_enter, hosts[0]), partial(_read_screen, hosts[0]), count(1)
         )
-        yield Figure("a log of 1 MB through a terminal", through, their_through, 1, "", rounds=_ROUNDS, peer="tmux")
+        theirs, their_log_time = None, None
+        if shutil.which("tmux"):
+            tmux = stack.enter_context(_run_tmux_server(folder, command))
+            theirs = partial(_read_memory_mb, [int(tmux("display-message", "-p", "#{pid}"))])
+            read_screen = partial(tmux, "capture-pane", "-p", "-t", ":0")
+            their_log_time = partial(
+                _time_build_log, partial(tmux, "send-keys", "-t", ":0", "Enter"), read_screen, count(1)
+            )
+        yield Figure(
+            f"memory of {_TERMINALS} terminals, history full",
+            ours,
+            theirs,
+            1,
+            "",
+            rounds=2,
+            peer="tmux",
+            sample_unit="MB",
+        )
+        yield Figure(
+            "a log of 1 MB through a terminal", our_log_time, their_log_time, 1, "", rounds=_ROUNDS, peer="tmux"
+        )
 
 
 @contextmanager
-def _server(folder: Path, command: tuple[str, ...]) -> Iterator[Callable[..., str]]:
-    """Yield what asks a tmux server with so many panes, each in a window of its own."""
+def _run_tmux_server(folder: Path, command: tuple[str, ...]) -> Iterator[Callable[..., str]]:
+    """Start a tmux server with one window for each terminal, and yield a function that runs tmux commands on it."""
 
-    def tmux(*words: str) -> str:
-        asked = ["tmux", "-S", str(folder / "tmux.sock"), "-f", "/dev/null", *words]
-        return subprocess.run(asked, check=True, stdout=subprocess.PIPE, text=True).stdout
+    def tmux(*arguments: str) -> str:
+        argv = ["tmux", "-S", str(folder / "tmux.sock"), "-f", "/dev/null", *arguments]
+        return subprocess.run(argv, check=True, stdout=subprocess.PIPE, text=True).stdout
 
     tmux("new-session", "-d", "-x", "80", "-y", "24", *command)
     try:
-        for _ in range(_ROWS - 1):
+        for _ in range(_TERMINALS - 1):
             tmux("new-window", "-d", *command)
-        for at in range(_ROWS):
-            _until(partial(tmux, "capture-pane", "-p", "-t", f":{at}"), "ready")
+        for number in range(_TERMINALS):
+            _wait_for_text(partial(tmux, "capture-pane", "-p", "-t", f":{number}"), "ready")
         yield tmux
     finally:
         tmux("kill-server")
 
 
-def _pss_mb(pids: list[int]) -> float:
-    """Return the memory of some processes, in MB: what several share counts once."""
+def _read_memory_mb(pids: list[int]) -> float:
+    """Return the processes' total proportional set size, in which shared memory counts once."""
     texts = (Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids)
     kib = sum(int(line.split()[1]) for text in texts for line in text.splitlines() if line.startswith("Pss:"))
     return kib * 1024 / 1e6
 
 
-def _enter(row: Row) -> None:
-    row.ask("type", data_b64=base64.b64encode(b"\n").decode())
+def _press_enter(host: TerminalHost) -> None:
+    host.send_request("type", data_b64=base64.b64encode(b"\n").decode())
 
 
-def _shown(row: Row) -> str:
-    return json.dumps(row.ask("snapshot", since=-1)["rows"])
+def _read_screen(host: TerminalHost) -> str:
+    return json.dumps(host.send_request("snapshot", since=-1)["rows"])
 
 
-def _through(enter: Callable[[], object], shown: Callable[[], str], numbers: Iterator[int]) -> float:
-    """Return the seconds from Enter to the end of a log on the screen."""
+def _time_build_log(press_enter: Callable[[], object], read_screen: Callable[[], str], numbers: Iterator[int]) -> float:
+    """Return the seconds from pressing Enter until the end of the log is on the screen."""
     began = time.perf_counter()
-    enter()
-    _until(shown, f"through {next(numbers)}.")
+    press_enter()
+    _wait_for_text(read_screen, f"through {next(numbers)}.")
     return time.perf_counter() - began
 
 
-def _until(shown: Callable[[], str], text: str) -> None:
-    deadline = time.monotonic() + _LATEST_SECS
-    while text not in shown():
+def _wait_for_text(read_screen: Callable[[], str], text: str) -> None:
+    deadline = time.monotonic() + _TIMEOUT_SECS
+    while text not in read_screen():
         if time.monotonic() > deadline:
-            raise TimeoutError(f"{text!r} never came")
+            raise TimeoutError(f"timed out waiting for {text!r}")
         time.sleep(0.002)

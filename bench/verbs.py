@@ -1,4 +1,4 @@
-"""Verbs from start to exit against an interpreter that does nothing: hooks pay this at every turn of every session."""
+"""The run time of subcommands, compared with an empty Python program. Hooks pay this cost on every turn."""
 
 from __future__ import annotations
 
@@ -23,42 +23,42 @@ _VERBS = (("send", "@other", "numbers please"), ("poll",), ("list",))
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield one figure for each verb, in a comm home with two sessions of this box."""
-    environ = prepare(folder)
-    here = folder / "project"
-    run(environ, here, "join")
-    bare = partial(_run, [sys.executable, "-I", "-c", "pass"], environ, here)
-    for words in _VERBS:
-        ours = partial(run, environ, here, *words)
-        yield Figure(f"sot-tui {words[0]}, start to exit", ours, bare, 1, "", rounds=_ROUNDS, peer=BARE_PYTHON)
+    """Yield a figure for each subcommand, with two agents registered on this machine."""
+    environ = create_private_home(folder)
+    project = folder / "project"
+    run_verb(environ, project, "join")
+    baseline = partial(_run_quietly, [sys.executable, "-I", "-c", "pass"], environ, project)
+    for arguments in _VERBS:
+        ours = partial(run_verb, environ, project, *arguments)
+        yield Figure(f"sot-tui {arguments[0]}, start to exit", ours, baseline, 1, "", rounds=_ROUNDS, peer=BARE_PYTHON)
 
 
-def prepare(folder: Path) -> dict[str, str]:
-    """Make a project folder and a comm home with one live handle, @other; return an environment that names both."""
+def create_private_home(folder: Path) -> dict[str, str]:
+    """Create a project folder and a registry with one online agent, @other. Return the environment that uses them."""
     for name in ("project", "home"):
         (folder / name).mkdir(parents=True)
     home = CommHome(str(folder / "comm"))
     ensure_comm_home(home)
     mounts.write_lock_manager_file_if_hub(home, named_hub=True)
 
-    def add_other(found: registry.Registry) -> bool:
-        found.entries_by_handle["other"] = {
+    def add_other(current: registry.Registry) -> bool:
+        current.entries_by_handle["other"] = {
             "host": "box",
             "workspace_id": "",
             "last_seen": format_timestamp(home.clock.now()),
         }
         return True
 
-    written = registry.update_registry(home, add_other, registry.RegistryLockTimeout.RULED)
-    assert isinstance(written, registry.RegistryWriteSucceeded), written
+    result = registry.update_registry(home, add_other, registry.RegistryLockTimeout.RULED)
+    assert isinstance(result, registry.RegistryWriteSucceeded), result
     return {"PATH": os.defpath, "HOME": str(folder / "home"), "SOT_COMM_HOME": home.path, "LANG": "C.UTF-8"}
 
 
-def run(environ: dict[str, str], cwd: Path, *words: str) -> None:
-    """Run one verb; its output is thrown away, and a failure is a fault of the bench."""
-    _run([COMMAND, *words], environ, cwd)
+def run_verb(environ: dict[str, str], cwd: Path, *arguments: str) -> None:
+    """Run a sot-tui subcommand and discard its output. Raise if it fails."""
+    _run_quietly([COMMAND, *arguments], environ, cwd)
 
 
-def _run(command: list[str], environ: dict[str, str], cwd: Path) -> None:
+def _run_quietly(command: list[str], environ: dict[str, str], cwd: Path) -> None:
     quiet = subprocess.DEVNULL
     subprocess.run(command, env=environ, cwd=cwd, stdin=quiet, stdout=quiet, check=True)

@@ -33,17 +33,20 @@ def print_times(folder: Path, commit: str, rounds: int) -> None:
     archive = subprocess.check_output(["git", "archive", commit, "sot_tui"], cwd=REPOSITORY)
     subprocess.run(["tar", "-x"], cwd=folder, input=archive, check=True)
     commands = [build_command(folder), build_command(REPOSITORY), build_command(REPOSITORY, _USE_PSUTIL)]
-    environ, project = {**verbs.prepare(folder), "CLAUDE_CODE_SESSION_ID": hooks.SESSION}, folder / "project"
-    verbs.run(environ, project, "join")
+    environ, project = (
+        {**verbs.create_private_home(folder), "CLAUDE_CODE_SESSION_ID": hooks.SESSION},
+        folder / "project",
+    )
+    verbs.run_verb(environ, project, "join")
     hooks.write_transcript(transcript := folder / "transcript.jsonl")
     print(f"{'median ms':12}{commit:>10}{'now':>10}{'psutil':>10}{'now/before':>12}")
     for event, fields in hooks.HOOKS:
-        given = json.dumps({**fields, "transcript_path": str(transcript)}).encode()
+        stdin = json.dumps({**fields, "transcript_path": str(transcript)}).encode()
         times: list[list[float]] = [[] for _ in commands]
         for _ in range(rounds):
             for command, samples in zip(commands, times, strict=True):
                 start = time.perf_counter()
-                hooks.run_with_input([*command, "hook", event], environ, project, given)
+                hooks.run_with_input([*command, "hook", event], environ, project, stdin)
                 samples.append((time.perf_counter() - start) * 1000)
         before, now, with_psutil = map(statistics.median, times)
         print(f"{event:12}{before:10.1f}{now:10.1f}{with_psutil:10.1f}{now / before:12.2f}")

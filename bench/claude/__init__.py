@@ -112,7 +112,7 @@ class ClaudeUser:
 
     def _request_times(self, task: str) -> list[float]:
         requests = zip(self.api.asked, self.api.asked_at, strict=False)
-        return [at for body, at in requests if body.get("tools") and task in str(body["messages"])]
+        return [received_at for body, received_at in requests if body.get("tools") and task in str(body["messages"])]
 
 
 class ShellUser(ClaudeUser):

@@ -15,12 +15,12 @@ from functools import partial
 from itertools import count, cycle
 from typing import TYPE_CHECKING
 
-from bench.idle import share
+from bench.idle import measure_cpu_share
 from bench.machines.network import AGENTS_PER_MACHINE, Laptop, Server, TimedDisk
 from bench.machines.slow_ssh import DELAY_MS
-from bench.rowscreen import COUNTS, echo_in
-from bench.shared.fleets import BLOCKED, IDLE, on_screen
-from bench.shared.measure import Figure, apart, needs
+from bench.rowscreen import KEY_COUNTER_AGENT, build_echo_figure
+from bench.shared.fleets import BLOCKED, IDLE, get_listed_name
+from bench.shared.measure import Figure, chain_independent_figures, require_kernel_file
 from sot_tui.base.clock import format_timestamp
 
 if TYPE_CHECKING:
@@ -43,19 +43,21 @@ _random = random.Random(0)
 
 def figures(folder: Path) -> Iterator[Figure]:
     """Yield the figures for connected machines, then those for a dead one."""
-    yield from apart({"ten machines": _connected_figures(folder), "one dead machine": _dead_machine_figures(folder)})
+    yield from chain_independent_figures(
+        {"ten machines": _connected_figures(folder), "one dead machine": _dead_machine_figures(folder)}
+    )
 
 
 def _connected_figures(folder: Path) -> Iterator[Figure]:
-    needs("/proc/self/schedstat")
+    require_kernel_file("/proc/self/schedstat")
     disk = TimedDisk()
     servers = [Server(folder / f"far{number}", disk) for number in range(_MACHINES)]
     laptop = Laptop(folder / "laptop", 0, [server.host for server in servers])
     with ExitStack() as stack:
         for server in servers:
             stack.callback(server.kill_processes)
-        pane = stack.enter_context(laptop.dashboard())
-        pane.until(
+        pane = stack.enter_context(laptop.open_dashboard())
+        pane.wait_for(
             f"{_MACHINES * AGENTS_PER_MACHINE * 3 // 5} inactive"
         )  # three agents in five, once all have connected
         pane.drain(_SETTLE_SECS)
@@ -69,8 +71,8 @@ def _connected_figures(folder: Path) -> Iterator[Figure]:
 def _rest_figures(pane: Pane, servers: list[Server]) -> Iterator[Figure]:
     before, began = [server.count_traffic_bytes() for server in servers], time.perf_counter()
     name = f"dashboard with {_MACHINES} machines of {AGENTS_PER_MACHINE} agents, at rest"
-    yield Figure(name, partial(share, pane, _REST_SECS), None, 1, "", rounds=_REST_ROUNDS, sample_unit="%")
-    most = max(server.count_traffic_bytes() - was for server, was in zip(servers, before, strict=True))
+    yield Figure(name, partial(measure_cpu_share, pane, _REST_SECS), None, 1, "", rounds=_REST_ROUNDS, sample_unit="%")
+    most = max(server.count_traffic_bytes() - previous for server, previous in zip(servers, before, strict=True))
     rate = most / (time.perf_counter() - began)
     yield Figure(
         "ssh traffic at rest, busiest machine, both ways", lambda: rate, None, 1, "", rounds=2, sample_unit="B/s"
@@ -80,23 +82,25 @@ def _rest_figures(pane: Pane, servers: list[Server]) -> Iterator[Figure]:
 def _time_remote_need(pane: Pane, server: Server, disk: TimedDisk, numbers: Iterator[int]) -> float:
     """Make one agent ask and the previous one idle. The clock starts when the server's registry is replaced."""
     number = next(numbers)
-    asking, previous = (server.handles[at % AGENTS_PER_MACHINE] for at in (number, number - 1))
+    asking, previous = (server.handles[index % AGENTS_PER_MACHINE] for index in (number, number - 1))
     question = f"asks-{number:05}"
-    pane.forget()
-    server.change({previous: IDLE, asking: BLOCKED | {"summary": question, "status_at": format_timestamp(time.time())}})
-    return pane.until(question) - disk.at
+    pane.discard_output()
+    server.update_entries(
+        {previous: IDLE, asking: BLOCKED | {"summary": question, "status_at": format_timestamp(time.time())}}
+    )
+    return pane.wait_for(question) - disk.last_write_at
 
 
 def _echo_figures(pane: Pane, laptop: Laptop, server: Server) -> Iterator[Figure]:
     script = server.folder / "counts.py"
-    script.write_text(COUNTS)
+    script.write_text(KEY_COUNTER_AGENT)
     server.start_terminal("echo", [sys.executable, "-I", str(script)])
     pane.drain(1.5)
-    echo = echo_in(pane, "echo", f"key to its remote echo painted, {_ROUND_TRIP_MS} ms round trip", count(1))
+    echo = build_echo_figure(pane, "echo", f"key to its remote echo painted, {_ROUND_TRIP_MS} ms round trip", count(1))
     pipe = subprocess.PIPE
     with subprocess.Popen([laptop.ssh, server.host, "cat"], stdin=pipe, stdout=pipe, bufsize=0) as cat:
         link, target = partial(_send_byte_and_wait, cat), f"p99 <= {_ROUND_TRIP_MS + 20} ms"
-        yield echo._replace(bare=link, peer="the link alone", target=target, rounds=_ROUNDS)
+        yield echo._replace(run_peer=link, peer="the link alone", target=target, rounds=_ROUNDS)
 
 
 def _send_byte_and_wait(cat: subprocess.Popen[bytes]) -> None:
@@ -112,9 +116,9 @@ def _dead_machine_figures(folder: Path) -> Iterator[Figure]:
     name = "one dead machine: start to the local list"
     starts = partial(_time_start, ours), partial(_time_start, peer)
     yield Figure(name, *starts, 1, _DEAD_TARGET, rounds=_STARTS, peer=_DEAD_PEER)
-    with ours.dashboard() as our_pane, peer.dashboard() as peer_pane:
-        our_pane.until("dead connecting")
-        peer_pane.until("Project-")
+    with ours.open_dashboard() as our_pane, peer.open_dashboard() as peer_pane:
+        our_pane.wait_for("dead connecting")
+        peer_pane.wait_for("Project-")
         our_pane.drain(2.0)
         peer_pane.drain(0.1)
         first, second = sorted(ours.handles[1::5] + ours.handles[3::5])[:2]  # working and waiting agents are on top
@@ -126,17 +130,17 @@ def _dead_machine_figures(folder: Path) -> Iterator[Figure]:
 
 
 def _time_start(laptop: Laptop) -> float:
-    with laptop.dashboard() as pane:
-        return pane.until("Project-") - pane.began
+    with laptop.open_dashboard() as pane:
+        return pane.wait_for("Project-") - pane.started_at
 
 
 def _time_cursor_move(pane: Pane, moves: Iterator[tuple[bytes, str]]) -> float:
     key, selected = next(moves)
     _pause(pane)
-    pane.forget()
+    pane.discard_output()
     began = time.perf_counter()
     pane.press(key)
-    return pane.until(f"▌[●◌] {on_screen(selected)}") - began
+    return pane.wait_for(f"▌[●◌] {get_listed_name(selected)}") - began
 
 
 def _pause(pane: Pane) -> None:

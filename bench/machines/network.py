@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from bench.machines import slow_ssh
-from bench.shared.fleets import COMMAND, Fleet
+from bench.shared.fleets import COMMAND, SimulatedAgents
 from bench.shared.pane import DEADLINE_SECS
 from sot_tui.base import processes
 from sot_tui.base.disk import Disk
@@ -28,20 +28,20 @@ AGENTS_PER_MACHINE = 20
 
 
 class TimedDisk(Disk):
-    """The disk, and when a registry was last renamed into place or a line was written."""
+    """The real disk, which also records the time of its last rename or write."""
 
-    at = 0.0
+    last_write_at = 0.0
 
     def rename(self, source: str, target: str) -> None:
-        self.at = time.perf_counter()
+        self.last_write_at = time.perf_counter()
         super().rename(source, target)
 
     def write(self, descriptor: int, data: bytes) -> None:
-        self.at = time.perf_counter()
+        self.last_write_at = time.perf_counter()
         super().write(descriptor, data)
 
 
-class Server(Fleet):
+class Server(SimulatedAgents):
     """A machine with registered agents. The first ssh session starts its daemon, as on a real server."""
 
     def __init__(self, folder: Path, disk: Disk) -> None:
@@ -73,7 +73,7 @@ class Server(Fleet):
                     os.kill(pid, signal.SIGKILL)
 
 
-class Laptop(Fleet):
+class Laptop(SimulatedAgents):
     """A machine that has added `hosts`. Its ssh reaches the servers in the folders beside its own."""
 
     def __init__(self, folder: Path, agents: int, hosts: Sequence[str]) -> None:

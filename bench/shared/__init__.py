@@ -1,1 +1,1 @@
-"""What the parts of the bench share: fleets, terminals, the measuring and the table."""
+"""Code that the benchmarks share: simulated agents, terminals, measurement and the results table."""

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-AGENT = r"""#!{python} -IS
+AGENT_SCRIPT = r"""#!{python} -IS
 import binascii, os, sys, time
 program = {programs!r}.get(os.environ["SOT_WORKSPACE"])
 if program:
@@ -36,31 +36,31 @@ while pause:
 time.sleep(9999)
 """
 """Runs the program given for its terminal. Without one, it draws if the terminal's name starts with `work`."""
-_UP_SECS = 120.0
+_READY_TIMEOUT_SECS = 120.0
 
 
-class Box:
-    """A daemon and its rows, in folders of their own."""
+class PrivateDaemon:
+    """A daemon and its terminals, with their own home, state and runtime folders."""
 
     def __init__(self, folder: Path, programs: Mapping[str, str] | None = None, path: str = "") -> None:
-        """`programs` are the Python files that rows of these names run, in place of the agent that draws.
+        """`programs` maps a terminal's name to a Python file that it runs instead of the default agent.
 
-        `path` is a folder in which agents are found before all others.
+        `path` is a folder that is searched first for agents.
         """
         self.folder = folder
         agent = folder / "agent"
-        said = {"python": sys.executable, "programs": dict(programs or {})}
-        agent.write_text(AGENT.format(**said))
+        placeholders = {"python": sys.executable, "programs": dict(programs or {})}
+        agent.write_text(AGENT_SCRIPT.format(**placeholders))
         agent.chmod(0o755)
-        named = {"HOME": "home", "XDG_CONFIG_HOME": "config", "XDG_STATE_HOME": "state", "XDG_RUNTIME_DIR": "run"}
-        for below in named.values():
-            (folder / below).mkdir(mode=0o700)
+        folders = {"HOME": "home", "XDG_CONFIG_HOME": "config", "XDG_STATE_HOME": "state", "XDG_RUNTIME_DIR": "run"}
+        for subfolder in folders.values():
+            (folder / subfolder).mkdir(mode=0o700)
         (folder / "home/.claude/local").mkdir(parents=True)
         if not path:
             path = str(folder / "home/.claude/local")
             Path(path, "claude").symlink_to(agent)
         environ = {name: value for name, value in os.environ.items() if not name.startswith(("SOT_", "COMM_"))}
-        environ |= {name: str(folder / below) for name, below in named.items()}
+        environ |= {name: str(folder / subfolder) for name, subfolder in folders.items()}
         environ |= {"SOT_COMM_HOME": str(folder / "comm"), "SOT_SELF_HOST": "box", "SHELL": str(agent)}
         environ["PATH"] = f"{path}:{environ['PATH']}"
         self.environ = environ
@@ -75,48 +75,47 @@ class Box:
         self._socket = socket.socket(socket.AF_UNIX)
         self._socket.connect(str(folder / "run/sot/sessions/sot.sock"))
         self._lines = self._socket.makefile("rb")
-        who = {"host": "box", "os_user": f"uid:{os.geteuid()}", "role": "cli", "name": ""}
-        self.ask("hello", {"client_id": "bench", "last_seen_revision": 0, "protocol": 3, **who})
+        identity = {"host": "box", "os_user": f"uid:{os.geteuid()}", "role": "cli", "name": ""}
+        self.send_request("hello", {"client_id": "bench", "last_seen_revision": 0, "protocol": 3, **identity})
 
-    def ask(self, op: str, payload: dict[str, Any]) -> dict[str, Any]:
-        """Ask the daemon, and return its answer."""
+    def send_request(self, op: str, payload: dict[str, Any]) -> dict[str, Any]:
+        """Send a request to the daemon, and return the payload of its response."""
         frame = {"v": 1, "id": 1, "kind": "req", "op": op, "payload": payload}
         self._socket.sendall(json.dumps(frame, separators=(",", ":")).encode() + b"\n")
         while True:
-            said: dict[str, Any] = json.loads(self._lines.readline())
-            if said["kind"] == "res":
-                answer: dict[str, Any] = said["payload"]
+            message: dict[str, Any] = json.loads(self._lines.readline())
+            if message["kind"] == "res":
+                answer: dict[str, Any] = message["payload"]
                 return answer
 
-    def make(self, label: str, agent: str = "none") -> str:
-        """Make a row, and return its id."""
+    def create_terminal(self, label: str, agent: str = "none") -> str:
+        """Create a terminal in a new project folder, and return its id."""
         root = self.folder / "src" / label
         root.mkdir(parents=True)
-        said = self.ask("workspace.create", {"label": label, "project_root": str(root), "agent": agent})
-        return str(said["workspace_id"])
+        response = self.send_request("workspace.create", {"label": label, "project_root": str(root), "agent": agent})
+        return str(response["workspace_id"])
 
-    def until_ready(self) -> None:
-        """Wait until every row is ready."""
-        end = time.monotonic() + _UP_SECS
-        while any(row["phase"] != "ready" for row in self.ask("workspace.list", {})["workspaces"]):
-            if time.monotonic() > end:
-                raise TimeoutError("the rows are not ready")
+    def wait_until_terminals_ready(self) -> None:
+        deadline = time.monotonic() + _READY_TIMEOUT_SECS
+        while any(row["phase"] != "ready" for row in self.send_request("workspace.list", {})["workspaces"]):
+            if time.monotonic() > deadline:
+                raise TimeoutError("the terminals are not ready")
             time.sleep(0.5)
 
-    def capsules(self) -> list[int]:
-        """Return the capsules of this box."""
-        found = []
+    def list_capsule_pids(self) -> list[int]:
+        """Return the pids of the processes that host this daemon's terminals."""
+        pids = []
         for entry in Path("/proc").iterdir():
             if entry.name.isdecimal():
                 with suppress(OSError):
-                    words = (entry / "cmdline").read_bytes().split(b"\0")
-                    mine = any(word.startswith(str(self.folder).encode()) for word in words)
-                    if mine and words[0].endswith(b"/sot-capsule"):
-                        found.append(int(entry.name))
-        return found
+                    argv = (entry / "cmdline").read_bytes().split(b"\0")
+                    is_ours = any(argument.startswith(str(self.folder).encode()) for argument in argv)
+                    if is_ours and argv[0].endswith(b"/sot-capsule"):
+                        pids.append(int(entry.name))
+        return pids
 
-    def leave(self) -> None:
-        """End the daemon; its rows go on."""
+    def stop_daemon(self) -> None:
+        """Stop the daemon. Its terminals keep running."""
         self._lines.close()
         self._socket.close()
         self.daemon.terminate()
@@ -125,8 +124,8 @@ class Box:
         self.daemon.stderr.close()
 
     def close(self) -> None:
-        """End the daemon and every row."""
-        self.leave()
-        for pid in self.capsules():
+        """Stop the daemon and kill its terminals."""
+        self.stop_daemon()
+        for pid in self.list_capsule_pids():
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)

@@ -1,4 +1,4 @@
-"""Comm homes of any size for the figures about the screen, and the dashboard on one of them in a terminal."""
+"""Creates registries and inboxes for any number of simulated agents, and opens a dashboard on them."""
 
 from __future__ import annotations
 
@@ -19,17 +19,17 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 COMMAND = os.path.join(os.path.dirname(sys.executable), "sot-tui")
-LINES_EACH = 3
-"""Lines in each inbox; in every fifth they are unread."""
+MESSAGES_PER_INBOX = 3
+"""Every fifth agent has not read its messages."""
 BLOCKED = {"state": "blocked", "question": "which?"}
 IDLE = {"state": "idle", "question": None, "floor": None, "waiting": None, "summary": ""}
-_LIFE_SECS = 86400
-"""How far the stamps of life lie ahead: nobody goes stale while the figures are taken."""
+_LAST_SEEN_AHEAD_SECS = 86400
+"""`last_seen` is set this far in the future, so that no agent goes offline during a benchmark."""
 _STATES = ("idle", "working", "idle", "waiting", "idle")
 
 
-class Fleet:
-    """A comm home with so many live sessions of this box, and an environment that names it."""
+class SimulatedAgents:
+    """Agents that exist only as registry entries and inboxes, in a private folder."""
 
     def __init__(self, folder: Path, handles: int, disk: Disk | None = None, host: str = "box") -> None:
         self.folder, self.host = folder, host
@@ -39,41 +39,44 @@ class Fleet:
         self.handles = [f"Project-{number:04}-{host}" for number in range(handles)]
         ensure_comm_home(self.home)
         mounts.write_lock_manager_file_if_hub(self.home, named_hub=True)
-        written = registry.update_registry(self.home, self._join_all, registry.RegistryLockTimeout.RULED)
-        assert isinstance(written, registry.RegistryWriteSucceeded), written
+        result = registry.update_registry(self.home, self._register_agents, registry.RegistryLockTimeout.RULED)
+        assert isinstance(result, registry.RegistryWriteSucceeded), result
         for number, handle in enumerate(self.handles):
-            self._mail(handle, read=number % 5 != 0)
+            self._write_inbox(handle, read=number % 5 != 0)
 
     @property
     def environ(self) -> dict[str, str]:
-        """Return an environment in which nothing but this fleet is touched."""
-        said = {"PATH": f"{os.path.dirname(sys.executable)}:{os.defpath}", "LANG": "C.UTF-8", "TERM": "xterm-256color"}
-        said |= {"COLORTERM": "truecolor", "SOT_COMM_HOME": self.home.path, "SOT_SELF_HOST": self.host}
-        said |= {"HOME": str(self.folder / "home"), "XDG_CONFIG_HOME": str(self.folder / "config")}
-        return said | {"XDG_STATE_HOME": str(self.folder / "state"), "XDG_RUNTIME_DIR": str(self.folder / "run")}
+        """Return an environment that confines sot-tui to this folder."""
+        environ = {
+            "PATH": f"{os.path.dirname(sys.executable)}:{os.defpath}",
+            "LANG": "C.UTF-8",
+            "TERM": "xterm-256color",
+        }
+        environ |= {"COLORTERM": "truecolor", "SOT_COMM_HOME": self.home.path, "SOT_SELF_HOST": self.host}
+        environ |= {"HOME": str(self.folder / "home"), "XDG_CONFIG_HOME": str(self.folder / "config")}
+        return environ | {"XDG_STATE_HOME": str(self.folder / "state"), "XDG_RUNTIME_DIR": str(self.folder / "run")}
 
-    def dashboard(self, size: tuple[int, int] = SIZE) -> Pane:
-        """Open the dashboard, as a person does."""
+    def open_dashboard(self, size: tuple[int, int] = SIZE) -> Pane:
         return Pane([COMMAND], self.environ, str(self.folder / "home"), size)
 
-    def change(self, said: dict[str, dict[str, Any]]) -> None:
-        """Change some entries in one write; a None takes a key out."""
+    def update_entries(self, changes: dict[str, dict[str, Any]]) -> None:
+        """Change several registry entries in one write. A value of None removes its key."""
 
-        def change(book: registry.Registry) -> bool:
-            for handle, facts in said.items():
-                entry = book.entries_by_handle[handle] | facts
-                book.entries_by_handle[handle] = {key: value for key, value in entry.items() if value is not None}
+        def apply_changes(current: registry.Registry) -> bool:
+            for handle, fields in changes.items():
+                entry = current.entries_by_handle[handle] | fields
+                current.entries_by_handle[handle] = {key: value for key, value in entry.items() if value is not None}
             return True
 
-        written = registry.update_registry(self.home, change, registry.RegistryLockTimeout.RULED)
-        assert isinstance(written, registry.RegistryWriteSucceeded), written
+        result = registry.update_registry(self.home, apply_changes, registry.RegistryLockTimeout.RULED)
+        assert isinstance(result, registry.RegistryWriteSucceeded), result
 
-    def _join_all(self, book: registry.Registry) -> bool:
+    def _register_agents(self, current: registry.Registry) -> bool:
         now = time.time()
         for number, handle in enumerate(self.handles):
             state = _STATES[number % len(_STATES)]
-            facts = {"working": {"floor": "user"}, "waiting": {"waiting": "for CI"}}.get(state, {})
-            book.entries_by_handle[handle] = {
+            fields = {"working": {"floor": "user"}, "waiting": {"waiting": "for CI"}}.get(state, {})
+            current.entries_by_handle[handle] = {
                 "host": self.host,
                 "workspace_id": f"ws-{number:08x}",
                 "repo": f"Project-{number:04}",
@@ -81,37 +84,39 @@ class Fleet:
                 "expertise": ["files", "rust-backend"],
                 "status": "idle",
                 "joined": format_timestamp(now - 90_000),
-                "last_seen": format_timestamp(now + _LIFE_SECS),
+                "last_seen": format_timestamp(now + _LAST_SEEN_AHEAD_SECS),
                 "state": state,
                 "summary": "rebuilding backend and its suite",
                 "status_at": format_timestamp(now - 5 - 20 * number),
                 "note": "rebuilding backend and its suite",
-            } | facts
+            } | fields
         return True
 
-    def _mail(self, handle: str, *, read: bool) -> None:
+    def _write_inbox(self, handle: str, *, read: bool) -> None:
         line = frames.encode_frame("writer", handle, "writer", "numbers please", format_timestamp(time.time()))
-        _put(self.home.inbox_path(handle), line * LINES_EACH)
+        _write_file(self.home.inbox_path(handle), line * MESSAGES_PER_INBOX)
         if read:
-            _put(self.home.cursor_path(handle), cursor.format_cursor(LINES_EACH, line[:-1]).encode("ascii"))
+            _write_file(
+                self.home.cursor_path(handle), cursor.format_cursor(MESSAGES_PER_INBOX, line[:-1]).encode("ascii")
+            )
 
 
-def on_screen(handle: str) -> str:
-    """Return what the list calls a handle."""
+def get_listed_name(handle: str) -> str:
+    """Return the name under which the dashboard lists an agent's address."""
     return handle.removesuffix("-box")
 
 
-def _put(path: str, data: bytes) -> None:
+def _write_file(path: str, data: bytes) -> None:
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT, 0o600)
     os.write(descriptor, data)
     os.close(descriptor)
 
 
-def fill(agents: int, book: registry.Registry, box: str = "box") -> bool:
-    """Put so many sessions at work into a registry."""
+def add_working_agents(agents: int, current: registry.Registry, host: str = "box") -> bool:
+    """Add `agents` entries in the state `working` to a registry."""
     for number in range(agents):
-        book.entries_by_handle[f"project-{number}-{box}"] = {
-            "host": box,
+        current.entries_by_handle[f"project-{number}-{host}"] = {
+            "host": host,
             "workspace_id": f"ws-{number:08x}",
             "repo": f"project-{number}",
             "root": f"/home/person/src/project-{number}",

@@ -1,7 +1,7 @@
-"""How a figure is taken: ours and its peer in turn, in one run, so that a busy moment of the machine hits both.
+"""Measures sot-tui and its baseline in alternating rounds, so that a busy moment of the machine affects both.
 
-What is judged is the median of the rounds, or the quantile that the target names; the middle half of them is printed
-beside it, for a figure without its spread says little. A missed target fails nothing: a person reads the table.
+A target applies to the median of the rounds, or to the quantile that it names. The quartiles are printed too, to show
+the spread. A missed target fails nothing: it is only marked in the table.
 """
 
 from __future__ import annotations
@@ -17,133 +17,139 @@ if TYPE_CHECKING:
 
 BARE_PYTHON = "python -c pass"
 BARE_TEXTUAL = "a bare Textual app"
-_ROUNDS_SECS = 25.0
-"""Seconds after which no further round of a figure is begun, so that a busy machine ends the table, too."""
-_FEWEST_ROUNDS = 3
+_TIME_BUDGET_SECS = 25.0
+"""No new round of a figure starts after this long, so that the run also ends on a busy machine."""
+_MIN_ROUNDS = 3
 
 
 class Figure(NamedTuple):
-    """One line of the table."""
+    """One benchmark: what to measure, its baseline and its target. It becomes one row of the results table."""
 
     name: str
     """What is measured, in a few words."""
-    ours: Callable[[], float | None]
-    """One round of the product's own code. A round that times itself returns its seconds, or its share."""
-    bare: Callable[[], float | None] | None
-    """One round of the peer: the least that could do the job, or what a person would take instead. None where the time
-    itself is judged, and where the peer is not installed."""
+    run_ours: Callable[[], float | None]
+    """Runs one round of sot-tui. It returns its own sample (such as seconds), or None to have the whole call timed."""
+    run_peer: Callable[[], float | None] | None
+    """Runs one round of the peer: a minimal program for the same job, or the tool that a user would choose instead.
+
+    None if the figure has no peer, or the peer is not installed.
+    """
     units: int
-    """How many units one round holds."""
+    """How many operations one round performs; each sample is divided by this."""
     target: str
-    """What is asked for: `<= 3` of the ratio, `<= 200 ms` of one unit, `<= 1 %` of a core, `<= 0 forks` of
-    a count; with `p99` before it, of the 99th percentile of the rounds in place of their median. Empty for a figure
-    that is only kept to notice a regression."""
+    """The upper limit: `<= 3` for the ratio, `<= 200 ms` for one operation, `<= 1 %` of a core, or `<= 0 forks`.
+
+    With the prefix `p99`, it applies to the 99th percentile of the rounds instead of their median. Empty for a figure
+    that is only kept to detect regressions.
+    """
     before: Callable[[], None] | None = None
-    """What puts the start state back before each round of ours, outside the measured time."""
+    """Restores the initial state before each round of `run_ours`. It is not timed."""
     rounds: int = 9
     peer: str = ""
-    """The peer's name. Without a `bare`, the peer is reported as not installed."""
+    """The peer's name. Without `run_peer`, the peer is reported as not installed."""
     sample_unit: str = ""
     """What the samples count, if they are not seconds and the target names no unit."""
 
 
-class Taken(NamedTuple):
-    """A figure with its samples: seconds for one unit, or what the target counts."""
+class Measurement(NamedTuple):
+    """A figure with its samples, in seconds for one operation or in the figure's own unit."""
 
     figure: Figure
     ours: list[float]
-    bare: list[float]
+    peer: list[float]
 
 
-class Spread(NamedTuple):
-    """The median of some samples, and the middle half of them."""
-
+class Quartiles(NamedTuple):
     low: float
-    middle: float
+    median: float
     high: float
 
 
-class Judged(NamedTuple):
-    """What the target is held against, its unit, and whether the target is met."""
+class TargetResult(NamedTuple):
+    """The value that was compared with the target, its unit, and whether the target is met."""
 
     value: float
     unit: str
     met: bool
 
 
-def take(figure: Figure) -> Taken:
-    """Take a figure: one round of each to warm up, then the rounds, in turn; fewer of them where each takes long."""
+def measure_figure(figure: Figure) -> Measurement:
+    """Run one warm-up round and then the measured rounds, alternating with the peer. Slow figures get fewer rounds."""
     ours: list[float] = []
-    bare: list[float] = []
-    late = time.perf_counter() + _ROUNDS_SECS
-    warm_up = int(sample_unit_of(figure) != "%")  # a share of a core is taken from what is running already
-    for done in range(figure.rounds + warm_up):
-        if done > _FEWEST_ROUNDS and time.perf_counter() > late:
+    peer: list[float] = []
+    deadline = time.perf_counter() + _TIME_BUDGET_SECS
+    warm_up = int(sample_unit_of(figure) != "%")  # CPU usage is sampled from programs that are already warm
+    for round_number in range(figure.rounds + warm_up):
+        if round_number > _MIN_ROUNDS and time.perf_counter() > deadline:
             break
-        if figure.bare:
-            bare.append(_measured(figure.bare) / figure.units)
+        if figure.run_peer:
+            peer.append(_run_round(figure.run_peer) / figure.units)
         if figure.before:
             figure.before()
-        ours.append(_measured(figure.ours) / figure.units)
-    return Taken(figure, ours[warm_up:], bare[warm_up:])
+        ours.append(_run_round(figure.run_ours) / figure.units)
+    return Measurement(figure, ours[warm_up:], peer[warm_up:])
 
 
-def _measured(work: Callable[[], float | None]) -> float:
+def _run_round(work: Callable[[], float | None]) -> float:
     began = time.perf_counter()
-    said = work()
-    return time.perf_counter() - began if said is None else said
+    sample = work()
+    return time.perf_counter() - began if sample is None else sample
 
 
-_SCALES = {"ms": 1000.0, "%": 100.0}
-"""What a sample is multiplied by to be of a target's unit; any other unit is a count."""
+_UNIT_FACTORS = {"ms": 1000.0, "%": 100.0}
+"""Factors that convert a sample to a target's unit. Any other unit is a count."""
 
 
-def spread(values: list[float]) -> Spread:
-    """Return the median and the middle half."""
-    return Spread(*statistics.quantiles(values, n=4, method="inclusive"))
+def compute_quartiles(values: list[float]) -> Quartiles:
+    return Quartiles(*statistics.quantiles(values, n=4, method="inclusive"))
 
 
-def ratios(taken: Taken) -> list[float]:
+def compute_ratios(measurement: Measurement) -> list[float]:
     """Return ours divided by the peer's, for each round."""
-    pairs = zip(taken.ours, taken.bare, strict=False)  # a peer that is not installed has no samples
-    return [ours / bare for ours, bare in pairs if bare]
+    pairs = zip(measurement.ours, measurement.peer, strict=False)  # a peer that is not installed has no samples
+    return [ours / peer for ours, peer in pairs if peer]
 
 
 def sample_unit_of(figure: Figure) -> str:
     """Return what a figure's samples count; "" or "ms" for a time."""
-    return " ".join(_said(figure.target)[1][2:]) or figure.sample_unit
+    return " ".join(_parse_target(figure.target)[1][2:]) or figure.sample_unit
 
 
-def judged(taken: Taken) -> Judged | None:
-    """Return what is judged; None where nothing is asked for, or the ratio of a peer that is not there."""
-    quantile, (sign, number, *unit) = _said(taken.figure.target)
-    values = [sample * _SCALES.get(unit[0], 1.0) for sample in taken.ours] if unit else ratios(taken)
+def check_target(measurement: Measurement) -> TargetResult | None:
+    """Compare the samples with the target. Return None without a target, or for a ratio whose peer is missing."""
+    quantile, (sign, number, *unit) = _parse_target(measurement.figure.target)
+    values = (
+        [sample * _UNIT_FACTORS.get(unit[0], 1.0) for sample in measurement.ours]
+        if unit
+        else compute_ratios(measurement)
+    )
     if not sign or not values:
         return None
-    held = statistics.quantiles(values, n=100, method="inclusive")[quantile - 1 if quantile else 49]
-    return Judged(held, f" {unit[0]}" if unit else "×", held <= float(number))
+    value = statistics.quantiles(values, n=100, method="inclusive")[quantile - 1 if quantile else 49]
+    return TargetResult(value, f" {unit[0]}" if unit else "×", value <= float(number))
 
 
-def apart(parts: Mapping[str, Iterator[Figure]]) -> Iterator[Figure]:
-    """Yield the figures of parts that need nothing of each other: one that fails is told as a figure that does."""
+def chain_independent_figures(parts: Mapping[str, Iterator[Figure]]) -> Iterator[Figure]:
+    """Yield the figures of independent groups. If a group raises, yield a failing figure with its name and go on."""
     for name, figures in parts.items():
         try:
             yield from figures
-        except Exception as fault:  # noqa: BLE001  (whatever it is, the others are to be taken)
-            yield Figure(name, partial(_fail, fault), None, 1, "")
+        except Exception as error:  # noqa: BLE001  (the other groups must still be measured)
+            yield Figure(name, partial(_raise_error, error), None, 1, "")
 
 
-def _fail(fault: Exception) -> None:
-    raise fault
+def _raise_error(error: Exception) -> None:
+    raise error
 
 
-def _said(target: str) -> tuple[int, list[str]]:
+def _parse_target(target: str) -> tuple[int, list[str]]:
+    """Return a target's percentile (0 if it names none) and its remaining words."""
     first, _, rest = target.partition(" ")
     return (int(first[1:]), rest.split()) if first.startswith("p") else (0, target.split() or ["", ""])
 
 
-def needs(path: str) -> None:
-    """Raise where the kernel does not have what a figure is read from."""
+def require_kernel_file(path: str) -> None:
+    """Raise NotImplementedError if this system lacks a kernel file that the benchmark reads."""
     if not os.path.exists(path):
         raise NotImplementedError(f"this system has no {os.path.basename(path)}")
 

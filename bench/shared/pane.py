@@ -1,8 +1,8 @@
-"""A program in a terminal of its own, and the bytes it sends there: what a person would see is what is timed.
+"""Runs a program in a pseudo-terminal and reads its output, so that benchmarks time what a user would see.
 
-The reader is this process, so a sample is taken with the clock of who waits. Text is looked for with its colours and
-cursor moves taken out; what the program has sent before `forget` does not count. The dashboard sends only the cells
-that changed, so text is also looked for in the screen lines that have changed since then.
+This process does the reading, so all times come from its clock. Searches ignore colours and cursor moves, and
+everything sent before `discard_output`. The dashboard sends only the cells that changed, so searches also cover the
+screen lines that have changed since then.
 """
 
 from __future__ import annotations
@@ -26,37 +26,35 @@ if TYPE_CHECKING:
 
 SIZE = (120, 40)
 DEADLINE_SECS = 60.0
-"""How long a text is waited for; what never comes is a fault of the bench."""
-_CHUNK = 1 << 16
+"""How long to wait for a text before the benchmark fails."""
+_CHUNK_BYTES = 1 << 16
 _READS_PER_FRAME = 8
 """A terminal delivers at most 4 kB in one read."""
-_TOLD = 4000
-"""Characters of what came instead that a fault tells."""
+_ERROR_OUTPUT_CHARS = 4000
+"""How much of the actual output an error message includes."""
 _CONTROL = re.compile(rb"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)|\x1b[@-Z\\^_]|[\x00-\x1f]")
 
 
 class Pane:
-    """One program and its terminal; both end with the context."""
+    """A program in its own terminal. Leaving the context ends both."""
 
     def __init__(
         self, command: Sequence[str], environ: Mapping[str, str], cwd: str, size: tuple[int, int] = SIZE
     ) -> None:
         self._terminal = TerminalEmulator(*size, history=0)
         self._not_emulated = b""
-        self._forgotten_lines = self._screen_lines()
+        self._lines_at_discard = self._screen_lines()
         self.bytes_received = 0
-        self.began = time.perf_counter()
+        self.started_at = time.perf_counter()
         self._process = PtyProcess.spawn(list(command), cwd=cwd, env=dict(environ), dimensions=(size[1], size[0]))
-        self._sent = b""
+        self._output = b""
 
     def __enter__(self) -> Self:
-        """Return the pane."""
         return self
 
     def __exit__(
-        self, kind: type[BaseException] | None, fault: BaseException | None, trace: TracebackType | None
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """End the program."""
         try:
             self._process.close(force=True)
         except PtyProcessError:  # it was killed, but a busy machine needs more than a tenth of a second for that
@@ -64,43 +62,43 @@ class Pane:
 
     @property
     def pid(self) -> int:
-        """Return the program's process id."""
         return self._process.pid
 
     def press(self, keys: bytes) -> None:
-        """Send keys, as a terminal does."""
         os.write(self._process.fd, keys)
 
-    def forget(self) -> None:
-        """Let nothing that was sent so far count."""
-        self._sent = b""
-        self._forgotten_lines = self._screen_lines()
+    def discard_output(self) -> None:
+        """Exclude the output so far from later searches."""
+        self._output = b""
+        self._lines_at_discard = self._screen_lines()
 
-    def shown(self) -> str:
-        """Return what was sent since, as text, and the screen lines that it changed."""
-        lines = [new for old, new in zip(self._forgotten_lines, self._screen_lines(), strict=False) if new != old]
+    def get_recent_text(self) -> str:
+        """Return the text sent since `discard_output`, and the screen lines that it changed."""
+        lines = [new for old, new in zip(self._lines_at_discard, self._screen_lines(), strict=False) if new != old]
         changed = ["".join([cell.data for cell in line]) for line in lines]
-        return "\n".join([_CONTROL.sub(b"", self._sent).decode("utf-8", "replace"), *changed])
+        return "\n".join([_CONTROL.sub(b"", self._output).decode("utf-8", "replace"), *changed])
 
     def _screen_lines(self) -> tuple[tuple[Cell, ...], ...]:
         self._terminal.feed(self._not_emulated, now=0.0)
         self._not_emulated = b""
         return self._terminal.snapshot(now=DEADLINE_SECS).rows
 
-    def until(self, pattern: str) -> float:
-        """Read until what was sent fits `pattern`, a regular expression; return when the read ended that brought it."""
+    def wait_for(self, pattern: str) -> float:
+        """Read until the output matches a regular expression, and return the time of the last read."""
         deadline = time.perf_counter() + DEADLINE_SECS
-        wanted = re.compile(pattern)
-        while not wanted.search(self.shown()):
+        regex = re.compile(pattern)
+        while not regex.search(self.get_recent_text()):
             if not self._read(deadline - time.perf_counter()):
-                raise AssertionError(f"it never came: {pattern!r}\n{self.shown()[-_TOLD:]}")
+                raise AssertionError(
+                    f"timed out waiting for {pattern!r}\n{self.get_recent_text()[-_ERROR_OUTPUT_CHARS:]}"
+                )
             self._read_rest_of_frame()
         return self._read_at
 
     def drain(self, secs: float) -> None:
-        """Read for so long."""
-        until = time.perf_counter() + secs
-        while (left := until - time.perf_counter()) > 0:
+        """Read the program's output for this many seconds."""
+        deadline = time.perf_counter() + secs
+        while (left := deadline - time.perf_counter()) > 0:
             self._read(left)
 
     def _read_rest_of_frame(self) -> None:
@@ -114,13 +112,13 @@ class Pane:
         if not select.select([self._process.fd], [], [], max(0.0, secs))[0]:
             return False
         try:
-            part = os.read(self._process.fd, _CHUNK)
-        except OSError as ended:  # as Linux says that nobody is left on the other side
-            raise AssertionError(f"the program has ended\n{self.shown()[-_TOLD:]}") from ended
+            chunk = os.read(self._process.fd, _CHUNK_BYTES)
+        except OSError as error:  # how Linux reports that the other side has closed
+            raise AssertionError(f"the program has ended\n{self.get_recent_text()[-_ERROR_OUTPUT_CHARS:]}") from error
         self._read_at = time.perf_counter()
-        self._sent += part
-        self._not_emulated += part
-        self.bytes_received += len(part)
+        self._output += chunk
+        self._not_emulated += chunk
+        self.bytes_received += len(chunk)
         return True
 
     _read_at = 0.0

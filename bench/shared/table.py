@@ -7,13 +7,13 @@ import tomllib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.shared.measure import Taken, judged, ratios, sample_unit_of, spread
+from bench.shared.measure import Measurement, check_target, compute_quartiles, compute_ratios, sample_unit_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
 TITLES = ("figure", "ours", "peer", "ratio", "target", "reached")
-_LINE = "{:58} {:>30} {:>28} {:>22}  {:14} {}"
+_TERMINAL_ROW_FORMAT = "{:58} {:>30} {:>28} {:>22}  {:14} {}"
 _MISSING = "missing: "
 HEADLINES = {
     "one Bash call": "claude",
@@ -24,7 +24,7 @@ HEADLINES = {
     "Ctrl+S in the form": "claude",
 }
 """The figures that head the page, by the start of their names, and the part that measures each."""
-_ABOUT = """# Benchmarks
+_PAGE_INTRO = """# Benchmarks
 
 `make bench` measures everything on this page and rewrites it. Ours and the peer are measured in the same run, so a busy
 moment affects both.
@@ -38,7 +38,7 @@ moment affects both.
 ## What sot-tui costs
 
 """
-_OTHERS = """
+_SECOND_TABLE_INTRO = """
 ## Waits, and guards against regressions
 
 A figure has a target only if a user would notice missing it. The others are kept to compare one version with the next.
@@ -51,78 +51,80 @@ _PART = re.compile(r"^\| \*\*(\w+)\*\* .*\n(?:\| (?!\*\*).*\n)*", re.MULTILINE)
 _FOLDERS = re.compile(r"(?:/[\w.-]+)+/")
 
 
-def row(taken: Taken) -> tuple[str, ...]:
-    """Return a figure's cells."""
-    figure, found = taken.figure, judged(taken)
+def format_result_cells(measurement: Measurement) -> tuple[str, ...]:
+    figure, result = measurement.figure, check_target(measurement)
     unit, peer = sample_unit_of(figure), figure.peer
-    if figure.bare:
-        peer += f" {_sample(spread(taken.bare).middle, unit)}"
+    if figure.run_peer:
+        peer += f" {_format_sample(compute_quartiles(measurement.peer).median, unit)}"
     elif peer:
         peer += ": not installed"
-    low, middle, high = (_sample(value, unit) for value in spread(taken.ours))
+    low, middle, high = (_format_sample(value, unit) for value in compute_quartiles(measurement.ours))
     ratio = ""
-    if taken.bare:
-        times = spread(ratios(taken))
-        ratio = "{1:.{3}f}× ({0:.{3}f} – {2:.{3}f})".format(*times, 2 if times.middle >= 0.1 else 3)
-    reached = f"{'yes' if found.met else 'NO'}, {_short(found.value)}{found.unit}" if found else ""
+    if measurement.peer:
+        times = compute_quartiles(compute_ratios(measurement))
+        ratio = "{1:.{3}f}× ({0:.{3}f} – {2:.{3}f})".format(*times, 2 if times.median >= 0.1 else 3)
+    reached = f"{'yes' if result.met else 'NO'}, {_format_number(result.value)}{result.unit}" if result else ""
     return figure.name, f"{middle} ({low} – {high})", peer, ratio, figure.target, reached
 
 
-def missing(name: str, fault: Exception) -> tuple[str, ...]:
-    """Return the cells of what could not be taken, with the reason; folders of this machine are left out."""
-    said = _FOLDERS.sub("", str(fault).partition("\n")[0])
-    return name, f"{_MISSING}{said or type(fault).__name__}", "", "", "", ""
+def format_failure_cells(name: str, error: Exception) -> tuple[str, ...]:
+    """Return the row of a figure that failed, with the reason. Local folder names are removed from it."""
+    reason = _FOLDERS.sub("", str(error).partition("\n")[0])
+    return name, f"{_MISSING}{reason or type(error).__name__}", "", "", "", ""
 
 
 def is_missing(cells: Sequence[str]) -> bool:
-    """Tell whether a row is one of what could not be taken."""
+    """Return whether a row belongs to a figure that failed."""
     return cells[1].startswith(_MISSING)
 
 
-def printed(cells: Sequence[str]) -> str:
-    """Return a row as the terminal shows it."""
-    return _LINE.format(*cells).rstrip()
+def format_terminal_row(cells: Sequence[str]) -> str:
+    return _TERMINAL_ROW_FORMAT.format(*cells).rstrip()
 
 
-def document(old: str, parts: Sequence[str], name: str, when: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """Return the document with the rows of one part in the place of those that it had; only `parts` stay."""
-    old_top, _, old_rest = old.partition(_OTHERS)
-    new = [_line((*cells, _profile(cells[0]))) for cells in rows]
+def update_results_page(
+    old_page: str, parts: Sequence[str], name: str, run_details: Sequence[str], rows: Sequence[Sequence[str]]
+) -> str:
+    """Return the results page with one part's rows replaced. Parts that are not in `parts` are dropped."""
+    old_top, _, old_rest = old_page.partition(_SECOND_TABLE_INTRO)
+    new_lines = [_format_markdown_row((*cells, _find_profile_note(cells[0]))) for cells in rows]
     top = [
         line
         for start, part in HEADLINES.items()
-        for line in (new if part == name else old_top.splitlines(keepends=True))
+        for line in (new_lines if part == name else old_top.splitlines(keepends=True))
         if line.startswith(f"| {start}")
     ]
-    by_part = {found[1]: found[0] for found in _PART.finditer(old_rest)}
-    title = _line((f"**{name}** `python -m bench {name}`", *when))
-    by_part[name] = title + "".join(line for line in new if line not in top)
-    head = _line([*TITLES, "what bounds it"]) + _line(["---", "---:", "---:", "---:", "---", "---", "---"])
-    return "".join([_ABOUT, head, *top, _OTHERS, head, *(by_part.get(part, "") for part in parts)])
+    by_part = {match[1]: match[0] for match in _PART.finditer(old_rest)}
+    title = _format_markdown_row((f"**{name}** `python -m bench {name}`", *run_details))
+    by_part[name] = title + "".join(line for line in new_lines if line not in top)
+    head = _format_markdown_row([*TITLES, "what bounds it"]) + _format_markdown_row(
+        ["---", "---:", "---:", "---:", "---", "---", "---"]
+    )
+    return "".join([_PAGE_INTRO, head, *top, _SECOND_TABLE_INTRO, head, *(by_part.get(part, "") for part in parts)])
 
 
-def _profile(figure: str) -> str:
-    return next((words for start, words in _PROFILES.items() if figure.startswith(start)), "")
+def _find_profile_note(figure: str) -> str:
+    return next((note for start, note in _PROFILES.items() if figure.startswith(start)), "")
 
 
-def _line(cells: Sequence[str]) -> str:
+def _format_markdown_row(cells: Sequence[str]) -> str:
     padded = [*cells, *[""] * (len(TITLES) + 1 - len(cells))]
     return f"| {' | '.join(cell.strip().replace('|', '¦') for cell in padded)} |\n"
 
 
-def _sample(value: float, unit: str) -> str:
-    """Return a sample as a person reads it: a share, a count, or a time."""
+def _format_sample(value: float, unit: str) -> str:
+    """Format a sample as a percentage, a count or a time."""
     if unit == "%":
-        return f"{_short(value * 100)} %"
+        return f"{_format_number(value * 100)} %"
     if unit not in {"", "ms"}:
-        return f"{_short(value)} {unit}"
+        return f"{_format_number(value)} {unit}"
     for size, name in ((1.0, "s"), (1e-3, "ms")):
         if value >= size:
-            return f"{_short(value / size)} {name}"
-    return f"{_short(value * 1e6)} µs"
+            return f"{_format_number(value / size)} {name}"
+    return f"{_format_number(value * 1e6)} µs"
 
 
-def _short(value: float) -> str:
-    """Return a number with three digits, or more before the point."""
+def _format_number(value: float) -> str:
+    """Format a number with three digits, or more if they are before the decimal point."""
     digits = 0 if value >= 100 or value == round(value) else 1 if value >= 10 else 2
     return f"{value:.{digits}f}"

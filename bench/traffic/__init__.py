@@ -15,7 +15,7 @@ from functools import partial
 from itertools import cycle, repeat
 from typing import TYPE_CHECKING
 
-from bench.shared.daemon import Box
+from bench.shared.daemon import PrivateDaemon
 from bench.shared.fleets import COMMAND
 from bench.shared.measure import Figure
 from bench.shared.pane import Pane
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from pathlib import Path
 
-AGENT = r"""
+AGENT_SCRIPT = r"""
 import itertools, os, random, select, time, tty
 name = os.environ.get("SOT_WORKSPACE", "agent-0")
 words = "compiling linking test passed cache src/api/limits.py warning retry request 200 GET /v1/orders in 12ms".split()
@@ -66,25 +66,25 @@ def figures(folder: Path) -> Iterator[Figure]:
     """Yield the cursor move, then typing without and with side margins."""
     folder.mkdir()
     script = folder / "logs.py"
-    script.write_text(AGENT)
-    box = Box(folder, dict.fromkeys(_NAMES, str(script)))
-    environ = {**box.environ, "TERM": "xterm-256color", "COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
+    script.write_text(AGENT_SCRIPT)
+    daemon = PrivateDaemon(folder, dict.fromkeys(_NAMES, str(script)))
+    environ = {**daemon.environ, "TERM": "xterm-256color", "COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
     for name in ("TMUX", "STY", "NO_COLOR"):
         environ.pop(name, None)
     try:
         for name in _NAMES:
-            box.make(name, "claude")
-        box.until_ready()
-        box.leave()
+            daemon.create_terminal(name, "claude")
+        daemon.wait_until_terminals_ready()
+        daemon.stop_daemon()
         (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
         with Pane([COMMAND], environ, str(folder), _SIZE) as pane:
-            pane.until(f"{len(_NAMES)} working")
+            pane.wait_for(f"{len(_NAMES)} working")
             pane.press(b"g")
             pane.drain(2.0)
             yield from _cursor_move_figures(pane, script, environ)
             yield from _typing_figures(pane, script, environ)
     finally:
-        box.close()
+        daemon.close()
 
 
 def _cursor_move_figures(pane: Pane, script: Path, environ: Mapping[str, str]) -> Iterator[Figure]:
@@ -97,10 +97,10 @@ def _cursor_move_figures(pane: Pane, script: Path, environ: Mapping[str, str]) -
 
 def _typing_figures(pane: Pane, script: Path, environ: Mapping[str, str]) -> Iterator[Figure]:
     pane.press(b"\r")
-    pane.until("every other key")
+    pane.wait_for("every other key")
     pane.drain(1.0)
     pane.press(b"hello")
-    pane.until("> hello")
+    pane.wait_for("> hello")
     selected = max(_NAMES, key=lambda name: _size_file(script, name).stat().st_mtime_ns)
     for has_margins, suffix in ((False, ""), (True, ", side margins")):
         if has_margins:
@@ -130,7 +130,7 @@ def _tmux_with_splits(
         command += [sys.executable, "-I", str(own_copy), ";"]
     with Pane(command, environ, str(script.parent), (_SIZE[0], int(lines) + 1)) as client:  # plus the status line
         try:
-            client.until("00059")
+            client.wait_for("00059")
             yield client
         finally:
             subprocess.run([*tmux, "kill-server"], check=False)

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from bench.shared import transcripts
-from bench.shared.transcripts import write
+from bench.shared.transcripts import write_transcript
 from sot_tui.agents.transcripts.events import SEARCHABLE_KINDS
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import index
@@ -48,17 +48,17 @@ def prompt(text, **more):
 
 @both
 def test_find_when_words_were_said_then_it_names_conversation_speaker_and_line(home, find, agent):
-    path = write(
+    path = write_transcript(
         home, agent, "/p", "Round the Invoices", answered="Use cents", mailed="first task", session="abcdef12-3"
     )
-    write(home, agent, "/p", "Round trip", second="invoices")
+    write_transcript(home, agent, "/p", "Round trip", second="invoices")
     for words, role in (("invoice ROUND", "user"), ("cents", "assistant"), ('"first task"', "message")):
         (hit,) = find(words)
         assert (hit["session_id"], hit["agent"], hit["cwd"], hit["role"]) == ("abcdef12-3", agent, "/p", role)
         assert hit["title"] == "Round the Invoices"
         assert hit["text"] in path.read_text().splitlines()[hit["line"] - 1]
     assert len(find("abcdef12")) == 1
-    page = (transcripts.RECORDED.parents[2] / "docs/reference/json.md").read_text()
+    page = (transcripts.RECORDINGS_FOLDER.parents[2] / "docs/reference/json.md").read_text()
     assert [key for key in hit if f"`{key}`" not in page] == []
     assert not any(map(find, ('"task first"', "toolword", "nobody said", "timestamp", "environment_context")))
 
@@ -66,33 +66,33 @@ def test_find_when_words_were_said_then_it_names_conversation_speaker_and_line(h
 @pytest.mark.parametrize("escaped", [False, True])
 def test_find_when_words_are_not_plain_then_they_are_found_as_typed(home, find, escaped):
     text = 'ÜBER Привет 数据库迁移 a\\b say("x") NEAR(y* 100% -rf 🙂'
-    append(path := write(home, "claude", "/p", "" if escaped else text), prompt(text) if escaped else b"")
-    write(home, "codex", "/p", "other")
+    append(path := write_transcript(home, "claude", "/p", "" if escaped else text), prompt(text) if escaped else b"")
+    write_transcript(home, "codex", "/p", "other")
     for word in ("über", "привет", "库迁移", "a\\b", 'say("x")', "near(y*", "%", "-rf", "🙂", '"'):
         assert [hit["file"] for hit in find(word)] == [str(path)], word
 
 
 def test_find_when_there_are_accounts_and_copies_then_each_comes_once_and_the_newest_first(home, find, monkeypatch):
-    write(home, "claude", "/p", "idea", 1000, session="a")
-    write(home, "codex", "/p", "idea", 3000, session="b")
-    write(home / "work", "claude", "/p", "idea", 2000, session="c")
-    write(home / "work", "claude", "/p", "idea", 4000, session="a")
+    write_transcript(home, "claude", "/p", "idea", 1000, session="a")
+    write_transcript(home, "codex", "/p", "idea", 3000, session="b")
+    write_transcript(home / "work", "claude", "/p", "idea", 2000, session="c")
+    write_transcript(home / "work", "claude", "/p", "idea", 4000, session="a")
     monkeypatch.setenv("CLAUDE_CONFIG_DIR", f"{home}/work/.claude")
     assert [hit["session_id"] for hit in find("idea")] == ["a", "b", "c"]
 
 
 def test_find_when_a_conversation_has_a_name_then_that_finds_it(home, find):
-    write(home, "claude", "/p", "x", named="parser work")
-    write(home, "codex", "/p", "x", session="b")
+    write_transcript(home, "claude", "/p", "x", named="parser work")
+    write_transcript(home, "codex", "/p", "x", session="b")
     (home / ".codex/session_index.jsonl").write_text('{"id":"b","thread_name":"Parser"}\n')
     assert [hit["role"] for hit in find("parser")] == ["name", "name"]
 
 
 def test_find_when_files_are_broken_or_foreign_then_the_rest_is_found_and_nothing_is_changed(home, find, run):
-    good = write(home, "claude", "/p", "x")
+    good = write_transcript(home, "claude", "/p", "x")
     append(good, b'idea\0\xff\n["idea",' + b"[" * 100_000 + b"\n" + prompt("idea ~ \ud800").replace(b"~", b"\xff"))
-    append(write(home, "claude", "/p", "x"), prompt("idea", isSidechain=True) + prompt("idea")[:-9])
-    part = write(home, "codex", "/p", "idea")
+    append(write_transcript(home, "claude", "/p", "x"), prompt("idea", isSidechain=True) + prompt("idea")[:-9])
+    part = write_transcript(home, "codex", "/p", "idea")
     part.write_text(re.sub(r'"source":"\w+"', '"source":{"subagent":"review"}', part.read_text(), count=1))
     for name, data in {"--help": prompt("idea"), "empty": b"", "other": b'{"idea":1}\n'}.items():
         good.with_stem(name).write_bytes(data)
@@ -108,7 +108,7 @@ def test_find_when_files_are_broken_or_foreign_then_the_rest_is_found_and_nothin
 
 
 def test_find_when_a_line_is_huge_then_it_says_so_and_goes_on_in_bounded_memory(home, find, run):
-    path = write(home, "claude", "/p", "x")
+    path = write_transcript(home, "claude", "/p", "x")
     lines = path.read_bytes().count(b"\n")
     os.truncate(path, 8 * MAX_LINE_BYTES)
     append(path, b"\n" + prompt("long " * 60_000 + "idea").rstrip())
@@ -133,7 +133,7 @@ def _spoiled(value, depth=4):
 @both
 def test_records_when_any_field_has_another_type_then_only_texts_come_and_noise_hides_nothing(home, agent):
     kind = FORMATS[agent]
-    for line in write(home, agent, "/p", "x").read_bytes().splitlines():
+    for line in write_transcript(home, agent, "/p", "x").read_bytes().splitlines():
         assert not (
             re.match(kind.noise, line) and any(what in SEARCHABLE_KINDS for what, _ in kind.events(json.loads(line)))
         )
@@ -142,7 +142,7 @@ def test_records_when_any_field_has_another_type_then_only_texts_come_and_noise_
 
 
 def test_find_when_the_text_is_hostile_then_none_of_it_acts(home, run):
-    write(home, "claude", "/p\n\x1b[2J", "idea \x1b]0;x\x07\u202e\nforged")
+    write_transcript(home, "claude", "/p\n\x1b[2J", "idea \x1b]0;x\x07\u202e\nforged")
     said = run("find", "idea")
     assert said.count("\n") == 2
     assert said.replace("\n", "").isprintable()
@@ -154,7 +154,7 @@ def test_find_when_misused_then_it_says_why(run, words):
 
 
 def test_index_when_old_busy_or_broken_then_the_search_is_still_right(home, run):
-    changed, gone = write(home, "claude", "/p", "x"), write(home, "codex", "/p", "idea")
+    changed, gone = write_transcript(home, "claude", "/p", "x"), write_transcript(home, "codex", "/p", "idea")
     run("find", "--index")
     path = Path(index.index_path(os.environ))
     assert path.stat().st_mode & 0o077 == 0
@@ -171,7 +171,7 @@ def test_index_when_old_busy_or_broken_then_the_search_is_still_right(home, run)
 
 
 def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, run):
-    write(home, "claude", "/p", "x")
+    write_transcript(home, "claude", "/p", "x")
     archive = TranscriptArchive(get_current_comm_home(), os.environ)
     run("find", "idea")
     assert not any((home.parent / "state").iterdir())
@@ -185,7 +185,7 @@ def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, 
 
 
 def test_index_when_a_long_search_ends_at_its_limit_then_it_is_made_too(home, run):
-    path = write(home, "claude", "/p", "idea")
+    path = write_transcript(home, "claude", "/p", "idea")
     append(path, prompt("x" * (2 << 20)))  # where the indexer stops reading
     os.truncate(path, index.UPDATE_THRESHOLD_BYTES + 1)
     run("find", "idea", "--limit", "1")
@@ -198,5 +198,5 @@ def test_index_when_a_long_search_ends_at_its_limit_then_it_is_made_too(home, ru
 
 
 def test_find_when_a_phrase_spans_a_line_break_then_it_is_found_as_it_is_shown(home, find):
-    write(home, "codex", "/p", "long " * 90 + "the rate\n  limit")
+    write_transcript(home, "codex", "/p", "long " * 90 + "the rate\n  limit")
     assert [hit["text"][-14:] for hit in find('"rate limit"')] == ["the rate limit"]

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.shared.transcripts import RECORDED, write
+from bench.shared.transcripts import RECORDINGS_FOLDER, write_transcript
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome
 from sot_tui.history import finished
@@ -49,7 +49,7 @@ def repo(home):
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_finished_when_turns_are_of_several_days_then_they_are_grouped_by_period_and_project(home, agent):
     for folder, days in (("/b", 0), ("/a", 0), ("/a", 2), ("/a", 3)):
-        os.utime(write(home, agent, folder, f"task {folder}", NOON - days * DAY, answered=f"done {folder}"))
+        os.utime(write_transcript(home, agent, folder, f"task {folder}", NOON - days * DAY, answered=f"done {folder}"))
     found = groups()
     assert [(*one[:2], len(one.turns)) for one in found] == [
         ("Today", "/a", 2), ("Today", "/b", 2), ("Earlier this week", "/a", 2),
@@ -61,7 +61,7 @@ def test_finished_when_turns_are_of_several_days_then_they_are_grouped_by_period
 
 
 def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_listed(home):
-    running, fork = write(home, "codex", "/a", "x", NOON), write(home, "claude", "/a", "x", NOON)
+    running, fork = write_transcript(home, "codex", "/a", "x", NOON), write_transcript(home, "claude", "/a", "x", NOON)
     running.write_text(running.read_text().partition("task_complete")[0])
     fork.write_text(fork.read_text().replace('"madeBy"', '"requestSessionId":"other","madeBy"'))
     assert groups() == []
@@ -91,7 +91,7 @@ def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_liste
 )
 def test_finished_when_the_work_is_in_a_worktree_then_git_says_what_became_of_it(home, repo, there, here, state):
     tree = Path(new_worktree.create_worktree(str(repo), "x").path)
-    write(home, "claude", tree, "task", NOON, branch="wt/x")
+    write_transcript(home, "claude", tree, "task", NOON, branch="wt/x")
     sh(tree, f"echo a >notes.md; {there}")
     sh(repo, here, NOON + 700)
     (group,) = groups()
@@ -99,7 +99,7 @@ def test_finished_when_the_work_is_in_a_worktree_then_git_says_what_became_of_it
 
 
 def test_finished_when_a_command_committed_files_in_the_turn_then_they_count(home, repo):
-    write(home, "codex", repo, "task", NOON)
+    write_transcript(home, "codex", repo, "task", NOON)
     sh(repo, f"touch notes.md 'by shell'; {COMMIT}", NOON + 15)
     sh(repo, f"touch later; {COMMIT}")
     assert [(one.files, one.state) for one in groups()[0].turns] == [((), ""), (("by shell", "notes.md"), "committed")]
@@ -107,9 +107,9 @@ def test_finished_when_a_command_committed_files_in_the_turn_then_they_count(hom
 
 def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run):
     assert run("finished") == "nothing was finished this week\n"
-    write(home, "claude", home, "task \x1b[2J", time.time() + DAY)  # still to be listed after midnight
+    write_transcript(home, "claude", home, "task \x1b[2J", time.time() + DAY)  # still to be listed after midnight
     assert "Asked     task ␛[2J\n    Answered  Answered\n    Changed   notes.md\n" in run("finished", "--today")
-    page = (RECORDED.parents[2] / "docs/reference/json.md").read_text()
+    page = (RECORDINGS_FOLDER.parents[2] / "docs/reference/json.md").read_text()
     assert [key for key in run("finished", "--json")["turns"][0] if f"`{key}`" not in page] == []
     run("finished", "x", code=2)
 
@@ -117,7 +117,7 @@ def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run
 @pytest.mark.parametrize("update", ["rebase -X theirs", "merge --no-edit -X ours"])
 def test_finished_when_the_base_changed_the_same_file_then_that_is_not_taken_for_the_turns_work(home, repo, update):
     tree = Path(new_worktree.create_worktree(str(repo), "x").path)
-    write(home, "claude", tree, "task", NOON, branch="wt/x")
+    write_transcript(home, "claude", tree, "task", NOON, branch="wt/x")
     sh(repo, f"echo theirs >notes.md; {COMMIT}", NOON + 300)
     sh(tree, f"echo mine >notes.md; {COMMIT}; git {update} main")
     assert groups()[0].turns[1].state == "not merged"

@@ -23,16 +23,16 @@ def find(*words):
 
 
 def test_find_when_there_are_twenty_thousand_then_all_are_found_and_only_the_index_is_written(home):
-    transcripts.fill(home)
-    huge = transcripts.write(home, "claude", "/p", "x")
+    transcripts.write_many_transcripts(home)
+    huge = transcripts.write_transcript(home, "claude", "/p", "x")
     turns = huge.read_bytes()
     with huge.open("ab") as file:
-        file.writelines([turns] * 3000 + [turns.replace(b"Second", transcripts.SOME.encode())])
+        file.writelines([turns] * 3000 + [turns.replace(b"Second", transcripts.RARE_WORD.encode())])
     before = {path: path.stat().st_ctime_ns for path in home.rglob("*")}
-    without_index = find(transcripts.SOME, "--json")
+    without_index = find(transcripts.RARE_WORD, "--json")
     find("--index")
-    assert find(transcripts.SOME, "--json") == without_index
-    for word, count in ((transcripts.OLDEST, 1), (transcripts.SOME, 201), (transcripts.EVERY, 20_000)):
+    assert find(transcripts.RARE_WORD, "--json") == without_index
+    for word, count in ((transcripts.OLDEST_WORD, 1), (transcripts.RARE_WORD, 201), (transcripts.COMMON_WORD, 20_000)):
         times = [hit["updated"] for hit in json.loads(find(word, "--json"))["hits"]]
         assert (len(times), times) == (count, sorted(times, reverse=True))
     assert {path: path.stat().st_ctime_ns for path in home.rglob("*")} == before

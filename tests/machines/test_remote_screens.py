@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.shared.transcripts import write
+from bench.shared.transcripts import write_transcript
 from sot_tui.base.user_input import RemoteEnvironmentVariables
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CreateFolderForResume, FolderSuggestions, ReadConversationPage
@@ -46,7 +46,7 @@ def starts(atlas):
 
 
 async def test_conversation_of_a_remote_agent_is_shown_and_followed(comm_home, atlas, claude):
-    log = write(atlas.folder / "home", "claude", atlas.project, "the first question", session=claude.id)
+    log = write_transcript(atlas.folder / "home", "claude", atlas.project, "the first question", session=claude.id)
     append(log, turns(200))
     async with dashboard(comm_home) as opened:
         remote = await connected(opened)
@@ -71,8 +71,8 @@ async def test_engine_opens_and_creates_only_what_belongs_to_a_conversation(atla
 
 
 async def test_history_of_another_machine_is_searched_previewed_and_resumed_there(comm_home, atlas, starts):
-    write(atlas.folder / "home", "claude", atlas.project, "an ox there", time.time() + 86400, session="one")
-    write(Path.home(), "claude", "/p", "an ox here", session="two")
+    write_transcript(atlas.folder / "home", "claude", atlas.project, "an ox there", time.time() + 86400, session="one")
+    write_transcript(Path.home(), "claude", "/p", "an ox here", session="two")
     async with dashboard(comm_home) as opened:
         await connected(opened)
         await opened.pilot.press("h", *"ox", "enter")

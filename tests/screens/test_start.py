@@ -77,8 +77,8 @@ assert textual.command.CommandPalette.is_open
 def test_names_when_the_engine_is_slow_to_load_then_they_are_listed_before_it(comm_home) -> None:
     put(comm_home, early={"state": "idle"})
     with Pane([sys.executable, "-c", WITHOUT_ENGINE], os.environ, str(comm_home)) as pane:
-        pane.until("early")
-        assert "undo" not in pane.shown()  # no frame offers keys that apply to nothing
+        pane.wait_for("early")
+        assert "undo" not in pane.get_recent_text()  # no frame offers keys that apply to nothing
 
 
 @pytest.mark.parametrize("has_registry", [False, True])
@@ -90,8 +90,8 @@ def test_session_of_another_terminal_when_the_engine_is_slow_to_load_then_it_is_
     session = {"sessionId": "1", "cwd": "/src/there-before", "status": "busy"}
     (folder / f"{os.getpid()}.json").write_text(json.dumps(session))
     with Pane([sys.executable, "-c", WITHOUT_ENGINE], os.environ, str(Path.home())) as pane:
-        pane.until("there-before")
-        assert "No agents yet" not in pane.shown()
+        pane.wait_for("there-before")
+        assert "No agents yet" not in pane.get_recent_text()
 
 
 async def test_frame_when_the_engine_has_not_started_then_says_that_it_is_loading(comm_home) -> None:

@@ -60,7 +60,7 @@ def test_hour_when_lived_at_ten_times_the_pace_then_its_end_is_as_after_ten_minu
             hour = Hour(comm_home, tmp_path, daemon.pid, environ, topic)
             hour.begin(AGENTS)
             with Pane([COMMAND], environ, str(tmp_path)) as pane:
-                pane.until(r"row\d")
+                pane.wait_for(r"row\d")
                 grown = compared(hour.watched(pane))
             hour.check()
             assert not grown
@@ -89,7 +89,7 @@ class Hour(Day):
                 assert "error" not in asked(self.socket, "workspace.destroy", {"workspace_id": shells.popleft()})
                 shells.append(self._shell(f"shell{second}"))
             pane.drain(max(0.1, began + (second + 1) * STEP - time.monotonic()))
-            pane.forget()
+            pane.discard_output()
             self._reap()
             if second % (SECONDS // SAMPLES) == 0:
                 self.samples.append(self._sample())

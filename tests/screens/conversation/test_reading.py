@@ -10,7 +10,7 @@ from contextlib import closing
 import pytest
 from hypothesis import given, strategies as st
 
-from bench.shared.transcripts import RECORDED, write
+from bench.shared.transcripts import RECORDINGS_FOLDER, write_transcript
 from sot_tui.agents.transcripts.reading import logs, records
 from sot_tui.agents.transcripts.reading.entries import LogReplacedError
 from sot_tui.screens.conversation.window import LoadedConversationRange
@@ -44,7 +44,7 @@ def both_ways(log):
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_recorded_log_when_read_then_it_has_prompts_calls_mail_and_answers(tmp_path, agent):
-    path = write(tmp_path, agent, "/p", "first", second="second", answered="done", mailed="hello")
+    path = write_transcript(tmp_path, agent, "/p", "first", second="second", answered="done", mailed="hello")
     said, _ = story(logs.open_transcript(agent, str(path), ""))
     said = [(kind, os.path.basename(text)[:6]) for kind, text in said]
     assert [entry for entry in said if entry[0] != "answer"] == [
@@ -59,7 +59,7 @@ def test_recorded_log_when_read_then_it_has_prompts_calls_mail_and_answers(tmp_p
 
 @pytest.mark.parametrize("agent", ["copilot", "gemini", "pi"])
 def test_log_of_another_agent_when_read_then_each_message_stands_once(agent):
-    said, window = story(logs.open_transcript(agent, str(next(RECORDED.glob(f"others/{agent}-*"))), ""))
+    said, window = story(logs.open_transcript(agent, str(next(RECORDINGS_FOLDER.glob(f"others/{agent}-*"))), ""))
     assert said == [
         ("prompt", PROMPT),
         ("answer", "I will do that."),
@@ -70,7 +70,7 @@ def test_log_of_another_agent_when_read_then_each_message_stands_once(agent):
 
 
 def test_opencode_when_its_last_row_changes_then_that_is_read_again(tmp_path):
-    rows = json.loads(next(RECORDED.glob("others/opencode-*")).read_text())
+    rows = json.loads(next(RECORDINGS_FOLDER.glob("others/opencode-*")).read_text())
     with closing(sqlite3.connect(tmp_path / "a?b.db", isolation_level=None)) as database:
 
         def put(number, kind, data, session="ours"):
@@ -135,7 +135,7 @@ def _mutated(draw, value):
 
 RECORDS = [
     (path.name.partition("-")[0], record)
-    for path in sorted(RECORDED.rglob("*.jsonl"))
+    for path in sorted(RECORDINGS_FOLDER.rglob("*.jsonl"))
     for record in map(json.loads, path.read_text().splitlines())
     if any(getattr(records, f"parse_{path.name.partition('-')[0]}_record")(record))
 ]

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 from textual.events import MouseScrollDown, MouseScrollUp
 
-from bench.shared.transcripts import write
+from bench.shared.transcripts import write_transcript
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerAgentRequest
@@ -202,8 +202,8 @@ async def test_history_when_a_script_ran_an_agent_then_that_is_hidden_until_aske
     comm_home, key, agent, usual, headless
 ):
     home, soon = comm_home.parent / "home", time.time() + 86400
-    write(home, agent, "/p", "my own work", soon)
-    run = write(home, agent, "/p", "observer run", soon + 100)
+    write_transcript(home, agent, "/p", "my own work", soon)
+    run = write_transcript(home, agent, "/p", "observer run", soon + 100)
     run.write_text(run.read_text().replace(usual, headless))
     async with dashboard(fleet(), key) as screen:
         await screen.sees("1 headless run hidden")

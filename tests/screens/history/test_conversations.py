@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from bench.shared.transcripts import write
+from bench.shared.transcripts import write_transcript
 from sot_tui.agents import conversations
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.sessions.session import Session
@@ -45,8 +45,8 @@ def starts(machine):
 
 
 async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_has_its_id(machine, comm_home, starts):
-    write(machine.home, "claude", machine.project, "ox", session="one")
-    write(machine.folder, "claude", f"{machine.folder}/worktrees/Api-wt-gone", "yak", session="two")
+    write_transcript(machine.home, "claude", machine.project, "ox", session="one")
+    write_transcript(machine.folder, "claude", f"{machine.folder}/worktrees/Api-wt-gone", "yak", session="two")
     (machine.home / ".claude-auth").mkdir()
     account = (machine.folder / ".claude").rename(machine.home / ".claude-auth/work")
     put(comm_home, Api_box={"root": str(machine.project)})
@@ -89,7 +89,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
 async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_resumes_with_its_arguments(
     machine, comm_home, starts
 ):
-    write(machine.home, "claude", machine.project, "ox", session="one")
+    write_transcript(machine.home, "claude", machine.project, "ox", session="one")
     async with joined(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
         wish = CreateRow("", str(machine.project), arguments=("--model", "opus", "--session-id", "one"))
@@ -110,7 +110,7 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
 
 async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_starts(comm_home):
     long = "line\n" * 90
-    write(
+    write_transcript(
         comm_home.parent / "home", "codex", "/[b]p", long, time.time() + 86400, second=f"{long}[b]ox\x1b here\n{long}"
     )
     app = SotApp(FakeClient(fleet(stance=EngineRole.READ_ONLY, stance_why="It is read-only")))
@@ -129,7 +129,7 @@ async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_
 
 
 async def test_conversation_when_open_in_another_terminal_then_it_asks_first(comm_home):
-    write(comm_home.parent / "home", "claude", "/p", "ox", session="one")
+    write_transcript(comm_home.parent / "home", "claude", "/p", "ox", session="one")
     app = SotApp(FakeClient(fleet(sessions={"x": Session("claude", "one", pid=7, terminal="pts/3")})))
     async with app.run_test(size=(80, 24)) as pilot:
         opened = Opened(None, app.window_state.client, app, pilot)
@@ -140,7 +140,9 @@ async def test_conversation_when_open_in_another_terminal_then_it_asks_first(com
 
 
 async def test_conversation_when_begun_where_no_row_can_be_then_it_gets_a_folder(machine, comm_home, starts):
-    write(machine.home, "claude", machine.folder, "ox", session="one")  # it holds the state root, as ~ usually does
+    write_transcript(
+        machine.home, "claude", machine.folder, "ox", session="one"
+    )  # it holds the state root, as ~ usually does
     async with joined(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
         await look_for(opened, "ox")

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from bench.shared.transcripts import write
+from bench.shared.transcripts import write_transcript
 from sot_tui.engine.client import (
     AlternativeResumeFolders,
     CreateRow,
@@ -22,7 +22,7 @@ from tests.screens.terminal.test_key_order import burst, typed
 @pytest.mark.parametrize(("keys", "shown"), [("h\r", "1 found"), ("a", "again?")], ids=["take up", "run again"])
 async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home, monkeypatch, keys, shown):
     monkeypatch.setattr(key_queue, "WAIT_SECS", 600)
-    write(comm_home.parent / "home", "claude", "/src/a", "ox")
+    write_transcript(comm_home.parent / "home", "claude", "/src/a", "ox")
     async with cockpit({"a": "-"}) as one:
 
         async def started(_):

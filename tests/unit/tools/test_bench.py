@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from bench import __main__ as bench
 from bench.shared import table
-from bench.shared.measure import Figure, apart
+from bench.shared.measure import Figure, chain_independent_figures
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,9 +32,9 @@ def _goes() -> Iterator[Figure]:
 def test_figures_when_one_fails_then_its_row_says_why_and_the_others_are_taken(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    part = SimpleNamespace(figures=lambda _: apart({"broken": _fails(), "whole": _goes()}))
+    part = SimpleNamespace(figures=lambda _: chain_independent_figures({"broken": _fails(), "whole": _goes()}))
     monkeypatch.setitem(sys.modules, "bench.part", part)
-    assert list(bench._rows("part", tmp_path)) == [
+    assert list(bench._measure_rows("part", tmp_path)) == [
         ("first", "500 ms (500 ms – 500 ms)", "tmux 1 s", "0.50× (0.50 – 0.50)", "<= 0.9", "yes, 0.50×"),
         ("never", "missing: division by zero", "", "", "", ""),
         ("broken", "missing: run.sock does not answer", "", "", "", ""),
@@ -47,8 +47,10 @@ def test_document_when_one_part_is_taken_again_then_only_its_rows_change() -> No
     rows = {part: [(f"{part} {number}", "1 s", "", "", "", "") for number in range(2)] for part in parts}
     text = ""
     for part in reversed(parts):
-        text = table.document(text, parts, part, WHEN, rows[part])
-    again = table.document(text, parts, "screen", ("later", *WHEN[1:]), [("screen 7", "2 s", "a|b", "", "", "")])
+        text = table.update_results_page(text, parts, part, WHEN, rows[part])
+    again = table.update_results_page(
+        text, parts, "screen", ("later", *WHEN[1:]), [("screen 7", "2 s", "a|b", "", "", "")]
+    )
     lines, changed = text.splitlines(), again.splitlines()
     at = next(number for number, line in enumerate(lines) if "**screen**" in line)
     assert changed[:at] == lines[:at]
@@ -61,13 +63,15 @@ def test_document_when_one_part_is_taken_again_then_only_its_rows_change() -> No
 
 
 def test_document_when_a_figure_was_profiled_then_the_answer_stands_beside_it() -> None:
-    text = table.document("", ("idle",), "idle", WHEN, [("sotd at rest, 1,000 names", "1 %", "", "", "", "")])
+    text = table.update_results_page(
+        "", ("idle",), "idle", WHEN, [("sotd at rest, 1,000 names", "1 %", "", "", "", "")]
+    )
     assert text.endswith(f"| {table._PROFILES['sotd at rest']} |\n")
 
 
 def test_document_when_a_part_is_no_more_then_its_rows_go() -> None:
-    text = table.document("", ("old", "new"), "old", WHEN, [("gone", "1 s", "", "", "", "")])
-    assert "gone" not in table.document(text, ("new",), "new", WHEN, [])
+    text = table.update_results_page("", ("old", "new"), "old", WHEN, [("gone", "1 s", "", "", "", "")])
+    assert "gone" not in table.update_results_page(text, ("new",), "new", WHEN, [])
 
 
 def test_document_when_parts_have_headline_figures_then_those_come_first_and_once() -> None:
@@ -77,7 +81,7 @@ def test_document_when_parts_have_headline_figures_then_those_come_first_and_onc
         ("idle", ["sotd at rest", "dashboard at rest, running 60"]),
         ("claude", ["one Bash call, new"]),
     ):
-        text = table.document(text, parts, part, WHEN, [(name, "1 s", "", "", "", "") for name in names])
+        text = table.update_results_page(text, parts, part, WHEN, [(name, "1 s", "", "", "", "") for name in names])
     assert [line.split(" | ")[0][2:] for line in text.splitlines() if " | 1 s | " in line and "**" not in line] == [
         "one Bash call, new",
         "dashboard at rest, running 60",
