@@ -61,7 +61,7 @@ check: $(STAMP) ## check lint, format, types, portability, import layers and cyc
 	$(BIN)/mypy --platform darwin --no-warn-unreachable --cache-dir .mypy_cache/darwin
 	$(BIN)/python tools/platform_paths.py
 	$(BIN)/lint-imports
-	$(BIN)/python tools/circles.py
+	$(BIN)/python tools/import_cycles.py
 	$(BIN)/python -m pytest -q tests/test_imports.py
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .

@@ -48,7 +48,7 @@ def _check(folder: Path, changes: dict[str, str], *options: str) -> subprocess.C
 
 def test_check_when_every_id_has_its_row_and_its_rule_then_it_passes(tmp_path: Path) -> None:
     ran = _check(tmp_path, {})
-    assert (ran.returncode, ran.stdout) == (0, "4 clauses: 2 held, 1 missing, 1 out of scope; 0 wrong\n")
+    assert (ran.returncode, ran.stdout) == (0, "4 clauses: 2 held, 1 missing, 1 out of scope; 0 errors\n")
 
 
 @pytest.mark.parametrize(
@@ -60,13 +60,13 @@ def test_check_when_every_id_has_its_row_and_its_rule_then_it_passes(tmp_path: P
         ({LAST_SECTION: "", GOOD["reference/notifier.md"]: ""}, "the sections count 3 ids"),
         ({"RUL-01, ": ""}, "RUL-01: the id has no rule"),
         ({"One line": ""}, "NOT-01: the id has no rule"),
-        ({LAST_ROW: LAST_ROW * 2}, "RUL-03: the id stands twice among the rows"),
-        ({"**NOT-01": "**RUL-01, NOT-01"}, "RUL-01: the id stands twice among the rules"),
+        ({LAST_ROW: LAST_ROW * 2}, "RUL-03: the id appears twice among the rows"),
+        ({"**NOT-01": "**RUL-01, NOT-01"}, "RUL-01: the id appears twice among the rules"),
         ({"**RUL-03": "**RUL-03, RUL-04"}, "RUL-04: no section counts this rule"),
         ({"#rul": "#other"}, "RUL: no page links to its tests"),
         ({"::test_write |": "::test_other |"}, "RUL-01: there is no test tests/test_it.py::test_other"),
         ({"::test_write`": "::test_other`"}, "proofs.md: there is no test tests/test_it.py::test_other"),
-        ({"missing: later": "missing:"}, "the standing is none of"),
+        ({"missing: later": "missing:"}, "the status is none of"),
     ],
 )
 def test_check_when_the_table_is_wrong_then_it_says_what(tmp_path: Path, changes: dict[str, str], said: str) -> None:
@@ -81,7 +81,7 @@ def test_missing_when_a_clause_has_no_test_then_it_is_listed_with_its_rule(tmp_p
 
 def test_hold_when_given_a_test_then_the_clause_stands_as_held(tmp_path: Path) -> None:
     ran = _check(tmp_path, {}, "--hold", "RUL-03", "tests/test_it.py::test_write")
-    assert (ran.returncode, ran.stdout) == (0, "4 clauses: 3 held, 0 missing, 1 out of scope; 0 wrong\n")
+    assert (ran.returncode, ran.stdout) == (0, "4 clauses: 3 held, 0 missing, 1 out of scope; 0 errors\n")
 
 
 @pytest.mark.parametrize("words", [["RUL-01"], ["RUL-09", "tests/test_it.py::test_write"]])

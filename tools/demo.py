@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Pretend agents, twelve of them in real terminals, and the dashboard on them: `make demo`.
+"""`make demo`: open the dashboard on simulated agents, twelve of them in real terminals.
 
-    tools/demo.py                           open the dashboard on agents that work, ask, finish, crash and write
-    tools/demo.py --headless 60             the same for so many seconds without the dashboard
-    tools/demo.py --lock-after 5            when a process dies holding the registry lock (20 seconds after you join)
+    tools/demo.py                           open the dashboard on agents that work, ask, finish, crash and send mail
+    tools/demo.py --headless 60             run them for 60 seconds without the dashboard
+    tools/demo.py --lock-after 5            seconds from your joining until a process dies holding the lock (20)
 
-Everything lies in one temporary folder: comm home, state root, runtime folder, settings, HOME and the projects. Nothing
-of the person's own is read or written, and at the end, whatever ends it, the processes are gone and so is the folder.
+Everything is in one temporary folder: comm home, state root, runtime folder, settings, HOME and the projects. None of
+the user's files are read or written. However the demo ends, its processes are stopped and the folder is removed.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING
 
 import demo_code
 import demo_conversations
-from demo_session import CAST, YOU, dead_lock_stands, has_joined
+from demo_session import ROLES, USER_ADDRESS, has_joined, stale_lock_exists
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
@@ -44,18 +44,18 @@ from sot_tui.work import new_worktree
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-BOX = "box"
-BASES = ("/tmp", "/dev/shm")  # noqa: S108  (a folder of its own is made below one of them)
-"""Where the folder may lie: the first on which this box proves a death, else the first."""
+HOST = "box"
+TEMP_FOLDERS = ("/tmp", "/dev/shm")  # noqa: S108  (a private folder is created in one of them)
+"""Candidates for the demo's parent folder. One in which a dead process's lock can be cleared is preferred."""
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
-LOOK_SECS = 0.2
-STANDS_SECS = 3.0
-"""A dead lock that goes sooner fell to a write that was under way, and is planted again."""
-ROW_SECS = 60.0
-"""How long the demo's own engine may take until it runs rows; it takes a fraction of that."""
-GENTLE_SECS = 3.0
-"""How long a process is given to end by itself before it is killed."""
-_ANOTHERS = (
+POLL_SECS = 0.2
+STALE_LOCK_CHECK_SECS = 3.0
+"""If the stale lock disappears sooner than this, a write that was in progress cleared it, so it is created again."""
+ENGINE_START_TIMEOUT_SECS = 60.0
+"""The time limit for the demo's engine to become ready to start terminals. It normally needs far less."""
+EXIT_GRACE_SECS = 3.0
+"""How long a process may take to exit before it is killed."""
+_REMOVED_ENV_PREFIXES = (
     "SOT_",
     "COMM_",
     "CLAUDE",
@@ -70,63 +70,60 @@ _ANOTHERS = (
     "HISTFILE",
     "XDG_",
 )
-"""What would make a session of the demo behave as the one it was started from, or use the person's own."""
+"""Variables that would make a demo agent act as the session that started the demo, or use the user's own files."""
 
 
-class BoxProcs(SystemProcessInfo):
-    """This machine under the name that it has in the demo."""
+class DemoProcessInfo(SystemProcessInfo):
+    """Real process information, with the demo's host name."""
 
     def host_name(self) -> str:
-        """Return that name."""
-        return BOX
+        return HOST
 
 
-def _die_with_the_lock(folder: Path) -> None:
-    home = CommHome(f"{folder}/comm", procs=BoxProcs())
-    with open(folder / "turn", "rb") as turn:
-        fcntl.flock(turn, fcntl.LOCK_EX)
+def _exit_holding_registry_lock(folder: Path) -> None:
+    home = CommHome(f"{folder}/comm", procs=DemoProcessInfo())
+    with open(folder / "command.lock", "rb") as command_lock:
+        fcntl.flock(command_lock, fcntl.LOCK_EX)
         held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
         if isinstance(held, registry_lock.HeldRegistryLock):
-            (folder / "fallen").write_text(
+            (folder / "stale-lock").write_text(
                 f"{home.registry_lock_path}\n{held.record.serialized_lock_file_line}", encoding="utf-8"
             )
         os._exit(0)
 
 
 class Demo:
-    """One run: its folder and its processes."""
+    """One run of the demo, with its folder and its processes."""
 
-    def __init__(self, die_after: float) -> None:
-        self.told: list[int] = []
-        """The signals that asked for the end."""
-        self._die_after = die_after
+    def __init__(self, stale_lock_delay: float) -> None:
+        self.received_signals: list[int] = []
+        self._stale_lock_delay = stale_lock_delay
         self._dashboard: subprocess.Popen[bytes] | None = None
-        self._alive = -1
-        """The file whose lock tells the rows that the demo goes on; the system lets it go with this process."""
+        self._alive_descriptor = -1
+        """A locked file that tells the agents that the demo still runs. The kernel unlocks it when this process exits.
+        """
         for number in SIGNALS:
-            signal.signal(number, lambda told, _: self.told.append(told))
-        self.folder = _own_folder()
+            signal.signal(number, lambda received, _: self.received_signals.append(received))
+        self.folder = _create_demo_folder()
         self.home = CommHome(f"{self.folder}/comm")
 
-    # -- the stage ---------------------------------------------------------------------------------------------------
-
     def set_up(self) -> str:
-        """Make the folders and the environment, and return why there can be no demo, or nothing."""
-        kept = {name: value for name, value in os.environ.items() if not name.startswith(_ANOTHERS)}
+        """Create the folders and set the environment. Return an error message, or an empty string on success."""
+        kept = {name: value for name, value in os.environ.items() if not name.startswith(_REMOVED_ENV_PREFIXES)}
         os.environ.clear()
-        os.environ.update(kept, SOT_COMM_HOME=self.home.path, SOT_SELF_HOST=BOX, SOT_COMM_TEST_HOST=BOX)
-        for name, below in _FOLDERS.items():
-            path = self.folder / below
+        os.environ.update(kept, SOT_COMM_HOME=self.home.path, SOT_SELF_HOST=HOST, SOT_COMM_TEST_HOST=HOST)
+        for name, subfolder in _FOLDERS.items():
+            path = self.folder / subfolder
             path.mkdir(mode=0o700)
             os.environ[name] = str(path)
         os.environ["STEWARD_NTFY_DISABLED"] = "true"
         (self.folder / "home/.claude").mkdir()
         (self.folder / "home/.gitconfig").write_text("[user]\nname = Demo\nemail = demo@example.com\n", "utf-8")
         script = Path(__file__).resolve().with_name("demo_session.py")
-        (self.folder / "turn").touch()
-        self._alive = os.open(self.folder / "alive", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        fcntl.flock(self._alive, fcntl.LOCK_EX)
-        # The rows end with the demo, so nobody has to go on with them.
+        (self.folder / "command.lock").touch()
+        self._alive_descriptor = os.open(self.folder / "alive", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        fcntl.flock(self._alive_descriptor, fcntl.LOCK_EX)
+        # The agents end with the demo, so no daemon needs to stay behind.
         settings = self.folder / _FOLDERS["XDG_CONFIG_HOME"] / "sot"
         settings.mkdir()
         (settings / "tui.toml").write_text('on_leave = "never"\n', encoding="utf-8")
@@ -138,8 +135,8 @@ class Demo:
         ensure_comm_home(self.home)
         return mounts.write_lock_manager_file_if_hub(self.home, named_hub=True).error
 
-    def _project(self, name: str) -> str:
-        """Make a repository, or a worktree of one that came before; without git, a plain folder."""
+    def _create_project(self, name: str) -> str:
+        """Create a repository, or a worktree of an earlier one. Without git, create a plain folder."""
         repo, _, branch = name.partition("-wt-")
         source = self.folder / "home/src"
         path = source / name
@@ -147,108 +144,107 @@ class Demo:
             with suppress(SotError):
                 path = Path(new_worktree.create_worktree(str(source / repo), branch).path)
         if not path.exists():
-            demo_code.start(path, [part.file for other, part in CAST.items() if other.partition("-wt-")[0] == repo])
-        task, file = CAST[name].prompt, CAST[name].file
+            demo_code.create_repository(
+                path, [role.file for other, role in ROLES.items() if other.partition("-wt-")[0] == repo]
+            )
+        task, file = ROLES[name].prompt, ROLES[name].file
         if branch or name not in {"shop", "billing"}:
-            demo_code.work(path, file, task, commit=bool(branch) or name == "docs")
+            demo_code.make_changes(path, file, task, commit=bool(branch) or name == "docs")
         return str(path)
 
-    def proves_deaths(self) -> bool:
-        """Tell whether a dead holder's lock can be cleared here; where it cannot, nobody dies."""
+    def can_clear_stale_locks(self) -> bool:
+        """Return whether a dead process's lock can be cleared here. If not, the demo creates none."""
         return build_record_for_this_process(
             self.home.procs, fresh_reads=mounts.comm_home_guarantees_fresh_reads(self.home)
         ).has_all_identity_fields
 
-    # -- the processes -----------------------------------------------------------------------------------------------
-
-    async def start_rows(self) -> str:
-        """Start the rows by an engine of our own, which the dashboard's takes them over from; return why not."""
+    async def start_agents(self) -> str:
+        """Start the agents with a temporary engine; the dashboard takes them over. Return an error message, if any."""
         columns, lines = os.get_terminal_size() if os.isatty(1) else (120, 40)
-        size = layout.choose_window_split(columns, lines, len(CAST), 0).get_focused_terminal_size(columns, lines - 3)
+        size = layout.choose_window_split(columns, lines, len(ROLES), 0).get_focused_terminal_size(columns, lines - 3)
         async with Engine(self.home, os.environ, window=False) as engine:
-            until = time.monotonic() + ROW_SECS
-            while engine.rows is None and time.monotonic() < until:  # noqa: ASYNC110  (a fact of another task)
-                await asyncio.sleep(LOOK_SECS / 10)
-            for name in CAST:
-                if self.told:
+            deadline = time.monotonic() + ENGINE_START_TIMEOUT_SECS
+            while engine.rows is None and time.monotonic() < deadline:  # noqa: ASYNC110  (another task sets it)
+                await asyncio.sleep(POLL_SECS / 10)
+            for name in ROLES:
+                if self.received_signals:
                     break
-                done = await engine.run_command(CreateRow("", self._project(name), size=size))
-                if not done.good:
-                    return done.sentence
-        demo_conversations.write(self.folder / "home")
-        demo_code.start(api := self.folder / "home/src/api", ["limits.py"])
-        demo_conversations.finish_in_background(self.folder / "home", api)
+                outcome = await engine.run_command(CreateRow("", self._create_project(name), size=size))
+                if not outcome.good:
+                    return outcome.sentence
+        demo_conversations.write_past_conversations(self.folder / "home")
+        demo_code.create_repository(api := self.folder / "home/src/api", ["limits.py"])
+        demo_conversations.simulate_background_session(self.folder / "home", api)
         return ""
 
-    async def _end_rows(self) -> None:
-        """End every row there is, also one that the person has started."""
+    async def _end_terminals(self) -> None:
+        """End all terminals, including those that the user started."""
         folder = os.path.dirname(paths.row_folder(os.environ, "any"))
         with suppress(FileNotFoundError):
             names = self.home.disk.listdir(folder)
-            await asyncio.gather(*(_end_row(paths.capsule_socket_path(f"{folder}/{name}")) for name in names))
+            await asyncio.gather(*(_end_terminal(paths.capsule_socket_path(f"{folder}/{name}")) for name in names))
 
     def start_dashboard(self) -> subprocess.Popen[bytes]:
-        """Open the dashboard on this terminal, as a person would."""
         self._dashboard = subprocess.Popen([sys.executable, "-m", "sot_tui"], cwd=self.folder / "home/src")
         return self._dashboard
 
-    async def run(self, goes_on: Callable[[], bool]) -> None:
-        """Wait for the end, and meanwhile plant one dead lock; the person's own join would clear an earlier one."""
+    async def wait_for_end(self, is_running: Callable[[], bool]) -> None:
+        """Wait until the demo ends. Create one stale lock after the user has joined, since joining would clear it."""
 
-        async def rest(seconds: float) -> bool:
-            until = time.monotonic() + seconds
-            while goes_on() and not self.told:
-                if time.monotonic() >= until:
+        async def sleep_while_running(seconds: float) -> bool:
+            deadline = time.monotonic() + seconds
+            while is_running() and not self.received_signals:
+                if time.monotonic() >= deadline:
                     return True
-                await asyncio.sleep(LOOK_SECS)
+                await asyncio.sleep(POLL_SECS)
             return False
 
-        while not has_joined(self.folder, YOU) and await rest(LOOK_SECS):
+        while not has_joined(self.folder, USER_ADDRESS) and await sleep_while_running(POLL_SECS):
             pass
-        pause = self._die_after
-        while self.proves_deaths() and await rest(pause) and not dead_lock_stands(self.folder):
-            dying = await asyncio.create_subprocess_exec(sys.executable, __file__, "--die-in", str(self.folder))
-            await dying.wait()
-            pause = STANDS_SECS
-        await rest(float("inf"))
+        pause = self._stale_lock_delay
+        while self.can_clear_stale_locks() and await sleep_while_running(pause) and not stale_lock_exists(self.folder):
+            lock_holder = await asyncio.create_subprocess_exec(sys.executable, __file__, "--die-in", str(self.folder))
+            await lock_holder.wait()
+            pause = STALE_LOCK_CHECK_SECS
+        await sleep_while_running(float("inf"))
 
     async def run_headless(self, seconds: float) -> None:
-        """Do a dashboard's duties for so long."""
+        """Run the engine without a dashboard for this many seconds."""
         async with Engine(self.home, os.environ):
             print(f"comm home: {self.home.path}", flush=True)
-            until = time.monotonic() + seconds
-            await self.run(lambda: time.monotonic() < until)
+            deadline = time.monotonic() + seconds
+            await self.wait_for_end(lambda: time.monotonic() < deadline)
 
-    def end(self) -> None:
-        """End every process, and remove everything."""
+    def clean_up(self) -> None:
+        """End all processes and remove the demo's folder."""
         for number in SIGNALS:
             signal.signal(number, signal.SIG_IGN)
         if self._dashboard is not None and self._dashboard.poll() is None:
             self._dashboard.terminate()
-        if self._alive >= 0:
-            os.close(self._alive)
-        asyncio.run(self._end_rows())
+        if self._alive_descriptor >= 0:
+            os.close(self._alive_descriptor)
+        asyncio.run(self._end_terminals())
         if self._dashboard is not None:
             with suppress(subprocess.TimeoutExpired):
-                self._dashboard.wait(GENTLE_SECS)
+                self._dashboard.wait(EXIT_GRACE_SECS)
             self._dashboard.kill()
             self._dashboard.wait()
-        asyncio.run(self._end_rows())  # one that was just starting did not listen yet
+        asyncio.run(self._end_terminals())  # a terminal that was starting had no socket the first time
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
-async def _end_row(lane_socket: str) -> None:
+async def _end_terminal(socket_path: str) -> None:
     with suppress(CapsuleUnreachable, CapsuleVersionMismatch):
-        lane = await CapsuleClient.open(lane_socket)
-        capsule = (await lane.fetch_terminal_status()).pid
+        client = await CapsuleClient.open(socket_path)
+        capsule_pid = (await client.fetch_terminal_status()).pid
         try:
-            await lane.request_agent_stop("the demo is over")
-            async with asyncio.timeout(GENTLE_SECS):
-                await lane.closed.wait()
+            await client.request_agent_stop("the demo is over")
+            async with asyncio.timeout(EXIT_GRACE_SECS):
+                await client.closed.wait()
         except TimeoutError:
-            os.kill(capsule, signal.SIGKILL)
+            os.kill(capsule_pid, signal.SIGKILL)
         finally:
-            await lane.close()
+            await client.close()
 
 
 _FOLDERS = {
@@ -262,48 +258,48 @@ _FOLDERS = {
 }
 
 
-def _own_folder() -> Path:
-    """Make the folder, where a death can be proved if that is anywhere."""
-    bases = [base for base in BASES if os.access(base, os.W_OK)] or [tempfile.gettempdir()]
-    proved = [base for base in bases if mounts.comm_home_guarantees_fresh_reads(CommHome(base))]
-    return Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-demo-", dir=(proved or bases)[0])))
+def _create_demo_folder() -> Path:
+    """Create the demo's folder, if possible on a file system where a dead process's lock can be cleared."""
+    bases = [base for base in TEMP_FOLDERS if os.access(base, os.W_OK)] or [tempfile.gettempdir()]
+    suitable = [base for base in bases if mounts.comm_home_guarantees_fresh_reads(CommHome(base))]
+    return Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-demo-", dir=(suitable or bases)[0])))
 
 
-def _play(demo: Demo, headless: float | None) -> int:
+def _run_demo(demo: Demo, headless: float | None) -> int:
     if headless is None:
         print("Starting the demo agents …", flush=True)
-    if fault := demo.set_up() or asyncio.run(demo.start_rows()):
-        print(f"The demo cannot run here: {fault}", file=sys.stderr)
+    if error := demo.set_up() or asyncio.run(demo.start_agents()):
+        print(f"The demo cannot run here: {error}", file=sys.stderr)
         return 1
     if headless is not None:
         asyncio.run(demo.run_headless(headless))
-    elif not demo.told:
+    elif not demo.received_signals:
         dashboard = demo.start_dashboard()
-        asyncio.run(demo.run(lambda: dashboard.poll() is None))
+        asyncio.run(demo.wait_for_end(lambda: dashboard.poll() is None))
         return dashboard.returncode or 0
     return 0
 
 
 def main() -> int:
-    """Run the demo; the exit code is the dashboard's, or that of a process ended by the signal that ended this."""
+    """Run the demo. Return the dashboard's exit code, or 128 plus the number of the signal that ended the demo."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
-    parser.add_argument("--headless", type=float, metavar="SECONDS", help="open no dashboard, and end after so long")
-    parser.add_argument("--lock-after", type=float, default=20.0, metavar="SECONDS", help="when one dies with the lock")
+    parser.add_argument("--headless", type=float, metavar="SECONDS", help="run this long, without the dashboard")
+    parser.add_argument("--lock-after", type=float, default=20.0, metavar="SECONDS", help="delay of the stale lock")
     parser.add_argument("--die-in", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.die_in:
-        _die_with_the_lock(options.die_in)
+        _exit_holding_registry_lock(options.die_in)
     if options.headless is None and not (os.isatty(0) and os.isatty(1)):
         print("the demo needs a terminal; --headless SECONDS runs it without one", file=sys.stderr)
         return 2
     demo = Demo(options.lock_after)
     try:
-        code = _play(demo, options.headless)
+        code = _run_demo(demo, options.headless)
     finally:
-        demo.end()
-    with suppress(OSError):  # a terminal that was closed takes no word any more
+        demo.clean_up()
+    with suppress(OSError):  # the terminal may have been closed
         print("The demo is over, so its agents have now been stopped and its files removed.", flush=True)
-    return 128 + demo.told[0] if demo.told else code
+    return 128 + demo.received_signals[0] if demo.received_signals else code
 
 
 if __name__ == "__main__":

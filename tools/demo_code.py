@@ -62,20 +62,24 @@ _EDITS = {
 }
 
 
-def start(path: Path, files: list[str]) -> None:
-    """Make a repository that is level with its origin; without git, a plain folder."""
+def create_repository(path: Path, files: list[str]) -> None:
+    """Create a repository that is up to date with its origin. Without git, create a plain folder."""
     path.mkdir(parents=True)
     (path / "README.md").write_text(f"# {path.name}\n", encoding="utf-8")
     for file in files:
         (path / file).write_text(_MAKEFILE if file == "Makefile" else _MODULE, encoding="utf-8")
     origin = str(path.parent.parent / "origins" / path.name)
-    for words in ("init", "symbolic-ref HEAD refs/heads/main", "add .", "commit -m Start"):
-        git.run(str(path), *words.split())
-    for more in (("init", "--bare", origin), ("remote", "add", "origin", origin), ("push", "-u", "origin", "main")):
-        git.run(str(path), *more)
+    for command in ("init", "symbolic-ref HEAD refs/heads/main", "add .", "commit -m Start"):
+        git.run(str(path), *command.split())
+    for arguments in (
+        ("init", "--bare", origin),
+        ("remote", "add", "origin", origin),
+        ("push", "-u", "origin", "main"),
+    ):
+        git.run(str(path), *arguments)
 
 
-def work(path: Path, file: str, task: str, *, commit: bool) -> None:
+def make_changes(path: Path, file: str, task: str, *, commit: bool) -> None:
     """Change a file, and add a test for it."""
     text = (path / file).read_text(encoding="utf-8")
     for old, new in _EDITS.items():

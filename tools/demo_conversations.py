@@ -6,12 +6,12 @@ import os
 import time
 from typing import TYPE_CHECKING
 
-from demo_records import SessionFile, Transcript
+from demo_records import SessionFileWriter, TranscriptWriter
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-PAST = (
+PAST_CONVERSATIONS = (
     ("docs", 0.3, "Say in the README how to build the site.", "The README now has a section on building."),
     ("billing", 1, "Why are some invoices off by a cent?", "Each line is rounded. Round once for each tax rate."),
     ("importer", 3, "The shop's API drops requests. Any ideas?", "Retry with backoff, and send an idempotency key."),
@@ -20,7 +20,7 @@ PAST = (
     ("docs", 700, "How should we handle translations?", "Use one folder for each language, with English as fallback."),
 )
 """Project, hours ago, prompt and answer."""
-LIMITER = """\
+BACKGROUND_ANSWER = """\
 Limits now apply per API key.
 
 - `Limiter.bucket_for` takes the key from the `Authorization` header.
@@ -29,29 +29,32 @@ Limits now apply per API key.
 Anonymous calls still share one bucket, so one client can use it up. Tell me if they should be refused instead."""
 
 
-def write(home: Path) -> None:
-    """Write the past conversations below the demo's home."""
-    for project, hours, asked, answered in PAST:
-        transcript = Transcript(home, home / "src" / project)
-        transcript.seconds_ago = hours * 3600 + 5 * len(answered)
-        transcript.prompt(asked)
+def write_past_conversations(home: Path) -> None:
+    for project, hours, prompt, answer in PAST_CONVERSATIONS:
+        transcript = TranscriptWriter(home, home / "src" / project)
+        transcript.seconds_ago = hours * 3600 + 5 * len(answer)
+        transcript.add_prompt(prompt)
         transcript.seconds_ago = hours * 3600
-        transcript.answer(answered)
+        transcript.add_answer(answer)
         ended = time.time() - transcript.seconds_ago
         os.utime(transcript.path, (ended, ended))
 
 
-def finish_in_background(home: Path, folder: Path) -> None:
-    """Stand in, with this process, for a session that was started elsewhere and has just finished a turn."""
-    transcript = Transcript(home, folder)
+def simulate_background_session(home: Path, folder: Path) -> None:
+    """Make this process look like a background session of Claude Code that has just finished a turn."""
+    transcript = TranscriptWriter(home, folder)
     transcript.seconds_ago = 300
-    session = SessionFile(home, transcript, "bg")
-    transcript.prompt("Limit by key instead of by address.")
-    transcript.title("Rate limiter")
-    transcript.result(transcript.call("Read", file_path=f"{folder}/limits.py"), "412 lines")
+    session = SessionFileWriter(home, transcript, "bg")
+    transcript.add_prompt("Limit by key instead of by address.")
+    transcript.add_title("Rate limiter")
+    transcript.add_tool_result(transcript.add_tool_call("Read", file_path=f"{folder}/limits.py"), "412 lines")
     change = {"old_string": "request.address", "new_string": "request.key"}
-    transcript.result(transcript.call("Edit", file_path=f"{folder}/limits.py", **change), "The file has been updated.")
-    transcript.result(transcript.call("Bash", command="pytest -q", description="Run the tests"), "214 passed")
+    transcript.add_tool_result(
+        transcript.add_tool_call("Edit", file_path=f"{folder}/limits.py", **change), "The file has been updated."
+    )
+    transcript.add_tool_result(
+        transcript.add_tool_call("Bash", command="pytest -q", description="Run the tests"), "214 passed"
+    )
     transcript.seconds_ago = 0
-    transcript.answer(LIMITER)
-    session.write("idle")
+    transcript.add_answer(BACKGROUND_ANSWER)
+    session.write_status("idle")

@@ -1,4 +1,4 @@
-"""The files of a pretend Claude Code session, in the real formats: its transcript and its session file."""
+"""Writes the transcript and the session file of a simulated Claude Code session, in the real formats."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 VERSION, MODEL = "2.1.358", "claude-opus-5-6"
-REFUSED = "The user doesn't want to proceed with this tool use. The tool use was rejected."
+TOOL_REJECTED_TEXT = "The user doesn't want to proceed with this tool use. The tool use was rejected."
 
 
-class Transcript:
-    """Appends to one conversation."""
+class TranscriptWriter:
+    """Appends records to one conversation's log."""
 
     def __init__(self, home: Path, folder: Path, session_id: str = "") -> None:
         self.folder, self.session_id = folder, session_id or str(uuid.uuid4())
@@ -26,38 +26,48 @@ class Transcript:
         """How far records are dated back."""
         self._parent: str | None = None
 
-    def prompt(self, text: str) -> None:
-        """Record a prompt of the user's."""
-        self._message("user", {"content": text})
+    def add_prompt(self, text: str) -> None:
+        self._append_message("user", {"content": text})
 
-    def title(self, title: str) -> None:
-        """Record the title that Claude Code has the model write."""
+    def add_title(self, title: str) -> None:
+        """Record the title that Claude Code generates for a conversation."""
         self._append({"type": "ai-title", "aiTitle": title, "sessionId": self.session_id})
 
-    def call(self, tool: str, **arguments: str) -> str:
+    def add_tool_call(self, tool: str, **arguments: str) -> str:
         """Record a tool call, and return its id."""
         call_id = f"toolu_{uuid.uuid4().hex}"
         block = {"type": "tool_use", "id": call_id, "name": tool, "input": arguments}
-        self._message("assistant", {"model": MODEL, "content": [block], "stop_reason": "tool_use"})
+        self._append_message("assistant", {"model": MODEL, "content": [block], "stop_reason": "tool_use"})
         return call_id
 
-    def result(self, call_id: str, output: str) -> None:
-        """Record what a tool call returned."""
-        block = {"tool_use_id": call_id, "type": "tool_result", "content": output, "is_error": output == REFUSED}
-        self._message("user", {"content": [block]})
+    def add_tool_result(self, call_id: str, output: str) -> None:
+        block = {
+            "tool_use_id": call_id,
+            "type": "tool_result",
+            "content": output,
+            "is_error": output == TOOL_REJECTED_TEXT,
+        }
+        self._append_message("user", {"content": [block]})
 
-    def answer(self, text: str) -> None:
+    def add_answer(self, text: str) -> None:
         """Record the answer that ends a turn."""
         content = [{"type": "text", "text": text}]
-        self._message("assistant", {"model": MODEL, "content": content, "stop_reason": "end_turn"})
+        self._append_message("assistant", {"model": MODEL, "content": content, "stop_reason": "end_turn"})
 
-    def _message(self, role: str, message: dict[str, object]) -> None:
+    def _append_message(self, role: str, message: dict[str, object]) -> None:
         parent, self._parent, now = self._parent, str(uuid.uuid4()), time.time() - self.seconds_ago
         timestamp = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now)) + f".{int(now % 1 * 1000):03}Z"
         record = {"parentUuid": parent, "isSidechain": False, "type": role, "message": {"role": role, **message}}
-        about = {"userType": "external", "entrypoint": "cli", "cwd": str(self.folder), "sessionId": self.session_id}
+        metadata = {"userType": "external", "entrypoint": "cli", "cwd": str(self.folder), "sessionId": self.session_id}
         self._append(
-            {**record, "uuid": self._parent, "timestamp": timestamp, **about, "version": VERSION, "gitBranch": "main"}
+            {
+                **record,
+                "uuid": self._parent,
+                "timestamp": timestamp,
+                **metadata,
+                "version": VERSION,
+                "gitBranch": "main",
+            }
         )
 
     def _append(self, record: dict[str, object]) -> None:
@@ -66,10 +76,10 @@ class Transcript:
             print(json.dumps(record, separators=(",", ":")), file=file)
 
 
-class SessionFile:
+class SessionFileWriter:
     """`sessions/<pid>.json` of this process."""
 
-    def __init__(self, home: Path, transcript: Transcript, kind: str = "interactive") -> None:
+    def __init__(self, home: Path, transcript: TranscriptWriter, kind: str = "interactive") -> None:
         self._path = home / f".claude/sessions/{os.getpid()}.json"
         self._path.parent.mkdir(exist_ok=True)
         self._status = ""
@@ -85,7 +95,7 @@ class SessionFile:
             "nameSource": "derived",
         }
 
-    def write(self, status: str) -> None:
+    def write_status(self, status: str) -> None:
         """Record that the session is `idle`, `busy` or `waiting`."""
         if status == self._status:
             return
@@ -93,6 +103,6 @@ class SessionFile:
         fields = {**self._fields, "status": status, "statusUpdatedAt": int(time.time() * 1000)}
         if status == "waiting":
             fields["waitingFor"] = "permission prompt"
-        draft = self._path.with_suffix(".tmp")
-        draft.write_text(json.dumps(fields), encoding="utf-8")
-        draft.replace(self._path)
+        temporary = self._path.with_suffix(".tmp")
+        temporary.write_text(json.dumps(fields), encoding="utf-8")
+        temporary.replace(self._path)

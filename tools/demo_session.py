@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""One agent of the demo, which `tools/demo.py` puts in the place of `claude`.
+"""A simulated agent, which `tools/demo.py` runs instead of `claude`.
 
     tools/demo_session.py FOLDER
 
-It plays the part that its working folder is named after, then takes tasks as prompts and by message. It draws its input
-box, reports to its terminal and writes its transcript and session file as Claude Code does, so the dashboard reads it
-like a real agent. For the rest it runs the real commands. Those wait while the demo's dead lock stands, since any of
-them would clear it. It ends when the demo lets go of FOLDER/alive, and imports nothing heavy.
+It plays the role named after its working folder, then accepts tasks as prompts and as messages. It draws its input box,
+reports its status and writes its transcript and session file as Claude Code does, so the dashboard treats it as a real
+agent. For everything else it runs real sot-tui commands. These wait while the demo's stale lock exists, since any of
+them would clear it. It exits when the demo unlocks FOLDER/alive, and avoids slow imports.
 """
 
 from __future__ import annotations
@@ -27,21 +27,21 @@ from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
-from demo_records import REFUSED, SessionFile, Transcript
+from demo_records import TOOL_REJECTED_TEXT, SessionFileWriter, TranscriptWriter
 
 
 class Role(NamedTuple):
-    """What one agent does."""
+    """The script of one simulated agent."""
 
-    does: str
+    behavior: str
     title: str
     prompt: str
     file: str
-    words: str = ""
-    """The command that it runs or asks for, or else its answer."""
+    text: str = ""
+    """The command that it runs or asks permission for, or else its answer."""
 
 
-CAST = {
+ROLES = {
     "infra": Role(
         "asks", "Clean build", "make clean leaves old files behind. Fix it.", "Makefile", "rm -r build && make build"
     ),
@@ -58,7 +58,7 @@ CAST = {
     "website": Role("rests", "New prices", "Update the prices.", "prices.py", "All three plans show the new prices."),
 }
 """The role of the agent in each folder."""
-YOU = "operator-box"
+USER_ADDRESS = "operator-box"
 TICK_SECS = 0.5
 ASK_AGAIN_SECS = 180.0
 _ANSWERS = ("Yes", "Yes, and don't ask again in this folder", "No, and tell it what to do differently (esc)")
@@ -69,12 +69,12 @@ _EDITS = (
 )
 _KEY = re.compile(r"\x1b[\[O][0-?]*[@-~]|.", re.DOTALL)
 _PASTE_START, _PASTE_END = "\x1b[200~", "\x1b[201~"
-_WAKE = "[sot-comm] you have mail"
+_NEW_MAIL_NOTICE = "[sot-comm] you have mail"
 _MAIL = re.compile(r"^\[[^]]*\] \[([^]:]*):[^]]*\] ", re.MULTILINE)
 _QUOTE = re.compile(r"^(@\S+ .*:\n)?>.*", re.MULTILINE)
 
 
-def _read(path: Path) -> bytes:
+def _read_or_empty(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError:
@@ -82,65 +82,65 @@ def _read(path: Path) -> bytes:
 
 
 def has_joined(folder: Path, *handles: str) -> bool:
-    """Tell whether all of these stand in the demo's registry."""
-    book = _read(folder / "comm/registry.json")
-    return all(f'"{handle}"'.encode() in book for handle in handles)
+    """Return whether all these addresses are in the demo's registry."""
+    registry = _read_or_empty(folder / "comm/registry.json")
+    return all(f'"{handle}"'.encode() in registry for handle in handles)
 
 
-def dead_lock_stands(folder: Path) -> bool:
-    """Tell whether the lock that the demo has planted is still there."""
-    path, _, record = _read(folder / "fallen").partition(b"\n")
-    return bool(record) and _read(Path(os.fsdecode(path))) == record
+def stale_lock_exists(folder: Path) -> bool:
+    """Return whether the stale registry lock that the demo created is still there."""
+    path, _, record = _read_or_empty(folder / "stale-lock").partition(b"\n")
+    return bool(record) and _read_or_empty(Path(os.fsdecode(path))) == record
 
 
-class Agent:
-    """A terminal with a log, and below it a few lines that change."""
+class SimulatedAgent:
+    """A simulated Claude Code. Its screen is a log with a footer that is redrawn."""
 
     def __init__(self, folder: Path, session_id: str) -> None:
         self.folder = folder
-        self.transcript = Transcript(folder / "home", Path.cwd(), session_id)
-        self._session = SessionFile(folder / "home", self.transcript)
+        self.transcript = TranscriptWriter(folder / "home", Path.cwd(), session_id)
+        self._session = SessionFileWriter(folder / "home", self.transcript)
         self.commands: list[tuple[str, ...]] = [("join",)]
         self.tasks: list[tuple[bool, str]] = []
-        """What the person has asked for, and whether by message."""
+        """The user's pending tasks: whether each came as a message, and its text."""
         self._inbox, self._mail = folder / f"comm/inbox/{os.environ['SOT_COMM_NAME']}.jsonl", b""
         self._log: list[str] = []
-        self._foot: list[str] = []
+        self._footer: list[str] = []
         self._typed, self._size = "", os.get_terminal_size()
         self._is_pasting, self._rows_below = False, 0
         self._decode = codecs.getincrementaldecoder("utf-8")("ignore").decode
-        self._unread = ""
+        self._incomplete_input = ""
 
-    def report(self, state: str, message: str = "") -> None:
-        """Tell the terminal and the session file what this agent does."""
-        self._session.write({"working": "busy", "blocked": "waiting"}.get(state, "idle"))
+    def report_state(self, state: str, message: str = "") -> None:
+        """Report the agent's state to its terminal and in its session file."""
+        self._session.write_status({"working": "busy", "blocked": "waiting"}.get(state, "idle"))
         fields = [f"state={state}", "app=claude-code", *["kind=permission"] * (state == "blocked")]
         if message:
             fields.append(f"msg={binascii.b2a_base64(message.encode(), newline=False).decode()}")
         print(f"\x1b]7501;{':'.join(fields)}\x1b\\", end="", flush=True)
 
-    def draw(self, *lines: str, foot: list[str] | None = None, rows_below: int = 0) -> None:
-        """Add lines to the log, and put another foot below it, of which `rows_below` lie below the cursor."""
-        foot, rows_below = (self._foot, self._rows_below) if foot is None else (foot, rows_below)
+    def draw(self, *lines: str, footer: list[str] | None = None, rows_below: int = 0) -> None:
+        """Add lines to the log and redraw the footer. `rows_below` footer rows are below the cursor."""
+        footer, rows_below = (self._footer, self._rows_below) if footer is None else (footer, rows_below)
         size = os.get_terminal_size()
-        if not lines and (foot, size) == (self._foot, self._size):
+        if not lines and (footer, size) == (self._footer, self._size):
             return
         self._log = [*self._log, *lines][-200:]
-        start = "\r" + "\x1b[A" * (len(self._foot) - 1 - self._rows_below)
+        start = "\r" + "\x1b[A" * (len(self._footer) - 1 - self._rows_below)
         if size != self._size:
             start, lines = "\x1b[H", tuple(self._log[-size.lines :])
-        log, below = "".join(f"{line}\n" for line in lines), "\n".join(foot)
+        log, below = "".join(f"{line}\n" for line in lines), "\n".join(footer)
         if rows_below:
-            below += f"\r\x1b[{rows_below}A{foot[-1 - rows_below]}"
+            below += f"\r\x1b[{rows_below}A{footer[-1 - rows_below]}"
         print(f"{start}\x1b[J{log}\x1b[?7l{below}\x1b[?7h", end="", flush=True)
-        self._foot, self._rows_below, self._size = foot, rows_below, size
+        self._footer, self._rows_below, self._size = footer, rows_below, size
 
-    def say(self, words: str, *results: str) -> None:
-        """Add a step to the log."""
-        self.draw(f"\x1b[32m●\x1b[m {words}", *(f"  {line}" for line in results), "")
+    def log_step(self, text: str, *results: str) -> None:
+        """Print a step and its results in the log."""
+        self.draw(f"\x1b[32m●\x1b[m {text}", *(f"  {line}" for line in results), "")
 
-    def _tick(self) -> list[str]:
-        """Run what waits, and return the keys of the next moment."""
+    def _poll_keys(self) -> list[str]:
+        """Run pending commands, then wait briefly for keys and return them. Exit if the demo has ended."""
         with open(self.folder / "alive", "rb") as alive:
             try:
                 fcntl.flock(alive, fcntl.LOCK_SH | fcntl.LOCK_NB)
@@ -148,44 +148,47 @@ class Agent:
                 pass
             else:
                 raise SystemExit(0)
-        if (mail := _read(self._inbox)) != self._mail:
+        if (mail := _read_or_empty(self._inbox)) != self._mail:
             self._mail = mail
             self.commands.append(("poll",))
-        while self.commands and self._run(self.commands[0]):
+        while self.commands and self._try_command(self.commands[0]):
             del self.commands[0]
         typed = os.read(0, 4096) if select.select([0], [], [], TICK_SECS)[0] else b""
-        text = self._unread + self._decode(typed)
-        cut = re.search(r"\x1b(\[\d*)?\Z", text) if self._is_pasting else None  # a read may end inside a paste's end
-        self._unread = cut[0] if cut else ""
-        return _KEY.findall(text.removesuffix(self._unread))
+        text = self._incomplete_input + self._decode(typed)
+        incomplete = (
+            re.search(r"\x1b(\[\d*)?\Z", text) if self._is_pasting else None
+        )  # a read may split the paste-end code
+        self._incomplete_input = incomplete[0] if incomplete else ""
+        return _KEY.findall(text.removesuffix(self._incomplete_input))
 
-    def _run(self, words: tuple[str, ...]) -> bool:
-        with open(self.folder / "turn", "rb") as turn:
-            fcntl.flock(turn, fcntl.LOCK_EX)
-            if dead_lock_stands(self.folder) or (words[0] == "send" and not has_joined(self.folder, YOU)):
+    def _try_command(self, arguments: tuple[str, ...]) -> bool:
+        """Run a sot-tui command and log any mail that it prints. Return False if it has to wait."""
+        with open(self.folder / "command.lock", "rb") as command_lock:
+            fcntl.flock(command_lock, fcntl.LOCK_EX)
+            if stale_lock_exists(self.folder) or (arguments[0] == "send" and not has_joined(self.folder, USER_ADDRESS)):
                 return False
-            command = [sys.executable, "-m", "sot_tui", *words]
-            done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-        _, *parts = _MAIL.split(done.stdout)
+            command = [sys.executable, "-m", "sot_tui", *arguments]
+            result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        _, *parts = _MAIL.split(result.stdout)
         for sender, text in zip(parts[::2], parts[1::2], strict=True):
-            own = " ".join(_QUOTE.sub("", text).split())
-            self.say(f"Message from @{sender}", f"└ {own}")
-            if sender == YOU:
-                self.tasks.append((True, own))
+            unquoted = " ".join(_QUOTE.sub("", text).split())
+            self.log_step(f"Message from @{sender}", f"└ {unquoted}")
+            if sender == USER_ADDRESS:
+                self.tasks.append((True, unquoted))
         return True
 
-    def wait(self, seconds: float, *, working: bool = True) -> None:
-        """Show the input box for so long, or until there is a task."""
+    def show_input_box(self, seconds: float, *, working: bool = True) -> None:
+        """Show the input box for this many seconds, or until there is a task."""
         began = time.monotonic()
-        while (gone := time.monotonic() - began) < seconds and not self.tasks:
-            spinner = [f"\x1b[36m{'✶✸✹✺'[int(gone * 2) % 4]} Working…\x1b[m ({gone:.0f}s)", ""] if working else []
+        while (elapsed := time.monotonic() - began) < seconds and not self.tasks:
+            spinner = [f"\x1b[36m{'✶✸✹✺'[int(elapsed * 2) % 4]} Working…\x1b[m ({elapsed:.0f}s)", ""] if working else []
             columns = os.get_terminal_size().columns
-            border, room = f"\x1b[90m{'─' * columns}\x1b[m", columns - 4 if self._typed.isascii() else columns // 2 - 2
-            self.draw(foot=[*spinner, border, f"❯\u00a0{self._typed[-room:]}\x1b[?25h", border], rows_below=1)
-            for key in self._tick():
-                self._type(key)
+            border, width = f"\x1b[90m{'─' * columns}\x1b[m", columns - 4 if self._typed.isascii() else columns // 2 - 2
+            self.draw(footer=[*spinner, border, f"❯\u00a0{self._typed[-width:]}\x1b[?25h", border], rows_below=1)
+            for key in self._poll_keys():
+                self._handle_key(key)
 
-    def _type(self, key: str) -> None:
+    def _handle_key(self, key: str) -> None:
         if key in {_PASTE_START, _PASTE_END}:
             self._is_pasting = key == _PASTE_START
         elif key in "\r\n\t" and self._is_pasting:
@@ -193,183 +196,192 @@ class Agent:
         elif key in "\r\n" and (task := self._typed.strip()):
             self._typed = ""
             self.draw(f"> {task}", "")
-            if not task.startswith(_WAKE):  # it reads its mail by itself
+            if not task.startswith(_NEW_MAIL_NOTICE):  # it reads its mail by itself
                 self.tasks.append((False, task))
         elif key in "\x7f\b":
             self._typed = self._typed[:-1]
         elif key.isprintable():
             self._typed += key
 
-    def has_queue(self) -> bool:
-        """Tell whether prompts wait for this agent, so that a part which works for ever can end its turn."""
-        return f'"row:{os.environ["SOT_WORKSPACE_ID"]}"'.encode() in _read(self.folder / "state/sot/tui/prompts.json")
+    def has_queued_prompts(self) -> bool:
+        """Return whether prompts are queued for this agent, so that an endless role knows to end its turn."""
+        return f'"row:{os.environ["SOT_WORKSPACE_ID"]}"'.encode() in _read_or_empty(
+            self.folder / "state/sot/tui/prompts.json"
+        )
 
-    def ask(self, command: str) -> int:
+    def ask_permission(self, command: str) -> int:
         """Show a permission dialog, and return the number of its answer."""
-        at, told = 1, False
+        selected, has_reported = 1, False
         while True:
             rule = f"\x1b[?25l\x1b[35m{'─' * os.get_terminal_size().columns}"
-            menu = [f" {'❯' if number == at else ' '} {number}. {words}" for number, words in enumerate(_ANSWERS, 1)]
-            self.draw(foot=[rule, " Bash command\x1b[m", "", f"   {command}", "", " Do you want to proceed?", *menu])
-            if not told:
-                told = True
-                self.report("blocked", f"approve Bash: {command}")
-            for key in self._tick():
-                at = min(3, max(1, at + {"\x1b[A": -1, "\x1b[B": 1}.get(key, 0)))
-                if answer := {"1": 1, "2": 2, "3": 3, "\x1b": 3, "\n": at, "\r": at}.get(key):
-                    self.draw(foot=[])
+            menu = [
+                f" {'❯' if number == selected else ' '} {number}. {label}" for number, label in enumerate(_ANSWERS, 1)
+            ]
+            self.draw(footer=[rule, " Bash command\x1b[m", "", f"   {command}", "", " Do you want to proceed?", *menu])
+            if not has_reported:
+                has_reported = True
+                self.report_state("blocked", f"approve Bash: {command}")
+            for key in self._poll_keys():
+                selected = min(3, max(1, selected + {"\x1b[A": -1, "\x1b[B": 1}.get(key, 0)))
+                if answer := {"1": 1, "2": 2, "3": 3, "\x1b": 3, "\n": selected, "\r": selected}.get(key):
+                    self.draw(footer=[])
                     return answer
 
     def begin_turn(self, prompt: str) -> None:
         """Start a turn. The prompt is on the screen already."""
-        self.transcript.prompt(prompt)
-        self.report("working")
+        self.transcript.add_prompt(prompt)
+        self.report_state("working")
 
-    def read(self, file: str) -> None:
-        """Pretend to read a file."""
-        self.transcript.result(self.transcript.call("Read", file_path=os.path.abspath(file)), "412 lines")
-        self.say(f"\x1b[1mRead\x1b[m({file})", "└ 412 lines")
+    def simulate_read(self, file: str) -> None:
+        self.transcript.add_tool_result(
+            self.transcript.add_tool_call("Read", file_path=os.path.abspath(file)), "412 lines"
+        )
+        self.log_step(f"\x1b[1mRead\x1b[m({file})", "└ 412 lines")
 
-    def edit(self, file: str, step: int, seconds: float = 0) -> None:
-        """Pretend to change a file."""
+    def simulate_edit(self, file: str, step: int, seconds: float = 0) -> None:
         old, new = ("rm -f *.o", "rm -f *.o build/*.o") if file == "Makefile" else _EDITS[step % len(_EDITS)]
-        call = self.transcript.call("Edit", file_path=os.path.abspath(file), old_string=old, new_string=new)
-        self.wait(seconds)
-        self.transcript.result(call, f"The file {file} has been updated successfully.")
+        call = self.transcript.add_tool_call("Edit", file_path=os.path.abspath(file), old_string=old, new_string=new)
+        self.show_input_box(seconds)
+        self.transcript.add_tool_result(call, f"The file {file} has been updated successfully.")
         line = 12 + step * 17 % 80
-        self.say(f"\x1b[1mUpdate\x1b[m({file})", f"\x1b[31m{line:4} - {old}\x1b[m", f"\x1b[32m{line:4} + {new}\x1b[m")
+        self.log_step(
+            f"\x1b[1mUpdate\x1b[m({file})", f"\x1b[31m{line:4} - {old}\x1b[m", f"\x1b[32m{line:4} + {new}\x1b[m"
+        )
 
-    def bash(self, command: str, output: str, seconds: float = 0) -> None:
-        """Pretend to run a command."""
-        call = self.transcript.call("Bash", command=command)
-        self.wait(seconds)
-        self.transcript.result(call, output)
-        self.say(f"\x1b[1mBash\x1b[m({command})", f"└ {output}")
+    def simulate_bash(self, command: str, output: str, seconds: float = 0) -> None:
+        call = self.transcript.add_tool_call("Bash", command=command)
+        self.show_input_box(seconds)
+        self.transcript.add_tool_result(call, output)
+        self.log_step(f"\x1b[1mBash\x1b[m({command})", f"└ {output}")
 
-    def run_own_command(self, *words: str) -> None:
+    def run_sot_tui_command(self, *arguments: str) -> None:
         """Run a command of sot-tui, as an agent that has joined does with its shell tool."""
-        self.bash(shlex.join(("sot-tui", *words)), "(No output)")
-        self.commands.append(words)
+        self.simulate_bash(shlex.join(("sot-tui", *arguments)), "(No output)")
+        self.commands.append(arguments)
 
-    def note(self, task: str) -> str:
-        """Write a task down, so that there is a second round to review; never outside the demo's own folder."""
+    def commit_task_note(self, task: str) -> str:
+        """Commit a task to NOTES.md, to give the user more to review. Never writes outside the demo's folder."""
         if not Path.cwd().is_relative_to(self.folder):
             return "This is a demo, so no file has changed."
         with open("NOTES.md", "a", encoding="utf-8") as notes:
             notes.write(f"- {task}\n")
-        for words in (("add", "NOTES.md"), ("commit", "-m", "Note a request")):
+        for arguments in (("add", "NOTES.md"), ("commit", "-m", "Note a request")):
             with suppress(OSError):
-                subprocess.run(["git", *words], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+                subprocess.run(["git", *arguments], stdin=subprocess.DEVNULL, capture_output=True, check=False)
         return "This is a demo, so I only wrote that into NOTES.md."
 
     def end_turn(self, answer: str, *, status: str = "done") -> None:
         """End a turn with an answer. `status` is what a hook would record, which has no text."""
-        self.transcript.answer(answer)
-        self.say(answer)
-        self.report("done")
+        self.transcript.add_answer(answer)
+        self.log_step(answer)
+        self.report_state("done")
         if status:
             self.commands.append(("status", status))
 
-    def do_tasks(self) -> None:
-        """Do what the user has asked for, each in a turn of its own."""
+    def run_pending_tasks(self) -> None:
+        """Run each pending task in its own turn."""
         while self.tasks:
             by_message, task = self.tasks.pop(0)
-            self.begin_turn(_WAKE if by_message else task)
+            self.begin_turn(_NEW_MAIL_NOTICE if by_message else task)
             self.commands.append(("status", "working"))
             if by_message:
-                self.run_own_command("send", f"@{YOU}", f"Got it: {task[:200]}")
-            self.wait(8)
-            self.end_turn(self.note(task))
+                self.run_sot_tui_command("send", f"@{USER_ADDRESS}", f"Got it: {task[:200]}")
+            self.show_input_box(8)
+            self.end_turn(self.commit_task_note(task))
 
-    def rest(self, seconds: float) -> None:
-        """Wait for tasks, and do them."""
-        self.wait(seconds, working=False)
-        self.do_tasks()
+    def wait_for_tasks(self, seconds: float) -> None:
+        """Stay idle until there are tasks or the time is up, and run them."""
+        self.show_input_box(seconds, working=False)
+        self.run_pending_tasks()
 
 
-def asks(me: Agent, role: Role) -> None:
-    """Ask for a permission now and then, until told not to."""
+def ask_repeatedly(agent: SimulatedAgent, role: Role) -> None:
+    """Ask for a permission every few minutes, until the user chooses "don't ask again"."""
     while True:
-        call = me.transcript.call("Bash", command=role.words)
-        answer = me.ask(role.words)
-        me.transcript.result(call, REFUSED if answer == 3 else "OK")
-        me.report("working")
-        me.say(f"\x1b[1mBash\x1b[m({role.words})", "└ Not run, as you asked" if answer == 3 else "└ OK")
-        me.bash("make check", "214 passed", 45)
-        me.end_turn("All checks pass.")
+        call = agent.transcript.add_tool_call("Bash", command=role.text)
+        answer = agent.ask_permission(role.text)
+        agent.transcript.add_tool_result(call, TOOL_REJECTED_TEXT if answer == 3 else "OK")
+        agent.report_state("working")
+        agent.log_step(f"\x1b[1mBash\x1b[m({role.text})", "└ Not run, as you asked" if answer == 3 else "└ OK")
+        agent.simulate_bash("make check", "214 passed", 45)
+        agent.end_turn("All checks pass.")
         if answer == 2:
             return
-        me.rest(ASK_AGAIN_SECS)
-        me.draw(f"> {role.prompt}", "")
-        me.begin_turn(role.prompt)
+        agent.wait_for_tasks(ASK_AGAIN_SECS)
+        agent.draw(f"> {role.prompt}", "")
+        agent.begin_turn(role.prompt)
 
 
-def works(me: Agent, role: Role, step: int) -> None:
+def work_until_interrupted(agent: SimulatedAgent, role: Role, step: int) -> None:
     """Work until there is a task or a queued prompt, then end the turn."""
-    while not me.has_queue() and not me.tasks:
-        me.bash(role.words, f"{214 + step} passed", 4 + step % 4)
-        me.edit(role.file, step, 3)
+    while not agent.has_queued_prompts() and not agent.tasks:
+        agent.simulate_bash(role.text, f"{214 + step} passed", 4 + step % 4)
+        agent.simulate_edit(role.file, step, 3)
         step += 1
-    me.end_turn("The tests pass.")
+    agent.end_turn("The tests pass.")
 
 
-def crashes(me: Agent, role: Role) -> None:
-    """Crash soon after the user has come; finish when run again."""
-    if (me.folder / "crashed").exists():
-        me.bash(role.words, "48210 orders", 20)
-        me.end_turn("I imported 48,210 orders.")
+def crash_once(agent: SimulatedAgent, role: Role) -> None:
+    """Crash soon after the user has joined. When run again, finish normally."""
+    if (agent.folder / "crashed").exists():
+        agent.simulate_bash(role.text, "48210 orders", 20)
+        agent.end_turn("I imported 48,210 orders.")
         return
-    me.transcript.call("Bash", command=role.words)
-    while not has_joined(me.folder, YOU):
-        me.wait(1)
-        me.tasks.clear()
-    me.wait(4)
-    (me.folder / "crashed").touch()
-    me.draw("\x1b[31mFATAL ERROR: out of memory\x1b[m", foot=[])
+    agent.transcript.add_tool_call("Bash", command=role.text)
+    while not has_joined(agent.folder, USER_ADDRESS):
+        agent.show_input_box(1)
+        agent.tasks.clear()
+    agent.show_input_box(4)
+    (agent.folder / "crashed").touch()
+    agent.draw("\x1b[31mFATAL ERROR: out of memory\x1b[m", footer=[])
     raise SystemExit(134)
 
 
-def play(me: Agent, role: Role) -> None:
+def play_role(agent: SimulatedAgent, role: Role) -> None:
     """Play the first turn of a role."""
-    me.draw(f"> {role.prompt}", "")
-    me.begin_turn(role.prompt)
+    agent.draw(f"> {role.prompt}", "")
+    agent.begin_turn(role.prompt)
     if role.title:
-        me.transcript.title(role.title)
-    me.read(role.file)
-    me.edit(role.file, len(role.prompt))
-    me.bash("make test", "214 passed")
-    match role.does:
+        agent.transcript.add_title(role.title)
+    agent.simulate_read(role.file)
+    agent.simulate_edit(role.file, len(role.prompt))
+    agent.simulate_bash("make test", "214 passed")
+    match role.behavior:
         case "asks":
-            asks(me, role)
+            ask_repeatedly(agent, role)
         case "works":
-            works(me, role, len(role.prompt) + 1)
+            work_until_interrupted(agent, role, len(role.prompt) + 1)
         case "crashes":
-            crashes(me, role)
+            crash_once(agent, role)
         case "finishes":
-            me.end_turn(f"{role.words} Two sites are gone, so I linked to the archive.")
-            me.commands.append(("send", f"@{YOU}", "I fixed 31 links. The list is in the commit message."))
+            agent.end_turn(f"{role.text} Two sites are gone, so I linked to the archive.")
+            agent.commands.append(("send", f"@{USER_ADDRESS}", "I fixed 31 links. The list is in the commit message."))
         case "writes":
-            me.run_own_command("status", "blocked", role.words)
-            me.run_own_command("send", f"@{YOU}", f"{role.words} Only next has the new map.")
-            me.end_turn(role.words, status="")
+            agent.run_sot_tui_command("status", "blocked", role.text)
+            agent.run_sot_tui_command("send", f"@{USER_ADDRESS}", f"{role.text} Only next has the new map.")
+            agent.end_turn(role.text, status="")
         case "waits":
-            me.run_own_command("status", "waiting", role.words)
-            me.run_own_command("send", "@shop-box", "Gift cards add a field to Cart. Merge my branch once CI passes.")
-            me.end_turn("Gift cards work. I am waiting for CI.", status="")
+            agent.run_sot_tui_command("status", "waiting", role.text)
+            agent.run_sot_tui_command(
+                "send", "@shop-box", "Gift cards add a field to Cart. Merge my branch once CI passes."
+            )
+            agent.end_turn("Gift cards work. I am waiting for CI.", status="")
         case _:
-            me.end_turn(role.words, status="idle")
+            agent.end_turn(role.text, status="idle")
 
 
 def main() -> None:
     """Play the role of the working folder, if it has one, and then wait for tasks."""
-    named = [word for option, word in pairwise(sys.argv) if option in {"--session-id", "--resume"}]
-    me = Agent(Path(sys.argv[1]), named[-1] if named and "--fork-session" not in sys.argv else "")
-    me.draw("\x1b[?2004h\x1b[1m✻ Demo agent\x1b[m  It only pretends. Type anything.", "")
-    me.report("idle")
-    if role := CAST.get(Path.cwd().name):
-        play(me, role)
+    session_ids = [value for option, value in pairwise(sys.argv) if option in {"--session-id", "--resume"}]
+    agent = SimulatedAgent(
+        Path(sys.argv[1]), session_ids[-1] if session_ids and "--fork-session" not in sys.argv else ""
+    )
+    agent.draw("\x1b[?2004h\x1b[1m✻ Demo agent\x1b[m  It only pretends. Type anything.", "")
+    agent.report_state("idle")
+    if role := ROLES.get(Path.cwd().name):
+        play_role(agent, role)
     while True:
-        me.rest(3600)
+        agent.wait_for_tasks(3600)
 
 
 if __name__ == "__main__":

@@ -33,10 +33,8 @@ def print_times(folder: Path, commit: str, rounds: int) -> None:
     archive = subprocess.check_output(["git", "archive", commit, "sot_tui"], cwd=REPOSITORY)
     subprocess.run(["tar", "-x"], cwd=folder, input=archive, check=True)
     commands = [build_command(folder), build_command(REPOSITORY), build_command(REPOSITORY, _USE_PSUTIL)]
-    environ, project = (
-        {**verbs.create_private_home(folder), "CLAUDE_CODE_SESSION_ID": hooks.SESSION},
-        folder / "project",
-    )
+    environ = {**verbs.create_private_home(folder), "CLAUDE_CODE_SESSION_ID": hooks.SESSION}
+    project = folder / "project"
     verbs.run_verb(environ, project, "join")
     hooks.write_transcript(transcript := folder / "transcript.jsonl")
     print(f"{'median ms':12}{commit:>10}{'now':>10}{'psutil':>10}{'now/before':>12}")

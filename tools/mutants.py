@@ -1,7 +1,7 @@
-"""Mutation testing: weaken each guard of the critical packages in a copy of the tree, and see whether a test fails.
+"""Mutation testing: change the critical packages in small ways, in a copy, and check that a test fails each time.
 
-`python -m tools.mutants [PATH ...]` mutates each file of `ROOMS`, or the files named: it drops a call, negates a
-condition or shifts a bound. It then runs the quick tests that cover that line, those of its own file first, until one
+`python -m tools.mutants [PATH ...]` mutates each file of `DEFAULT_PATHS`, or the files named: it drops a call, negates
+a condition or shifts a bound. It then runs the quick tests that cover that line, those of its own file first, until one
 fails. Accepted survivors are listed with reasons in `docs/internals/mutants/accepted.toml`. With `--write`, each file's
 counts and survivors replace its old ones in `docs/internals/mutants/README.md`. Nothing else is changed.
 """
@@ -28,23 +28,23 @@ from typing import TYPE_CHECKING, NamedTuple
 import coverage
 import pytest
 
-from tools import mutations, trier
+from tools import mutant_worker, mutations
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 ROOT = Path(__file__).parents[1]
-_WHOLE = ("base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup", "wake")
-ROOMS = (*(f"sot_tui/{room}" for room in _WHOLE), "sot_tui/notify/claims.py")
-QUICK = ("tests/unit", "tests/contract", "tests/faults", "tests/properties", "tests/notify/test_claims.py")
-"""The tests that may notice: those that run in the process of pytest, so that it is known which lines each runs."""
-ENOUGH_SECS = 20.0
-"""What the tests that are tried on one mutant take together, at most: as many of the shortest as that."""
-HANGING_SECS, HANGING_TIMES = 10.0, 6.0
-"""After so many seconds, and so many times what they took without it, the tests of a mutant count as hanging."""
-SECONDS = 240.0
-"""The same for what runs in processes of its own."""
-PROCESS = {
+_PACKAGES = ("base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup", "wake")
+DEFAULT_PATHS = (*(f"sot_tui/{package}" for package in _PACKAGES), "sot_tui/notify/claims.py")
+QUICK_TESTS = ("tests/unit", "tests/contract", "tests/faults", "tests/properties", "tests/notify/test_claims.py")
+"""Tests that run inside the pytest process, so that coverage shows which lines each one executes."""
+TEST_BUDGET_SECS = 20.0
+"""The time budget for one mutant's tests. The shortest tests are chosen until it is used up."""
+HANGING_SECS, HANGING_FACTOR = 10.0, 6.0
+"""A mutant counts as hanging after this many seconds plus this multiple of its tests' normal time."""
+PROCESS_TIMEOUT_SECS = 240.0
+"""The time limit for tests that run in a new process."""
+PROCESS_TESTS = {
     "sot_tui/wire/bridge.py": ("tests/e2e/verbs/test_wire_process.py", "tests/e2e/test_sotd.py"),
     **{
         str(path.relative_to(ROOT)): ("tests/e2e/verbs/test_json.py", "tests/e2e/verbs/test_verbs_process.py")
@@ -53,97 +53,96 @@ PROCESS = {
     "sot_tui/fleet/scan.py": ("tests/e2e/verbs/test_verbs_process.py", "tests/e2e/verbs/test_json.py"),
     "sot_tui/base/disk.py": ("tests/unit/comm/test_mount_watch.py", "tests/e2e/verbs/test_flushes.py"),
     "sot_tui/wire/endpoints.py": ("tests/unit/wire/test_endpoints.py",),
-    # What is run when the module is read passes in no test.
+    # Coverage attributes code that runs at import to no test.
     "sot_tui/comm/registry_lock.py": (
         "tests/unit/comm/test_registry_lock.py::test_turn_when_forked_inside_then_the_child_has_its_own",
     ),
     "sot_tui/base/text.py": ("tests/unit/base/test_text.py",),
 }
-"""What notices the guards of a file in processes of its own, and is tried on what the quick tests have not noticed."""
-ACCEPTED = ROOT / "docs" / "internals" / "mutants" / "accepted.toml"
-LISTED = ROOT / "docs" / "internals" / "mutants" / "README.md"
+"""For each file, the tests that need a new process. They run on mutants that survive the quick tests."""
+ACCEPTED_FILE = ROOT / "docs" / "internals" / "mutants" / "accepted.toml"
+REPORT_FILE = ROOT / "docs" / "internals" / "mutants" / "README.md"
 
 _BOUNDS = {ast.Lt: ("<", "<="), ast.LtE: ("<=", "<"), ast.Gt: (">", ">="), ast.GtE: (">=", ">")}
 _IGNORED = shutil.ignore_patterns(".venv", ".git", "__pycache__", "snapshots", ".*cache")
 
 
 class Mutant(NamedTuple):
-    """One weakened guard."""
+    """One small change to a source file that a test should detect."""
 
     file: str
     line: int
     kind: str
-    """What was done: `dropped`, `negated`, `shifted`."""
-    was: str
-    """The guard as it stands, on one line."""
+    """`dropped` (a call), `negated` (a condition) or `shifted` (a bound)."""
+    original: str
+    """The original code, on one line."""
     start: int
-    """Where in the file's bytes the changed text begins."""
+    """The byte offset at which the replaced text begins."""
     end: int
-    now: str
-    """What stands there instead."""
-    where: str
-    """The function it is in."""
+    replacement: str
+    scope: str
+    """The qualified name of the enclosing function or class."""
 
     @property
     def key(self) -> str:
-        """What names it in the list of the accepted: its place without a line number."""
-        return f"{self.file}:{self.where}:{self.kind}:{self.was}"
+        """The mutant's key in accepted.toml. It has no line number, so it survives edits."""
+        return f"{self.file}:{self.scope}:{self.kind}:{self.original}"
 
 
-def mutants_of(file: str, source: str) -> list[Mutant]:
-    """Return each guard of a file, weakened."""
-    reader = _Reader(file, source.encode())
-    reader.visit(ast.parse(source))
-    return reader.found
+def generate_mutants(file: str, source: str) -> list[Mutant]:
+    generator = _MutantGenerator(file, source.encode())
+    generator.visit(ast.parse(source))
+    return generator.mutants
 
 
-class _Reader(ast.NodeVisitor):
-    """Finds the guards of one file, in their order."""
+class _MutantGenerator(ast.NodeVisitor):
+    """Generates the mutants of one file, in source order."""
 
     def __init__(self, file: str, data: bytes) -> None:
-        self.file, self.data, self.where = file, data, ""
-        self.found: list[Mutant] = []
-        self._starts = [0]
+        self.file, self.data, self.scope = file, data, ""
+        self.mutants: list[Mutant] = []
+        self._line_offsets = [0]
         for line in data.splitlines(keepends=True):
-            self._starts.append(self._starts[-1] + len(line))
+            self._line_offsets.append(self._line_offsets[-1] + len(line))
 
     def visit(self, node: ast.AST) -> None:
-        """Take down what of a node is a guard, then what lies in it."""
         if isinstance(node, ast.If) and "TYPE_CHECKING" in ast.unparse(node.test):
             return
-        around = self.where
+        outer_scope = self.scope
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
-            self.where = f"{around}.{node.name}".lstrip(".")
+            self.scope = f"{outer_scope}.{node.name}".lstrip(".")
         if isinstance(node, ast.Expr) and isinstance(node.value, ast.Call | ast.Await):
-            self._add(node, "dropped", self._place(node), "pass")
-        for test in _tests(node):
-            start, end = self._place(test)
-            self._add(test, "negated", (start, end), f"(not ({self.data[start:end].decode()}))")
+            self._add_mutant(node, "dropped", self._get_byte_span(node), "pass")
+        for test in _list_conditions(node):
+            start, end = self._get_byte_span(test)
+            self._add_mutant(test, "negated", (start, end), f"(not ({self.data[start:end].decode()}))")
         if isinstance(node, ast.Compare):
-            self._shift(node)
+            self._add_shifted_bounds(node)
         self.generic_visit(node)
-        self.where = around
+        self.scope = outer_scope
 
-    def _shift(self, node: ast.Compare) -> None:
+    def _add_shifted_bounds(self, node: ast.Compare) -> None:
         sides = [node.left, *node.comparators]
         for number, operator in enumerate(node.ops):
             if type(operator) in _BOUNDS:
-                start, end = self._place(sides[number])[1], self._place(sides[number + 1])[0]
-                was, now = _BOUNDS[type(operator)]
-                self._add(node, "shifted", (start, end), self.data[start:end].decode().replace(was, now, 1))
+                start, end = self._get_byte_span(sides[number])[1], self._get_byte_span(sides[number + 1])[0]
+                original, replacement = _BOUNDS[type(operator)]
+                self._add_mutant(
+                    node, "shifted", (start, end), self.data[start:end].decode().replace(original, replacement, 1)
+                )
 
-    def _place(self, node: ast.expr | ast.stmt) -> tuple[int, int]:
+    def _get_byte_span(self, node: ast.expr | ast.stmt) -> tuple[int, int]:
         last, column = node.end_lineno or node.lineno, node.end_col_offset or 0
-        return self._starts[node.lineno - 1] + node.col_offset, self._starts[last - 1] + column
+        return self._line_offsets[node.lineno - 1] + node.col_offset, self._line_offsets[last - 1] + column
 
-    def _add(self, node: ast.expr | ast.stmt, kind: str, at: tuple[int, int], now: str) -> None:
-        start, end = self._place(node)
-        was = " ".join(self.data[start:end].decode().split())
-        was = was if len(was) <= 90 else f"{was[:89]}…"
-        self.found.append(Mutant(self.file, node.lineno, kind, was, *at, now, self.where))
+    def _add_mutant(self, node: ast.expr | ast.stmt, kind: str, span: tuple[int, int], replacement: str) -> None:
+        start, end = self._get_byte_span(node)
+        original = " ".join(self.data[start:end].decode().split())
+        original = original if len(original) <= 90 else f"{original[:89]}…"
+        self.mutants.append(Mutant(self.file, node.lineno, kind, original, *span, replacement, self.scope))
 
 
-def _tests(node: ast.AST) -> list[ast.expr]:
+def _list_conditions(node: ast.AST) -> list[ast.expr]:
     if isinstance(node, ast.If | ast.While | ast.IfExp):
         return [node.test]
     return node.ifs if isinstance(node, ast.comprehension) else []
@@ -151,263 +150,277 @@ def _tests(node: ast.AST) -> list[ast.expr]:
 
 # -- which test runs which line ----------------------------------------------------------------------------------------
 
-_LISTENER = """
+_COVERAGE_PLUGIN = """
 import json, time
 import coverage, pytest
-_took = {}
+_durations = {}
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_protocol(item):
     coverage.Coverage.current().switch_context(item.nodeid)
     began = time.monotonic()
     yield
-    _took[item.nodeid] = time.monotonic() - began
+    _durations[item.nodeid] = time.monotonic() - began
     coverage.Coverage.current().switch_context("")
 def pytest_sessionfinish():
-    with open("took.json", "w") as file:
-        json.dump(_took, file)
+    with open("durations.json", "w") as file:
+        json.dump(_durations, file)
 """
 
 
-class Passing(NamedTuple):
-    """Which tests pass through which line, and how long each took."""
+class LineCoverage(NamedTuple):
+    """Which tests execute each line, and how long each test took."""
 
     lines: dict[str, dict[int, list[str]]]
-    """The tests by file and line; "" stands for what runs when the tests are collected."""
-    took: dict[str, float]
+    """Test ids by file and line. "" stands for code that runs while the tests are collected."""
+    durations: dict[str, float]
 
-    def at_import(self, mutant: Mutant) -> bool:
-        """Tell whether a mutant's line has done its work before any test begins."""
+    def runs_at_import(self, mutant: Mutant) -> bool:
+        """Return whether a mutant's line runs at import, before any test starts."""
         return "" in self.lines.get(mutant.file, {}).get(mutant.line, [""])
 
-    def through(self, mutant: Mutant) -> list[str]:
-        """Return the tests that run a mutant's line: those that are named after its file first, then the shortest."""
-        near = self.lines.get(mutant.file, {})
-        lines = range(mutant.line, mutant.line + 4)  # one that is run at import alone, or a condition over several
-        found = next((tests for line in lines if (tests := list(filter(None, near.get(line, []))))), [])
+    def select_tests(self, mutant: Mutant) -> list[str]:
+        """Return the tests that run a mutant's line: first those named after its file, then the shortest."""
+        tests_by_line = self.lines.get(mutant.file, {})
+        lines = range(mutant.line, mutant.line + 4)  # it may run only at import, or span several lines
+        covering = next((tests for line in lines if (tests := list(filter(None, tests_by_line.get(line, []))))), [])
         chosen: list[str] = []
-        left = ENOUGH_SECS
-        own = f"test_{Path(mutant.file).stem}.py"
-        for test in sorted(found, key=lambda test: (own not in test, self.took.get(test, 9.0))):
-            left -= self.took.get(test, 9.0)
-            if left < 0 and chosen:
+        budget = TEST_BUDGET_SECS
+        own_file = f"test_{Path(mutant.file).stem}.py"
+        for test in sorted(covering, key=lambda test: (own_file not in test, self.durations.get(test, 9.0))):
+            budget -= self.durations.get(test, 9.0)
+            if budget < 0 and chosen:
                 break
             chosen.append(test)
         return chosen
 
-    def seconds(self, tests: Sequence[str]) -> float:
-        """Return after how many seconds tests count as hanging: far more than they took, on a busy machine too."""
-        return HANGING_SECS + HANGING_TIMES * sum(self.took.get(test, 9.0) for test in tests)
+    def compute_timeout(self, tests: Sequence[str]) -> float:
+        """Return the time after which tests count as hanging. It leaves room for a busy machine."""
+        return HANGING_SECS + HANGING_FACTOR * sum(self.durations.get(test, 9.0) for test in tests)
 
 
-def passing(copy: Path) -> Passing:
-    """Run the quick tests once in a copy, and take down where each passes."""
-    (copy / "listener.py").write_text(_LISTENER, encoding="utf-8")
+def measure_line_coverage(copy: Path) -> LineCoverage:
+    """Run the quick tests once in a copy of the repository, and record which lines each executes."""
+    (copy / "listener.py").write_text(_COVERAGE_PLUGIN, encoding="utf-8")
     settings = "[run]\nsource = sot_tui\ndata_file = lines.db\n"
     (copy / "coverage.ini").write_text(settings, encoding="utf-8")
-    words = ["-m", "coverage", "run", "--rcfile=coverage.ini", "-m", "pytest", "-q", "-p", "listener", "-p",
-             "no:cacheprovider", "-p", "no:randomly", "--timeout=600", *QUICK]  # fmt: skip
-    ran = subprocess.run(
-        [sys.executable, *words], cwd=copy, env=_environ(copy), capture_output=True, text=True, check=False
+    arguments = ["-m", "coverage", "run", "--rcfile=coverage.ini", "-m", "pytest", "-q", "-p", "listener", "-p",
+                 "no:cacheprovider", "-p", "no:randomly", "--timeout=600", *QUICK_TESTS]  # fmt: skip
+    result = subprocess.run(
+        [sys.executable, *arguments], cwd=copy, env=_build_environ(copy), capture_output=True, text=True, check=False
     )
-    if ran.returncode:
-        raise SystemExit(f"the quick tests do not pass as they are:\n{ran.stdout[-3000:]}{ran.stderr[-3000:]}")
+    if result.returncode:
+        raise SystemExit(f"the quick tests fail without any mutant:\n{result.stdout[-3000:]}{result.stderr[-3000:]}")
     data = coverage.CoverageData(str(copy / "lines.db"))
     data.read()
     lines = {str(Path(file).relative_to(copy)): data.contexts_by_lineno(file) for file in data.measured_files()}
-    return Passing(lines, json.loads((copy / "took.json").read_text(encoding="utf-8")))
+    return LineCoverage(lines, json.loads((copy / "durations.json").read_text(encoding="utf-8")))
 
 
-def _environ(copy: Path) -> dict[str, str]:
+def _build_environ(copy: Path) -> dict[str, str]:
     return {**os.environ, "PYTHONPATH": str(copy), "CI": "true"}
 
 
 # -- one mutant --------------------------------------------------------------------------------------------------------
 
 
-class Verdict(NamedTuple):
-    """What became of a mutant."""
+class MutantVerdict(NamedTuple):
+    """The result of testing one mutant."""
 
     mutant: Mutant
     test: str
-    """The test that noticed it; "" when none did."""
-    tried: int
-    """How many tests passed through its line."""
+    """The test that caught the mutant; "" if it survived."""
+    test_count: int
+    """How many tests were selected for it."""
 
 
-class Copy:
-    """A copy of the tree in which one mutant at a time lives, and the process that tries the tests on it."""
+class RepositoryCopy:
+    """A copy of the repository that holds one mutant at a time, and the worker process that tests it."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         shutil.copytree(ROOT, folder, ignore=_IGNORED, dirs_exist_ok=True)
-        self._moment = int(time.time()) - 10_000_000
-        words = [sys.executable, "-m", "tools.trier", *QUICK]
-        (asks, asked), (told, tells) = os.pipe(), os.pipe()
-        self._asked, self._told = os.fdopen(asked, "w"), os.fdopen(told)
-        self._trier = subprocess.Popen(words, cwd=folder, env=_environ(folder), stdin=asks, stdout=tells)
-        os.close(asks)
-        os.close(tells)
+        self._mtime = int(time.time()) - 10_000_000
+        command = [sys.executable, "-m", "tools.mutant_worker", *QUICK_TESTS]
+        (request_read, request_write), (answer_read, answer_write) = os.pipe(), os.pipe()
+        self._requests, self._answers = os.fdopen(request_write, "w"), os.fdopen(answer_read)
+        self._worker = subprocess.Popen(
+            command, cwd=folder, env=_build_environ(folder), stdin=request_read, stdout=answer_write
+        )
+        os.close(request_read)
+        os.close(answer_write)
 
-    def collected(self) -> None:
-        """Wait until the tests are collected; no mutant may live before."""
-        if self._told.readline().strip() != trier.READY:
+    def wait_until_collected(self) -> None:
+        """Wait until the worker has collected the tests. No file may be mutated before that."""
+        if self._answers.readline().strip() != mutant_worker.READY:
             raise SystemExit("the tests cannot be collected")
 
-    def verdict(self, mutant: Mutant, passed: Passing) -> Verdict:
-        """Let the mutant live while its tests run."""
+    def test_mutant(self, mutant: Mutant, line_coverage: LineCoverage) -> MutantVerdict:
+        """Apply a mutant, run its tests, and restore the file."""
         path = self.folder / mutant.file
-        whole = path.read_bytes()
+        source = path.read_bytes()
         try:
-            self._write(path, whole[: mutant.start] + mutant.now.encode() + whole[mutant.end :])
-            slow = [test for test in PROCESS.get(mutant.file, ()) if (ROOT / test.partition("::")[0]).exists()]
-            tests, bound = passed.through(mutant), passed.seconds(passed.through(mutant))
-            anew = [*(tests if passed.at_import(mutant) else ()), *slow]
-            failed = self.first_failed(mutant.file, tests, bound) or self._failed_anew(anew)
-            return Verdict(mutant, failed, len(tests) + len(slow))
+            self._write_source(path, source[: mutant.start] + mutant.replacement.encode() + source[mutant.end :])
+            slow = [test for test in PROCESS_TESTS.get(mutant.file, ()) if (ROOT / test.partition("::")[0]).exists()]
+            tests = line_coverage.select_tests(mutant)
+            timeout = line_coverage.compute_timeout(tests)
+            new_process_tests = [*(tests if line_coverage.runs_at_import(mutant) else ()), *slow]
+            failed = self.find_failing_test(mutant.file, tests, timeout) or self._find_failing_test_in_new_process(
+                new_process_tests
+            )
+            return MutantVerdict(mutant, failed, len(tests) + len(slow))
         finally:
-            self._write(path, whole)
+            self._write_source(path, source)
 
-    def first_failed(self, file: str, tests: Sequence[str], seconds: float = SECONDS) -> str:
-        """Run tests on a file as it lies there until one fails; return its name, or "" when none did."""
+    def find_failing_test(self, file: str, tests: Sequence[str], seconds: float = PROCESS_TIMEOUT_SECS) -> str:
+        """Run tests against the file as it is on disk, and return the first that fails, or "" if all pass."""
         if not tests:
             return ""
-        self._asked.write(json.dumps({"file": file, "tests": tests, "seconds": seconds}) + "\n")
-        self._asked.flush()
-        said = self._told.readline()
-        if not said:
-            raise SystemExit("the process that tries the tests has died")
-        return self._failed_anew(tests) if said.strip() == trier.ANEW else said.strip()
+        self._requests.write(json.dumps({"file": file, "tests": tests, "seconds": seconds}) + "\n")
+        self._requests.flush()
+        answer = self._answers.readline()
+        if not answer:
+            raise SystemExit("the test worker has died")
+        return (
+            self._find_failing_test_in_new_process(tests)
+            if answer.strip() == mutant_worker.NEEDS_NEW_PROCESS
+            else answer.strip()
+        )
 
-    def _failed_anew(self, tests: Sequence[str]) -> str:
-        """Run tests in a new process, as for what is done when a file is read."""
+    def _find_failing_test_in_new_process(self, tests: Sequence[str]) -> str:
+        """Run tests in a new process, which also sees changes to code that runs at import."""
         if not tests:
             return ""
-        whole = dict.fromkeys(test.partition("[")[0] for test in tests)  # a parameter's name is not always to be typed
-        words = ["-m", "pytest", "-x", "-q", "-rfE", "-p", "no:cacheprovider", "-p", "no:randomly", *whole]
-        environ = _environ(self.folder)
+        # Some parameter ids are not valid as arguments, so each test runs with all its parameters.
+        test_functions = dict.fromkeys(test.partition("[")[0] for test in tests)
+        arguments = ["-m", "pytest", "-x", "-q", "-rfE", "-p", "no:cacheprovider", "-p", "no:randomly", *test_functions]
+        environ = _build_environ(self.folder)
         try:
-            ran = subprocess.run(
-                [sys.executable, *words], cwd=self.folder, env=environ, capture_output=True, text=True, timeout=SECONDS,
-                check=False,
+            result = subprocess.run(
+                [sys.executable, *arguments], cwd=self.folder, env=environ, capture_output=True, text=True,
+                timeout=PROCESS_TIMEOUT_SECS, check=False,
             )  # fmt: skip
         except subprocess.TimeoutExpired:
-            return trier.TOO_LONG
-        if ran.returncode == pytest.ExitCode.USAGE_ERROR:
-            if "found no collectors" in ran.stderr:
-                return "what the tests do when they are read"
-            raise SystemExit(ran.stderr[-3000:])  # it has tried nothing
-        found = re.search(r"^(?:FAILED|ERROR) (\S+)", ran.stdout, re.MULTILINE)
-        return found[1] if found else f"pytest ended with {ran.returncode}" if ran.returncode else ""
+            return mutant_worker.TIMED_OUT
+        if result.returncode == pytest.ExitCode.USAGE_ERROR:
+            if "found no collectors" in result.stderr:
+                return "an error during test collection"
+            raise SystemExit(result.stderr[-3000:])  # no test has run
+        match = re.search(r"^(?:FAILED|ERROR) (\S+)", result.stdout, re.MULTILINE)
+        return match[1] if match else f"pytest ended with {result.returncode}" if result.returncode else ""
 
-    def _write(self, path: Path, data: bytes) -> None:
-        """Write a file, its time another one each time: what is compiled of it must never be taken for the next."""
+    def _write_source(self, path: Path, data: bytes) -> None:
+        """Write a file with a new modification time, so that Python never reuses an earlier mutant's bytecode."""
         path.write_bytes(data)
-        self._moment += 10
-        os.utime(path, (self._moment, self._moment))
+        self._mtime += 10
+        os.utime(path, (self._mtime, self._mtime))
 
     def close(self) -> None:
-        """End the process."""
-        self._asked.close()
-        self._trier.wait()
-        self._told.close()
+        self._requests.close()
+        self._worker.wait()
+        self._answers.close()
 
 
-# -- the list ----------------------------------------------------------------------------------------------------------
+# -- the run -----------------------------------------------------------------------------------------------------------
 
 
-def main(words: list[str]) -> int:
-    """Try the mutants; return 1 when one survived that is not accepted."""
-    reader = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    reader.add_argument("paths", nargs="*", metavar="PATH", help="a file or folder instead of all rooms")
-    reader.add_argument("--write", action="store_true", help=f"write {LISTED.relative_to(ROOT)}")
-    reader.add_argument("--line", type=int, help="only the mutants of this line")
-    reader.add_argument("--again", metavar="FILE", help="only those that an earlier run has printed into this file")
-    asked = reader.parse_args(words)
-    files = sorted(file for path in asked.paths or ROOMS for file in _files(path))
-    mutants = [one for file in files for one in mutants_of(file, (ROOT / file).read_text(encoding="utf-8"))]
-    mutants = [one for one in mutants if asked.line in (None, one.line)]
-    if asked.again:
-        printed = Path(asked.again).read_text(encoding="utf-8")
-        mutants = [one for one in mutants if _unplaced(one) in _without_lines(printed)]
-    accepted = _accepted()
+def main(arguments: list[str]) -> int:
+    """Test the mutants. Return 1 if any survived that is not accepted."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("paths", nargs="*", metavar="PATH", help="a file or folder instead of the default packages")
+    parser.add_argument("--write", action="store_true", help=f"write {REPORT_FILE.relative_to(ROOT)}")
+    parser.add_argument("--line", type=int, help="only the mutants of this line")
+    parser.add_argument("--again", metavar="FILE", help="only the mutants in this output of an earlier run")
+    options = parser.parse_args(arguments)
+    files = sorted(file for path in options.paths or DEFAULT_PATHS for file in _list_python_files(path))
+    mutants = [mutant for file in files for mutant in generate_mutants(file, (ROOT / file).read_text(encoding="utf-8"))]
+    mutants = [mutant for mutant in mutants if options.line in (None, mutant.line)]
+    if options.again:
+        printed = Path(options.again).read_text(encoding="utf-8")
+        mutants = [mutant for mutant in mutants if _format_without_line_number(mutant) in _strip_line_numbers(printed)]
+    accepted = _read_accepted_survivors()
     with tempfile.TemporaryDirectory(prefix="mutants-") as folder:
-        whole, *copies = [Copy(Path(folder, str(number))) for number in range(1 + (os.cpu_count() or 1))]
-        passed = passing(whole.folder)
-        for copy in (whole, *copies):
-            copy.collected()
+        unmutated, *copies = [RepositoryCopy(Path(folder, str(number))) for number in range(1 + (os.cpu_count() or 1))]
+        line_coverage = measure_line_coverage(unmutated.folder)
+        for copy in (unmutated, *copies):
+            copy.wait_until_collected()
         free = list(copies)
 
-        def tried(mutant: Mutant) -> Verdict:
+        def test_in_free_copy(mutant: Mutant) -> MutantVerdict:
             copy = free.pop()
             try:
-                return copy.verdict(mutant, passed)
+                return copy.test_mutant(mutant, line_coverage)
             finally:
                 free.append(copy)
 
-        left = 0
+        survivors = 0
         with ThreadPoolExecutor(len(copies)) as pool:
-            for file, found in itertools.groupby(pool.map(tried, mutants), key=lambda one: one.mutant.file):
-                verdicts = list(found)
-                if failed := whole.first_failed(file, sorted({one.test for one in verdicts if "::" in one.test})):
-                    raise SystemExit(f"without any mutant: {failed}")  # it would notice everything
-                lines = [_said(verdict, accepted) for verdict in verdicts]
-                left += sum(line.endswith(SURVIVED) for line in lines)
-                if asked.write:
-                    _write(file, lines)
-        for copy in (whole, *copies):
+            for file, group in itertools.groupby(
+                pool.map(test_in_free_copy, mutants), key=lambda verdict: verdict.mutant.file
+            ):
+                verdicts = list(group)
+                if failed := unmutated.find_failing_test(
+                    file, sorted({verdict.test for verdict in verdicts if "::" in verdict.test})
+                ):
+                    raise SystemExit(f"without any mutant: {failed}")  # it would seem to catch every mutant
+                lines = [_report_verdict(verdict, accepted) for verdict in verdicts]
+                survivors += sum(line.endswith(SURVIVED) for line in lines)
+                if options.write:
+                    _update_report(file, lines)
+        for copy in (unmutated, *copies):
             copy.close()
-    if not (asked.paths or asked.again or asked.line):
-        noticed = [
-            f"* `{one.file}` {one.what}{f'{CAUGHT}{one.test}' if seen else SURVIVED}" for one, seen in mutations.tried()
+    if not (options.paths or options.again or options.line):
+        listed_lines = [
+            f"* `{mutation.file}` {mutation.description}{f'{CAUGHT}{mutation.test}' if caught else SURVIVED}"
+            for mutation, caught in mutations.run_mutations()
         ]
-        left += sum(line.endswith(SURVIVED) for line in noticed)
-        if asked.write:
-            _write(BY_HAND, noticed)
-    sys.stdout.write(f"{len(mutants)} mutants by rule; {left} survived\n")
-    return 1 if left else 0
+        survivors += sum(line.endswith(SURVIVED) for line in listed_lines)
+        if options.write:
+            _update_report(LISTED_SECTION, listed_lines)
+    sys.stdout.write(f"{len(mutants)} generated mutants; {survivors} survived\n")
+    return 1 if survivors else 0
 
 
-def _files(path: str) -> list[str]:
+def _list_python_files(path: str) -> list[str]:
     full = ROOT / path
-    found = sorted(full.rglob("*.py")) if full.is_dir() else [full]
-    return [str(one.relative_to(ROOT)) for one in found]
+    files = sorted(full.rglob("*.py")) if full.is_dir() else [full]
+    return [str(file.relative_to(ROOT)) for file in files]
 
 
-def _accepted() -> dict[str, str]:
-    """Return the survivors that are accepted, each with its reason."""
-    if not ACCEPTED.exists():
+def _read_accepted_survivors() -> dict[str, str]:
+    """Return the reason for each accepted survivor, by its key."""
+    if not ACCEPTED_FILE.exists():
         return {}
-    said = tomllib.loads(ACCEPTED.read_text(encoding="utf-8"))
-    return {key: reason for reason, keys in said.items() for key in keys}
+    keys_by_reason = tomllib.loads(ACCEPTED_FILE.read_text(encoding="utf-8"))
+    return {key: reason for reason, keys in keys_by_reason.items() for key in keys}
 
 
-def _unplaced(mutant: Mutant) -> str:
-    return f"{mutant.file} {mutant.where} {mutant.kind} `{mutant.was}`"
+def _format_without_line_number(mutant: Mutant) -> str:
+    return f"{mutant.file} {mutant.scope} {mutant.kind} `{mutant.original}`"
 
 
-def _without_lines(printed: str) -> str:
-    """Return an earlier run's lines without their numbers, for a file that was edited since."""
+def _strip_line_numbers(printed: str) -> str:
+    """Remove the line numbers from an earlier run's output, because its files may have been edited since."""
     return re.sub(r"^(\S+?):\d+ ", r"\1 ", printed, flags=re.MULTILINE)
 
 
-def _said(verdict: Verdict, accepted: Mapping[str, str]) -> str:
-    """Return a verdict as a line for `_write`; print what no test noticed."""
+def _report_verdict(verdict: MutantVerdict, accepted: Mapping[str, str]) -> str:
+    """Return a verdict as a line of the report, and print it if no test caught the mutant."""
     mutant, reason = verdict.mutant, accepted.get(verdict.mutant.key, "")
-    told = f"{CAUGHT}{verdict.test}" if verdict.test else f"{KNOWN}{reason}" if reason else SURVIVED
+    outcome = f"{CAUGHT}{verdict.test}" if verdict.test else f"{ACCEPTED}{reason}" if reason else SURVIVED
     if not verdict.test:
-        place = f"{mutant.file}:{mutant.line} {mutant.where} {mutant.kind} `{mutant.was}`"
-        sys.stdout.write(f"{place}{told} ({verdict.tried} tests)\n")
+        place = f"{mutant.file}:{mutant.line} {mutant.scope} {mutant.kind} `{mutant.original}`"
+        sys.stdout.write(f"{place}{outcome} ({verdict.test_count} tests)\n")
         sys.stdout.flush()
-    guard = mutant.was.replace("`", "'")
-    return f"* {mutant.line} `{mutant.where}` {mutant.kind} `{guard}`{told}"
+    guard = mutant.original.replace("`", "'")
+    return f"* {mutant.line} `{mutant.scope}` {mutant.kind} `{guard}`{outcome}"
 
 
-# -- the document ------------------------------------------------------------------------------------------------------
+# -- the report --------------------------------------------------------------------------------------------------------
 
-CAUGHT, KNOWN, SURVIVED = ": caught by ", ": accepted: ", ": **survived**"
-BY_HAND = "chosen by hand"
-"""The part of the document that holds the guards of `tools.mutations`."""
-_ABOUT = """# Mutants
+CAUGHT, ACCEPTED, SURVIVED = ": caught by ", ": accepted: ", ": **survived**"
+LISTED_SECTION = "chosen by hand"
+"""The report's section for the mutations in `tools.mutations`."""
+_REPORT_INTRO = """# Mutants
 
 Written by `make mutants`; do not edit. A mutant weakens one guard: it drops a call, negates a condition or shifts a
 bound. It is *caught* when a test fails, and *accepted* when none does and [accepted.toml](accepted.toml) says why.
@@ -418,20 +431,20 @@ table are the mutants that no test caught, by line and function.
 """
 
 
-def _write(part: str, lines: Sequence[str]) -> None:
-    """Replace one file's counts and survivors in the document; those of other files stay."""
-    document = LISTED.read_text(encoding="utf-8") if LISTED.exists() else ""
+def _update_report(part: str, lines: Sequence[str]) -> None:
+    """Replace one file's counts and survivors in the report, and keep those of other files."""
+    document = REPORT_FILE.read_text(encoding="utf-8") if REPORT_FILE.exists() else ""
     counts = dict(re.findall(r"^\| ([^|]+) \| (\d[\d |]*) \|$", document, flags=re.MULTILINE))
-    kinds = [sum(word in line for line in lines) for word in (CAUGHT, KNOWN, SURVIVED)]
+    kinds = [sum(outcome in line for line in lines) for outcome in (CAUGHT, ACCEPTED, SURVIVED)]
     counts[part] = " | ".join(map(str, [len(lines), *kinds]))
-    found = (one.partition("\n") for one in re.split(r"^## ", document, flags=re.MULTILINE)[1:])
-    uncaught = {name: body.strip().splitlines() for name, _, body in found}
+    old_sections = (section.partition("\n") for section in re.split(r"^## ", document, flags=re.MULTILINE)[1:])
+    uncaught = {name: body.strip().splitlines() for name, _, body in old_sections}
     uncaught[part] = [line for line in lines if CAUGHT not in line]
-    names = [name for name in sorted(counts) if name == BY_HAND or (ROOT / name).exists()]
+    names = [name for name in sorted(counts) if name == LISTED_SECTION or (ROOT / name).exists()]
     table = ["| | mutants | caught | accepted | survived |", "| --- | ---: | ---: | ---: | ---: |"]
     table += [f"| {name} | {counts[name]} |" for name in names]
     sections = ["\n".join([f"## {name}", "", *uncaught[name]]) for name in names if uncaught.get(name)]
-    LISTED.write_text("\n\n".join([_ABOUT.strip(), "\n".join(table), *sections]) + "\n", encoding="utf-8")
+    REPORT_FILE.write_text("\n\n".join([_REPORT_INTRO.strip(), "\n".join(table), *sections]) + "\n", encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""What a build adds to the source: the commit, the package page, the man page and the completion scripts."""
+"""Hatch build hooks that add the commit, the package description, the man page and the completion scripts."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from sot_tui.base import about
 from sot_tui.manual import completion, man
 
 
-def commit(root: str) -> str:
+def describe_build_commit(root: str) -> str:
     """Return the commit that is built. Uncommitted changes add their hash, because pip skips a version that it has."""
     name, changes = (
         about.read_build_commit(root),
@@ -29,38 +29,39 @@ def commit(root: str) -> str:
     return f"{name}.dirty{sha256(os.fsencode(changes)).hexdigest()[:6]}" if name and changes else name
 
 
-def package_page(readme: str) -> str:
+def build_package_description(readme: str) -> str:
     """Return the README without what only works inside the repository: pictures, links and the table of pages."""
     text = re.sub(r"(?s)<picture>.*?</picture>\n*|!\[[^]]*\]\([^)]*\)", "", readme.partition("## Documentation")[0])
     text = re.sub(r"\[([^]]+)\]\((?!https?:)[^)]+\)", r"\1", text)
     return f"{text}## Documentation\n\nRun `sot-tui man`. The pages in `docs/` come with the source distribution.\n"
 
 
-class Metadata(MetadataHookInterface):
-    """The fields that pyproject.toml leaves dynamic."""
+class DynamicMetadataHook(MetadataHookInterface):
+    """Supplies the fields that pyproject.toml declares as dynamic."""
 
     def update(self, metadata: dict[str, Any]) -> None:
-        """Set the version and the package page."""
-        page = package_page(Path(self.root, "README.md").read_text(encoding="utf-8"))
+        """Set the version and the package description."""
+        page = build_package_description(Path(self.root, "README.md").read_text(encoding="utf-8"))
         metadata.update(
-            version=about.format_version(commit(self.root)), readme={"content-type": "text/markdown", "text": page}
+            version=about.format_version(describe_build_commit(self.root)),
+            readme={"content-type": "text/markdown", "text": page},
         )
 
 
-class Files(BuildHookInterface):
-    """The generated files; none is written into the source."""
+class GeneratedFilesHook(BuildHookInterface):
+    """Adds generated files to a build, without writing any into the source tree."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        """Add them to a wheel or a source distribution. An editable install follows its clone instead."""
+        """Add the files to a wheel or a source distribution. An editable install uses its clone instead."""
         self._folder = tempfile.TemporaryDirectory()
         if version == "editable":
             return
-        name = commit(self.root)
+        name = describe_build_commit(self.root)
         # Uncommitted changes are newer than their commit. A source distribution already has its time.
         is_edited = name != about.read_build_commit(self.root)
         built = int(time.time()) if is_edited else about.read_commit_time(self.root)
         stamps = {"sot_tui/COMMIT": f"{name}\n", "sot_tui/COMMIT_TIME": f"{built}\n"}
-        build_data["force_include"].update(self._written(stamps))
+        build_data["force_include"].update(self._write_temporary_files(stamps))
         if self.target_name == "wheel":
             shared, page = (
                 {"share/zsh/site-functions/_sot-tui": completion.read_completion_script("zsh")},
@@ -70,14 +71,15 @@ class Files(BuildHookInterface):
                 shared[f"share/man/man1/{name}.1"] = page
                 shared[f"share/bash-completion/completions/{name}"] = completion.read_completion_script("bash")
                 shared[f"share/fish/vendor_completions.d/{name}.fish"] = completion.read_completion_script("fish")
-            build_data["shared_data"].update(self._written(shared))
+            build_data["shared_data"].update(self._write_temporary_files(shared))
 
     def finalize(self, *_: object) -> None:
         """Remove the temporary copies."""
         self._folder.cleanup()
 
-    def _written(self, texts: dict[str, str]) -> dict[str, str]:
-        places = {f"{self._folder.name}/{os.path.basename(name)}": name for name in texts}
-        for path, name in places.items():
+    def _write_temporary_files(self, texts: dict[str, str]) -> dict[str, str]:
+        """Write each text to a temporary file, and return a map from those paths to the paths in the package."""
+        paths = {f"{self._folder.name}/{os.path.basename(name)}": name for name in texts}
+        for path, name in paths.items():
             Path(path).write_text(texts[name], encoding="utf-8")
-        return places
+        return paths

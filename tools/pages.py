@@ -25,7 +25,7 @@ from sot_tui.screens import actions
 
 DOCS = Path(__file__).resolve().parents[1] / "docs" / "reference"
 
-_HEAD = """\
+_SETTINGS_HEAD = """\
 # Settings
 
 `$XDG_CONFIG_HOME/sot/tui.toml`, or `~/.config/sot/tui.toml` when the variable is not set. The file is optional.
@@ -41,7 +41,7 @@ Changes apply within a few seconds of saving, also in a running daemon. Only `op
 | Key | Type | Default | What it does |
 |---|---|---|---|
 """
-_FOOT = """
+_SETTINGS_FOOT = """
 An example:
 
 ```toml
@@ -143,60 +143,60 @@ _COMMANDS_FOOT = """
 """
 
 
-def settings() -> str:
-    """Return the text of settings.md."""
-    return _HEAD + "".join(_row(key) for key in KEYS) + _FOOT
+def render_settings_page() -> str:
+    return _SETTINGS_HEAD + "".join(_format_setting_row(key) for key in KEYS) + _SETTINGS_FOOT
 
 
-def _row(key: SettingSpec) -> str:
-    default = f"`{_toml(key.default)}`"
+def _format_setting_row(key: SettingSpec) -> str:
+    default = f"`{_format_toml_value(key.default)}`"
     if key.variables:
         default = ", else ".join(f"`${name}`" for name in key.variables) + f", else {default}"
-    kind = " or ".join(f'`"{word}"`' for word in key.choices) or _TYPES[key.kind]
+    kind = " or ".join(f'`"{choice}"`' for choice in key.choices) or _TYPES[key.kind]
     return f"| `{key.name}` | {kind} | {default} | {key.help} |\n"
 
 
-def _toml(value: str | float) -> str:
+def _format_toml_value(value: str | float) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     return f'"{value}"' if isinstance(value, str) else f"{value:g}"
 
 
-def keys() -> str:
+def render_keys_page() -> str:
     """Return the text of keys.md: the global keys, then those of each screen."""
-    places = dict.fromkeys(
-        [actions.KeyContext.EVERYWHERE, actions.KeyContext.LISTS, *(one.where for one in actions.TABLE)]
+    contexts = dict.fromkeys(
+        [actions.KeyContext.EVERYWHERE, actions.KeyContext.LISTS, *(action.where for action in actions.TABLE)]
     )
-    return _KEYS_HEAD + "".join(_place(where) for where in places) + _KEYS_FOOT
+    return _KEYS_HEAD + "".join(_format_key_section(context) for context in contexts) + _KEYS_FOOT
 
 
-def _place(where: actions.KeyContext) -> str:
+def _format_key_section(context: actions.KeyContext) -> str:
     lines = (
-        f"| {_keys_of(action)} | `{action.name}` | {action.help} |\n" for action in actions.actions_for_context(where)
+        f"| {_format_action_keys(action)} | `{action.name}` | {action.help} |\n"
+        for action in actions.actions_for_context(context)
     )
-    heading = f"\n## {where.value.capitalize()}\n\n`[keys.{get_section_name_for_key_context(where)}]`\n\n"
+    heading = f"\n## {context.value.capitalize()}\n\n`[keys.{get_section_name_for_key_context(context)}]`\n\n"
     return f"{heading}| Key | Action | What it does |\n|---|---|---|\n{''.join(lines)}"
 
 
-def _keys_of(action: actions.UserAction) -> str:
+def _format_action_keys(action: actions.UserAction) -> str:
     return " ".join(f"`{key}`" for key in actions.format_keys(action).split())
 
 
-def commands() -> str:
+def render_commands_page() -> str:
     """Return the text of commands.md: an index, then each command's help."""
-    lines = (f"| [`{verb}`](#sot-tui-{verb}) | {what} |\n" for verb, what in cli.VERBS.items())
+    lines = (f"| [`{verb}`](#sot-tui-{verb}) | {summary} |\n" for verb, summary in cli.VERBS.items())
     usages = {f"sot-tui {verb}": import_module(cli.subcommand_module_name(verb)).USAGE for verb in cli.VERBS}
-    told = (f"\n## {name}\n\n```text\n{usage}```\n" for name, usage in {**usages, "sotd": sotd.USAGE}.items())
+    sections = (f"\n## {name}\n\n```text\n{usage}```\n" for name, usage in {**usages, "sotd": sotd.USAGE}.items())
     return (
         _COMMANDS_HEAD
         + "".join(lines)
         + "| [`sotd`](#sotd) | the [daemon](../guide/daemon.md) |\n"
-        + "".join(told)
+        + "".join(sections)
         + _COMMANDS_FOOT
     )
 
 
-def wire() -> str:
+def render_socket_page() -> str:
     """Return docs/reference/socket.md with the current rows in its table of window commands."""
     head, rows = "| Command | Access | Fields |\n|---|---|---|\n", ""
     for name, kind in sorted(COMMANDS.items()):
@@ -207,7 +207,12 @@ def wire() -> str:
     return before + head + rows + re.sub(r"\A(\|.*\n)*", "", after)
 
 
-PAGES = {"commands.md": commands, "settings.md": settings, "keys.md": keys, "socket.md": wire}
+PAGES = {
+    "commands.md": render_commands_page,
+    "settings.md": render_settings_page,
+    "keys.md": render_keys_page,
+    "socket.md": render_socket_page,
+}
 
 
 def main() -> int:
@@ -215,13 +220,13 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--check", action="store_true", help="write nothing; fail when a page is out of date")
     if not parser.parse_args().check:
-        for name, page in PAGES.items():
-            (DOCS / name).write_text(page(), encoding="utf-8")
+        for name, render in PAGES.items():
+            (DOCS / name).write_text(render(), encoding="utf-8")
         return 0
-    old = [name for name, page in PAGES.items() if (DOCS / name).read_text(encoding="utf-8") != page()]
-    for name in old:
+    outdated = [name for name, render in PAGES.items() if (DOCS / name).read_text(encoding="utf-8") != render()]
+    for name in outdated:
         print(f"docs/reference/{name} is out of date; run `make docs`")
-    return 1 if old else 0
+    return 1 if outdated else 0
 
 
 if __name__ == "__main__":

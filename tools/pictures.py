@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Take the pictures of the product that README shows: `make pictures`.
+"""`make pictures`: generate the screenshots that the README and the guide show.
 
     python -m tools.pictures                write every picture into docs/pictures/
-    python -m tools.pictures nav mail       write these
+    python -m tools.pictures nav mail       write only these
     python -m tools.pictures --into DIR     write them into another folder
-    python -m tools.pictures --text         print what they show as text, and write nothing
+    python -m tools.pictures --text         print them as text, and write nothing
 
-Each is the real app on a real comm home with a real engine, driven by its keys. The home is made for it below a folder
-of its own that is gone afterwards, on a clock that stands still and a box that is a table, so the bytes are the same on
-every machine. The agents are simulated: their reports have the form of Claude Code's, and titles, activities and
-answers are read from transcripts by the product's own reader. A page that shows a picture fetches nothing.
+Each shows the real app with a real engine, driven by keys, in a temporary folder. The clock is frozen and the machine's
+identity is fixed, so the output is the same on every machine. The agents are simulated: their status reports have
+Claude Code's format, and the product's own reader takes titles, activities and answers from their transcripts. The
+pictures load no external resources.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ from tests.screens.fleets import NOW
 from tests.screens.list.scenes import Scene
 from tests.screens.merge_scene import FAILING, PROMPT
 from tests.screens.pilot import render_screen_lines
-from tools.demo_records import Transcript
+from tools.demo_records import TranscriptWriter
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -59,94 +59,94 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalUnavailable, TerminalViewer
     from sot_tui.fleet.values import Fleet
 
-PICTURES = Path(__file__).parents[1] / "docs" / "pictures"
-BOX = "box"
-ME = "operator-box"
+PICTURES_FOLDER = Path(__file__).parents[1] / "docs" / "pictures"
+HOST = "box"
+USER_ADDRESS = "operator-box"
 SIZE = (120, 30)
 """Columns and lines: the narrowest window with the terminal beside the list."""
 NEVER_SECS = 1e6
-"""Seconds between two looks and two stamps: nothing but what a picture asks for happens while it is taken."""
+"""The engine's polling and `last_seen` intervals, so long that no timer fires while a picture is taken."""
 DEADLINE_SECS = 120.0
-"""How long a fact is waited for; it comes in a fraction of that."""
+"""The time limit for each wait. A wait normally needs far less."""
 FONTS = 'ui-monospace, "SF Mono", Menlo, "DejaVu Sans Mono", Consolas, "Liberation Mono", monospace'
-"""What a picture is set in, wherever it is looked at."""
-LETTERS = (
+"""Local fonts that the viewer's browser chooses from."""
+FONT_REPLACEMENTS = (
     ("font-family: Fira Code, monospace", f"font-family: {FONTS}"),
     ("font-family: arial", "font-family: system-ui, sans-serif"),
-    ("font-size: 20px", "font-size: 21px"),  # so that the strokes of a frame meet from line to line
+    ("font-size: 20px", "font-size: 21px"),  # so that box-drawing characters join across lines
 )
 LIGHT_FRAME = (
     ('<rect fill="#292929" stroke="rgba(255,255,255,0.35)"', '<rect fill="#dfe2e6" stroke="rgba(0,0,0,0.25)"'),
     ('terminal-title" fill="#c5c8c6"', 'terminal-title" fill="#3b4252"'),
 )
-"""The window's frame around a light screen."""
+"""SVG replacements that give a light theme a light window frame."""
 
 _FONT_FACE = re.compile(r"\s*@font-face \{.*?\}", re.DOTALL)
-_NUMBER = re.compile(r"terminal-\d+")
-_MADE_BY = re.compile(r"\s*<!--.*?-->", re.DOTALL)
-_SAID_BY_OTHERS = ("SOT_", "COMM_", "CLAUDE", "CODEX", "COPILOT", "STEWARD_", "XDG_", "TEXTUAL")
-"""What would make a picture that of the person's own sessions, folders or tastes."""
+_RANDOM_ID = re.compile(r"terminal-\d+")
+_XML_COMMENT = re.compile(r"\s*<!--.*?-->", re.DOTALL)
+_REMOVED_ENV_PREFIXES = ("SOT_", "COMM_", "CLAUDE", "CODEX", "COPILOT", "STEWARD_", "XDG_", "TEXTUAL")
+"""Variables that would bring the user's own sessions, folders or preferences into a picture."""
 
 
-class Turn(NamedTuple):
+class SampleTurn(NamedTuple):
     """The last turn of one agent."""
 
-    sign: str
+    state: str
     """`?` asks to run a command, `*` runs one, `e` edits a file, `+` has finished, `o` is idle."""
     title: str
-    words: str
+    text: str
     """The command, the file or the answer."""
     place: str = ""
-    """Where it runs, if not in a terminal of ours."""
+    """Where the agent runs, if not in one of sot-tui's terminals."""
 
 
-DAY = {
-    "infra": Turn("?", "Clean build", "rm -r build && make build"),
-    "docs": Turn("+", "Broken links", "Every link works again."),
-    "api": Turn("*", "Rate limiter", "pytest -q", "tmux 2:api"),
-    "billing": Turn("e", "Split invoices", "invoice.py"),
-    "shop": Turn("*", "Coupon expiry", "make test"),
-    "shop-wt-search": Turn("e", "Typos", "rank.py"),
-    "mobile": Turn("o", "Next release", "The release notes are ready."),
-    "parser": Turn("o", "Faster tokens", "Tokens are read twice as fast."),
+AGENT_TURNS = {
+    "infra": SampleTurn("?", "Clean build", "rm -r build && make build"),
+    "docs": SampleTurn("+", "Broken links", "Every link works again."),
+    "api": SampleTurn("*", "Rate limiter", "pytest -q", "tmux 2:api"),
+    "billing": SampleTurn("e", "Split invoices", "invoice.py"),
+    "shop": SampleTurn("*", "Coupon expiry", "make test"),
+    "shop-wt-search": SampleTurn("e", "Typos", "rank.py"),
+    "mobile": SampleTurn("o", "Next release", "The release notes are ready."),
+    "parser": SampleTurn("o", "Faster tokens", "Tokens are read twice as fast."),
 }
-IN_ROWS = {name: turn for name, turn in DAY.items() if not turn.place}
+TURNS_IN_TERMINALS = {name: turn for name, turn in AGENT_TURNS.items() if not turn.place}
 
 
-def _session(folder: Path, name: str, turn: Turn) -> Session:
-    """Write a turn's transcript, and return the session that the product makes of it."""
-    transcript = Transcript(folder / "home", Path("/src", name), name)
-    transcript.prompt(turn.title)
-    transcript.title(turn.title)
-    if turn.sign in "+o":
-        transcript.answer(turn.words)
-    elif turn.sign == "e":
-        transcript.call("Edit", file_path=turn.words)
+def _build_session(folder: Path, name: str, turn: SampleTurn) -> Session:
+    """Write a turn's transcript, and return the session that the product reads from it."""
+    transcript = TranscriptWriter(folder / "home", Path("/src", name), name)
+    transcript.add_prompt(turn.title)
+    transcript.add_title(turn.title)
+    if turn.state in "+o":
+        transcript.add_answer(turn.text)
+    elif turn.state == "e":
+        transcript.add_tool_call("Edit", file_path=turn.text)
     else:
-        transcript.call("Bash", command=turn.words)
-    report = StatusReport({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.sign, IDLE), "", FILE, NOW - 95)
+        transcript.add_tool_call("Bash", command=turn.text)
+    report = StatusReport({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.state, IDLE), "", FILE, NOW - 95)
     session = Session("claude", name, f"/src/{name}", report=report, place=turn.place)
     return follower.summarise_records(transcript.path.read_bytes(), claude_log.FORMAT).fill_session_from_summary(
         session, 0
     )
 
 
-def _scene(folder: Path) -> Scene:
-    """Return the rows and sessions of the day. Of a working agent, a report says no more than that."""
-    scene = Scene({name: f"? {turn.words}" if turn.sign == "?" else "o" for name, turn in IN_ROWS.items()})
+def _build_scene(folder: Path) -> Scene:
+    """Return the terminals and sessions of `AGENT_TURNS`. A working agent's status report has no text."""
+    scene = Scene({name: f"? {turn.text}" if turn.state == "?" else "o" for name, turn in TURNS_IN_TERMINALS.items()})
     rows, sessions = dict(scene.fleet.rows), {}
-    for name, turn in DAY.items():
-        session = _session(folder, name, turn)
+    for name, turn in AGENT_TURNS.items():
+        session = _build_session(folder, name, turn)
         sessions[make_agent_key_for_session(session) if turn.place else make_agent_key_for_terminal(name)] = session
         if row := rows.get(name):
-            says = f"approve Bash: {turn.words}" if turn.sign == "?" else ""
+            says = f"approve Bash: {turn.text}" if turn.state == "?" else ""
             report = row.report._replace(state=session.report.state, says=says, since=NOW - 240)
             rows[name] = row._replace(report=report)
     scene.show(scene.fleet._replace(rows=rows, sessions=sessions))
     return scene
 
 
-class Message(NamedTuple):
+class SampleMessage(NamedTuple):
     """One message, with its age in seconds."""
 
     sender: str
@@ -156,148 +156,142 @@ class Message(NamedTuple):
     kind: MessageKind = MessageKind.DIRECTED
 
 
-SCHEMA = (
+LONG_MESSAGE = (
     "Schema v3 is on main.\n\nPlease look at the migration before noon: it drops the column "
     "`legacy_id`, and two readers still use it.\n\n> which readers?\n\n- shop, in `cart/load.py`\n- mobile, "
     "in the order list\n\nI can keep the column for one more release if you say so."
 )
-READ = (
-    Message("docs-box", ME, "Which version do the reference pages describe, 2 or 3?", 86_000),
-    Message("parser-box", ME, "Tokens are read twice as fast now", 8_000),
-    Message("shop-box", "", "Going down for CI, back in ten minutes", 1_500, MessageKind.BROADCAST),
+READ_MESSAGES = (
+    SampleMessage("docs-box", USER_ADDRESS, "Which version do the reference pages describe, 2 or 3?", 86_000),
+    SampleMessage("parser-box", USER_ADDRESS, "Tokens are read twice as fast now", 8_000),
+    SampleMessage("shop-box", "", "Going down for CI, back in ten minutes", 1_500, MessageKind.BROADCAST),
 )
-UNREAD = (
-    Message("billing-box", ME, SCHEMA, 240),
-    Message("mobile-box", ME, "Which branch shall I release, main or next?", 130),
+UNREAD_MESSAGES = (
+    SampleMessage("billing-box", USER_ADDRESS, LONG_MESSAGE, 240),
+    SampleMessage("mobile-box", USER_ADDRESS, "Which branch shall I release, main or next?", 130),
 )
 
 
-class Box(SystemProcessInfo):
-    """The box of the pictures: this process is its own, everything else about it is made up."""
+class FixedMachineInfo(SystemProcessInfo):
+    """Real information about this process, with a fixed host name, machine id, boot id and pid namespace."""
 
     def host_name(self) -> str:
-        """Return the one name."""
-        return BOX
+        return HOST
 
     def machine_id(self) -> str:
-        """Return an id of the usual length."""
         return "2f1c9d0e4b7a4c0f8d1b6a3c5e7f9012"
 
     def boot_id(self) -> str:
-        """Return an id of the usual length."""
         return "5b1c7a52-9a51-4d0e-8a43-7d5a7c7f0a11"
 
     def pid_namespace(self) -> str:
-        """Return the first one of every Linux."""
+        """Return the id of Linux's initial pid namespace."""
         return "4026531836"
 
     def read_process_start_time(self, pid: int) -> str | None:
-        """Return a process's start; the one that died with the lock is gone."""
-        return None if pid == Mortal.PID else super().read_process_start_time(pid)
+        """Return a process's start time, or None for the one that died holding the lock."""
+        return None if pid == DeadLockHolderInfo.PID else super().read_process_start_time(pid)
 
 
-class Mortal(Box):
-    """The process that dies with the lock, while it lives."""
+class DeadLockHolderInfo(FixedMachineInfo):
+    """The identity of the process that takes the registry lock and then dies."""
 
     PID = 4121
 
     def pid(self) -> int:
-        """Return its number."""
         return self.PID
 
     def read_process_start_time(self, pid: int) -> str | None:
-        """Return its start."""
         return "88231" if pid == self.PID else super().read_process_start_time(pid)
 
 
-class Stage:
-    """One comm home, and the box it lies on."""
+class SampleData:
+    """The agents, registry and inboxes that the pictures show."""
 
     def __init__(self, folder: Path) -> None:
         self.clock = JumpingClock(NOW)
-        self.scene = _scene(folder)
-        self.home = CommHome(f"{folder}/comm", MountedDisk(), self.clock, Box())
+        self.scene = _build_scene(folder)
+        self.home = CommHome(f"{folder}/comm", MountedDisk(), self.clock, FixedMachineInfo())
         ensure_comm_home(self.home)
-        registry.update_registry(self.home, self._fill, registry.RegistryLockTimeout.RULED)
-        for message in READ:
-            self._file(message)
-        batch = inbox.read_unread_batch(self.home, ME)
+        registry.update_registry(self.home, self._register_agents, registry.RegistryLockTimeout.RULED)
+        for message in READ_MESSAGES:
+            self._deliver_message(message)
+        batch = inbox.read_unread_batch(self.home, USER_ADDRESS)
         if isinstance(batch, inbox.UnreadMessageBatch):
-            inbox.save_read_position(self.home, ME, batch)
-        for message in UNREAD:
-            self._file(message)
+            inbox.save_read_position(self.home, USER_ADDRESS, batch)
+        for message in UNREAD_MESSAGES:
+            self._deliver_message(message)
 
-    def _fill(self, book: registry.Registry) -> bool:
+    def _register_agents(self, current: registry.Registry) -> bool:
         now = self.clock.now()
-        for name, turn in IN_ROWS.items():
-            entry: dict[str, object] = {"host": BOX, "workspace_id": name, "repo": name, "root": f"/src/{name}"}
+        for name, turn in TURNS_IN_TERMINALS.items():
+            entry: dict[str, object] = {"host": HOST, "workspace_id": name, "repo": name, "root": f"/src/{name}"}
             entry |= {
                 "joined": format_timestamp(now - 90_000),
                 "last_seen": format_timestamp(now - 8),
                 "status_at": format_timestamp(now - 132),
             }
-            facts = {"state": "done", "done": True} if turn.sign == "+" else {"state": "idle"}
-            book.entries_by_handle[f"{name}-{BOX}"] = entry | facts
+            facts = {"state": "done", "done": True} if turn.state == "+" else {"state": "idle"}
+            current.entries_by_handle[f"{name}-{HOST}"] = entry | facts
         return True
 
-    def _file(self, message: Message) -> None:
+    def _deliver_message(self, message: SampleMessage) -> None:
         repo = message.sender.rpartition("-")[0]
         to = message.to if message.kind is MessageKind.DIRECTED else ""
         line = frames.encode_frame(
             message.sender, to, repo, message.text, format_timestamp(self.clock.now() - message.age)
         )
-        inbox.append_lines(self.home, message.to or ME, line)
+        inbox.append_lines(self.home, message.to or USER_ADDRESS, line)
 
-    def die_with_the_lock(self, age: float) -> None:
-        """Have a process of this box take the registry lock and die, so many seconds ago."""
-        registry_lock.acquire_registry_lock(self.home._replace(procs=Mortal()), registry_lock.RegistryLockTimeout.RULED)
+    def create_stale_lock(self, age: float) -> None:
+        """Leave a registry lock that a now dead process took `age` seconds ago."""
+        registry_lock.acquire_registry_lock(
+            self.home._replace(procs=DeadLockHolderInfo()), registry_lock.RegistryLockTimeout.RULED
+        )
         os.utime(self.home.registry_lock_path, (self.clock.now() - age, self.clock.now() - age))
 
 
-class Staged(Engine):
-    """A real engine that shows the scene's rows."""
+class SampleDataEngine(Engine):
+    """A real engine whose terminals and sessions are replaced by simulated ones."""
 
-    def __init__(self, stage: Stage) -> None:
-        self._scene = stage.scene
-        super().__init__(stage.home, os.environ, tick_s=NEVER_SECS, stamp_s=NEVER_SECS)
+    def __init__(self, sample_data: SampleData) -> None:
+        self._scene = sample_data.scene
+        super().__init__(sample_data.home, os.environ, tick_s=NEVER_SECS, stamp_s=NEVER_SECS)
 
     @property
     def fleet(self) -> Fleet:
-        """Return the newest fleet, with those rows and sessions."""
         return super().fleet._replace(rows=self._scene.fleet.rows, sessions=self._scene.fleet.sessions)
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
-        """Return a terminal of the scene."""
-        found: TerminalViewer | TerminalUnavailable = self._scene.viewers[row]
-        return found
+        viewer: TerminalViewer | TerminalUnavailable = self._scene.viewers[row]
+        return viewer
 
 
-class Shot:
-    """A dashboard that is open, and facts to wait for."""
+class DashboardDriver:
+    """Drives an open dashboard to the state that a picture shows."""
 
-    def __init__(self, stage: Stage, engine: Engine, pilot: Pilot[None]) -> None:
-        self.stage, self.engine, self.pilot = stage, engine, pilot
+    def __init__(self, sample_data: SampleData, engine: Engine, pilot: Pilot[None]) -> None:
+        self.sample_data, self.engine, self.pilot = sample_data, engine, pilot
 
     @property
     def text(self) -> str:
         """The whole screen as text."""
         return "\n".join(strip.text.rstrip() for strip in render_screen_lines(self.pilot.app)) + "\n"
 
-    def piece(self, selector: str) -> Widget:
-        """Return a piece of the open screen."""
+    def find_widget(self, selector: str) -> Widget:
         return self.pilot.app.screen.query_one(selector)
 
-    async def until(self, fact: Callable[[], object], what: str) -> None:
-        """Wait until a fact holds, and until it is painted."""
-        until = time.monotonic() + DEADLINE_SECS
-        while not fact():
-            if time.monotonic() > until:
-                raise SystemExit(f"it never came: {what}\n{self.text}")
+    async def wait_until(self, condition: Callable[[], object], description: str) -> None:
+        """Wait until a condition is true and the screen has been repainted."""
+        deadline = time.monotonic() + DEADLINE_SECS
+        while not condition():
+            if time.monotonic() > deadline:
+                raise SystemExit(f"timed out waiting for {description}\n{self.text}")
             await self.pilot.pause(0.02)
         await self.pilot.pause()
 
-    async def select(self, handle: str) -> None:
-        """Select a handle as a person does, by keys."""
+    async def select_agent(self, handle: str) -> None:
+        """Move the selection to an agent with the keyboard."""
         lines = self.pilot.app.screen.query_one("#fleet", LineList)
         for _ in lines.line_keys:
             if lines.selected_key == handle:
@@ -307,86 +301,82 @@ class Shot:
 
 
 @asynccontextmanager
-async def dashboard(
-    size: tuple[int, int], theme: str, prepare: Callable[[Stage], None] | None = None
-) -> AsyncIterator[Shot]:
-    """Open the dashboard on a stage of its own."""
+async def open_dashboard(
+    size: tuple[int, int], theme: str, prepare: Callable[[SampleData], None] | None = None
+) -> AsyncIterator[DashboardDriver]:
+    """Open the dashboard on sample data in a temporary folder."""
     folder = Path(tempfile.mkdtemp(prefix="sot-pictures-"))
     try:
-        _live_in(folder)
-        stage = Stage(folder)
+        _isolate_environment(folder)
+        sample_data = SampleData(folder)
         if prepare:
-            prepare(stage)
-        async with Staged(stage) as engine:
-            async with asyncio.timeout(DEADLINE_SECS):  # all is known before the first frame, so no line has moved
-                while ME not in engine.fleet.agents or engine.fleet.mail.keys() != engine.fleet.agents.keys():  # noqa: ASYNC110
+            prepare(sample_data)
+        async with SampleDataEngine(sample_data) as engine:
+            async with asyncio.timeout(DEADLINE_SECS):  # load everything before the first frame, so no line moves
+                while USER_ADDRESS not in engine.fleet.agents or engine.fleet.mail.keys() != engine.fleet.agents.keys():  # noqa: ASYNC110
                     await asyncio.sleep(0.02)
             app = SotApp(engine, theme=theme)
             app.animation_level = "none"
             async with app.run_test(size=size) as pilot:
-                shot = Shot(stage, engine, pilot)
-                yield shot
+                driver = DashboardDriver(sample_data, engine, pilot)
+                yield driver
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def _live_in(folder: Path) -> None:
-    """Turn the environment away from the person's own folders and words."""
-    kept = {name: value for name, value in os.environ.items() if not name.startswith(_SAID_BY_OTHERS)}
+def _isolate_environment(folder: Path) -> None:
+    """Point the environment at `folder`, and remove the user's own settings from it."""
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(_REMOVED_ENV_PREFIXES)}
     kept.pop("NO_COLOR", None)
     os.environ.clear()
-    os.environ.update(kept, SOT_COMM_HOME=f"{folder}/comm", SOT_SELF_HOST=BOX, TZ="UTC")
+    os.environ.update(kept, SOT_COMM_HOME=f"{folder}/comm", SOT_SELF_HOST=HOST, TZ="UTC")
     time.tzset()
-    for name, below in (
+    for name, subfolder in (
         ("HOME", "home"),
         ("XDG_CONFIG_HOME", "config"),
         ("XDG_STATE_HOME", "state"),
         ("XDG_RUNTIME_DIR", "run"),
     ):
-        (folder / below).mkdir(mode=0o700)
-        os.environ[name] = str(folder / below)
+        (folder / subfolder).mkdir(mode=0o700)
+        os.environ[name] = str(folder / subfolder)
 
 
-# -- the pictures -----------------------------------------------------------------------------------------------------
+async def show_agent_list(driver: DashboardDriver) -> None:
+    """Show the agent list, with the first asking agent selected and its terminal beside it."""
+    await driver.wait_until(lambda: "1 2 3 answer" in driver.text, "the question")
 
 
-async def nav(shot: Shot) -> None:
-    """Who needs me, who works, who is done: the first who asks is selected, with its terminal."""
-    await shot.until(lambda: "1 2 3 answer" in shot.text, "the question")
+def _open_message_contains(driver: DashboardDriver, text: str) -> bool:
+    message_pane = driver.find_widget("#letter-text")
+    return text in "".join(line.text for line in message_pane.render_lines(message_pane.size.region))
 
 
-def _shows(shot: Shot, words: str) -> bool:
-    """Tell whether the open message has these words."""
-    letter = shot.piece("#letter-text")
-    return words in "".join(line.text for line in letter.render_lines(letter.size.region))
+async def show_inbox(driver: DashboardDriver) -> None:
+    """Show the user's inbox with a new message open, after opening the older ones above it."""
+    await driver.select_agent(USER_ADDRESS)
+    await driver.pilot.press("m")
+    await driver.wait_until(lambda: isinstance(driver.pilot.app.screen, InboxScreen), "the mail")
+    index, message_pane = driver.find_widget("#index"), driver.find_widget("#letter-text")
+    for text in ("reference pages describe", "twice as fast", "ten minutes"):
+        await driver.wait_until(partial(_open_message_contains, driver, text), text)
+        await driver.pilot.press("enter")
+        await driver.wait_until(lambda: message_pane.has_focus, "the message pane")
+        await driver.pilot.press("escape")
+        await driver.wait_until(lambda: index.has_focus, "the index")
+        await driver.pilot.press("j")
+    await driver.wait_until(lambda: "I can keep" in driver.text, "the message")
 
 
-async def mail(shot: Shot) -> None:
-    """The person's own mail, a new message open: what lies above it was opened before."""
-    await shot.select(ME)
-    await shot.pilot.press("m")
-    await shot.until(lambda: isinstance(shot.pilot.app.screen, InboxScreen), "the mail")
-    index, letter = shot.piece("#index"), shot.piece("#letter-text")
-    for words in ("reference pages describe", "twice as fast", "ten minutes"):
-        await shot.until(partial(_shows, shot, words), words)
-        await shot.pilot.press("enter")
-        await shot.until(lambda: letter.has_focus, "the letter")
-        await shot.pilot.press("escape")
-        await shot.until(lambda: index.has_focus, "the index")
-        await shot.pilot.press("j")
-    await shot.until(lambda: "I can keep" in shot.text, "the message")
+async def show_lock_recovery(driver: DashboardDriver) -> None:
+    """Show the dialog for a registry lock whose holder has died, with the evidence and what will happen."""
+    await show_agent_list(driver)
+    driver.sample_data.create_stale_lock(12)
+    await driver.wait_until(lambda: driver.engine.fleet.lock.is_stuck, "the banner")
+    await driver.pilot.press("ctrl+r")
+    await driver.wait_until(lambda: isinstance(driver.pilot.app.screen, LockRecoveryDialog), "the dialog")
 
 
-async def recover(shot: Shot) -> None:
-    """A dead process holds the registry lock: what proves it, and what will happen."""
-    await nav(shot)
-    shot.stage.die_with_the_lock(12)
-    await shot.until(lambda: shot.engine.fleet.lock.is_stuck, "the banner")
-    await shot.pilot.press("ctrl+r")
-    await shot.until(lambda: isinstance(shot.pilot.app.screen, LockRecoveryDialog), "the dialog")
-
-
-def store_merges(stage: Stage) -> None:
+def store_merges(sample_data: SampleData) -> None:
     """Store a finished merge queue: three branches have landed, and one has failed its check."""
     jobs = []
     for number, name in enumerate(("docs", "parser", "billing", "mobile")):
@@ -403,56 +393,59 @@ def store_merges(stage: Stage) -> None:
         progress = MergeQueueEntry(name, *names, "batch", state, text, NOW - 200 + 50 * number, has_fix_prompt=failed)
         job = MergeJob(progress, ConfirmedMergeRequest(shown, UserMergeOptions("merge")), "the user")
         jobs.append(job._replace(output=FAILING, fix_prompt=PROMPT.replace("wt/ledger", branch)) if failed else job)
-    MergeJobFile(stage.home.disk, os.environ).save(jobs)
+    MergeJobFile(sample_data.home.disk, os.environ).save(jobs)
 
 
-async def merge_queue(shot: Shot) -> None:
-    """The merge queue, with a failure selected and the prompt that its agent would get."""
-    await nav(shot)
-    await shot.until(lambda: "L shows why" in shot.text, "the failure")
-    await shot.pilot.press("L")
-    await shot.until(lambda: "> 1 failed" in shot.text, "the prompt")
+async def show_merge_queue(driver: DashboardDriver) -> None:
+    """Show the merge queue, with a failure selected and the prompt that its agent would get."""
+    await show_agent_list(driver)
+    await driver.wait_until(lambda: "L shows why" in driver.text, "the failure")
+    await driver.pilot.press("L")
+    await driver.wait_until(lambda: "> 1 failed" in driver.text, "the prompt")
 
 
 PREPARATIONS = {"merge-queue": store_merges}
-TAKEN = {
-    "merge-queue": (merge_queue, SIZE, "sot-dark"),
-    "nav": (nav, SIZE, "sot-dark"),
-    "nav-light": (nav, SIZE, "sot-light"),
-    "mail": (mail, SIZE, "sot-dark"),
-    "recover": (recover, SIZE, "sot-dark"),
+PICTURE_RECIPES = {
+    "merge-queue": (show_merge_queue, SIZE, "sot-dark"),
+    "nav": (show_agent_list, SIZE, "sot-dark"),
+    "nav-light": (show_agent_list, SIZE, "sot-light"),
+    "mail": (show_inbox, SIZE, "sot-dark"),
+    "recover": (show_lock_recovery, SIZE, "sot-dark"),
 }
 
 
-def _inert(picture: str, *, dark: bool) -> str:
-    """Return a picture that names no host: fonts of the machine it is looked at on, and nothing to fetch."""
-    alone = _NUMBER.sub("terminal", _MADE_BY.sub("", _FONT_FACE.sub("", picture)))
-    for was, now in (*LETTERS, *(() if dark else LIGHT_FRAME)):
-        alone = alone.replace(was, now)
-    return alone
+def _make_svg_self_contained(exported: str, *, dark: bool) -> str:
+    """Return the SVG without references to other hosts: it uses local fonts and loads nothing."""
+    svg = _RANDOM_ID.sub("terminal", _XML_COMMENT.sub("", _FONT_FACE.sub("", exported)))
+    for old, new in (*FONT_REPLACEMENTS, *(() if dark else LIGHT_FRAME)):
+        svg = svg.replace(old, new)
+    return svg
 
 
-async def take(name: str) -> tuple[str, str]:
-    """Take one picture; return it as SVG and as text."""
-    lead, size, theme = TAKEN[name]
-    async with dashboard(size, theme, PREPARATIONS.get(name)) as shot:
-        await lead(shot)
-        app = shot.pilot.app
-        return _inert(app.export_screenshot(simplify=True), dark=app.current_theme.dark), shot.text
+async def take_picture(name: str) -> tuple[str, str]:
+    """Return one picture as SVG and as text."""
+    navigate, size, theme = PICTURE_RECIPES[name]
+    async with open_dashboard(size, theme, PREPARATIONS.get(name)) as driver:
+        await navigate(driver)
+        app = driver.pilot.app
+        return _make_svg_self_contained(app.export_screenshot(simplify=True), dark=app.current_theme.dark), driver.text
 
 
 def main() -> int:
-    """Take every picture, or those that are named."""
     parser = argparse.ArgumentParser(prog="python -m tools.pictures", description=(__doc__ or "").partition("\n")[0])
-    parser.add_argument("names", nargs="*", metavar="NAME", help=f"which ones, all by default: {' '.join(TAKEN)}")
-    parser.add_argument("--into", type=Path, default=PICTURES, metavar="DIR", help="where to, docs/pictures by default")
+    parser.add_argument(
+        "names", nargs="*", metavar="NAME", help=f"pictures to take (default: all): {' '.join(PICTURE_RECIPES)}"
+    )
+    parser.add_argument(
+        "--into", type=Path, default=PICTURES_FOLDER, metavar="DIR", help="output folder (docs/pictures)"
+    )
     parser.add_argument("--text", action="store_true", help="print them as text, and write nothing")
     options = parser.parse_args()
-    unknown = set(options.names) - TAKEN.keys()
+    unknown = set(options.names) - PICTURE_RECIPES.keys()
     if unknown:
         parser.error(f"there is no picture {' '.join(sorted(unknown))}")
-    for name in options.names or TAKEN:
-        picture, text = asyncio.run(take(name))
+    for name in options.names or PICTURE_RECIPES:
+        picture, text = asyncio.run(take_picture(name))
         if options.text:
             print(text)
             continue

@@ -108,7 +108,7 @@ def check_end(run: Run, number: signal.Signals) -> None:
 def test_lock_when_its_holder_died_then_the_others_rest_until_it_is_cleared(play: Callable[..., Run]) -> None:
     run = play("--lock-after", "1")
     until(
-        lambda: (run.folder / "fallen").exists() and lock_inspection.inspect_lock(run.home).provable,
+        lambda: (run.folder / "stale-lock").exists() and lock_inspection.inspect_lock(run.home).provable,
         "one has died with the lock",
     )
     until(lambda: lock_inspection.inspect_lock(run.home).age_s > 5, "it stands")

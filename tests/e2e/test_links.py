@@ -42,7 +42,7 @@ def test_install_when_another_file_has_a_name_then_nothing_is_linked_and_it_stay
     (tmp_path / "sotd").write_text("another's")
     code, out, err = links("install", str(tmp_path))
     assert (code, out) == (1, "")
-    assert err == f"{tmp_path}/sotd is not ours, so nothing was linked; move it away first\n"
+    assert err == f"{tmp_path}/sotd already exists, so nothing was linked; move it away first\n"
     assert [path.name for path in tmp_path.iterdir()] == ["sotd"]
     assert (tmp_path / "sotd").read_text() == "another's"
 
@@ -59,7 +59,11 @@ def test_uninstall_when_done_then_exactly_ours_are_gone(tmp_path: Path) -> None:
     (tmp_path / "sotd").unlink()
     (tmp_path / "sotd").symlink_to("/opt/another/sotd")
     code, out, err = links("uninstall", str(tmp_path))
-    assert (code, out, err) == (0, f"removed {tmp_path}/sot-tui\n", f"{tmp_path}/sotd is not ours, and stays\n")
+    assert (code, out, err) == (
+        0,
+        f"removed {tmp_path}/sot-tui\n",
+        f"{tmp_path}/sotd was not installed from here, so it was kept\n",
+    )
     assert [path.name for path in tmp_path.iterdir()] == ["sotd"]
     assert links("uninstall", str(tmp_path / "none")) == (0, "", "")
 

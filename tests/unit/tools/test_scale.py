@@ -13,7 +13,9 @@ NEVER = repeat((1e9, RegistryLockTimeout.RULED))
 
 
 def test_run_when_writes_never_meet_then_nobody_waits() -> None:
-    counts = scale.run(0.01, chain([(100.0 + n, RegistryLockTimeout.HEARTBEAT) for n in range(50)], NEVER))
+    counts = scale.simulate_lock_contention(
+        0.01, chain([(100.0 + n, RegistryLockTimeout.HEARTBEAT) for n in range(50)], NEVER)
+    )
     assert counts.wait_p99 == 0
     assert counts.skipped == counts.missed == 0
     assert counts.busy == pytest.approx(50 * 0.01 / 540)
@@ -21,7 +23,9 @@ def test_run_when_writes_never_meet_then_nobody_waits() -> None:
 
 
 def test_run_when_two_meet_then_the_second_looks_again_after_the_pause() -> None:
-    counts = scale.run(0.01, chain([(100.0, RegistryLockTimeout.RULED), (100.001, RegistryLockTimeout.RULED)], NEVER))
+    counts = scale.simulate_lock_contention(
+        0.01, chain([(100.0, RegistryLockTimeout.RULED), (100.001, RegistryLockTimeout.RULED)], NEVER)
+    )
     assert 0 < counts.wait_p99 <= POLL_S
     assert counts.missed == 0
 
@@ -37,12 +41,14 @@ def test_run_when_two_meet_then_the_second_looks_again_after_the_pause() -> None
 def test_run_when_the_lock_is_held_past_the_bound_then_who_waits_goes_without(
     wait: RegistryLockTimeout, missed: float, skipped: float
 ) -> None:
-    counts = scale.run(20.0, chain([(100.0, RegistryLockTimeout.RULED), (100.001, wait)], NEVER))
+    counts = scale.simulate_lock_contention(20.0, chain([(100.0, RegistryLockTimeout.RULED), (100.001, wait)], NEVER))
     assert (counts.missed, counts.skipped) == (missed, skipped)
 
 
 def test_asked_when_the_same_seed_then_the_same_writers_in_order() -> None:
-    first, again = (list(zip(range(500), scale.asked(250, scale.Habits()), strict=False)) for _ in "ab")
+    first, again = (
+        list(zip(range(500), scale.generate_write_attempts(250, scale.AgentActivity()), strict=False)) for _ in "ab"
+    )
     assert first == again
     times = [at for _, (at, _) in first]
     assert times == sorted(times)
@@ -50,5 +56,7 @@ def test_asked_when_the_same_seed_then_the_same_writers_in_order() -> None:
 
 
 def test_read_bytes_when_twice_the_handles_then_four_times_as_many() -> None:
-    habits = scale.Habits()
-    assert scale.read_bytes(2000, 2000 * 444, habits) == 4 * scale.read_bytes(1000, 1000 * 444, habits)
+    activity = scale.AgentActivity()
+    assert scale.compute_bytes_read_per_second(2000, 2000 * 444, activity) == 4 * scale.compute_bytes_read_per_second(
+        1000, 1000 * 444, activity
+    )
