@@ -1,8 +1,6 @@
 """Registers ("joins") and unregisters a session for messaging.
 
-Joining chooses the session's address (handle), then writes its registry entry, identity file and inbox. Unless an
-address is requested, one is derived from the project (VRB-02). An address that belongs to an agent terminal can only be
-registered from inside that terminal (HLD-01).
+Joining chooses the session's address (see `handle_choice`), then writes its registry entry, identity file and inbox.
 
 The address is chosen under the registry lock, so concurrent joins never give one address to two projects. Nothing is
 written before it is chosen, and a failed join leaves no identity file or inbox.
@@ -18,19 +16,26 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import ExitCode, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import facts, letter_case, names, registry
+from sot_tui.comm import facts, names, registry
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import handle_spelling, identity, operators, row_claims, scratch, self_files, turns
-from sot_tui.session.handle_owners import UNKNOWN_PROJECT, AddressOwnerLookup
+from sot_tui.session.handle_choice import (
+    HandleChoice,
+    HandleChoiceInputs,
+    belongs_to_other_project,
+    candidate_handles,
+    choose_handle,
+)
+from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.session.identity import HandleOwnerKind, SessionIdentity
-from sot_tui.session.row_claims import NO_RULINGS, AddressAvailabilityReport
+from sot_tui.session.row_claims import NO_RULINGS
 from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
     from typing import Any
 
     from sot_tui.comm.home import CommHome
@@ -82,14 +87,6 @@ class JoinFailure(NamedTuple):
     locked_out: bool = False
 
 
-class _HandleChoice(NamedTuple):
-    """The address chosen for a session that is registering. If `handle` is empty, `notes` gives the reason."""
-
-    handle: str
-    notes: tuple[str, ...] = ()
-    skipped_live_handle: bool = False
-
-
 def register_session(
     home: CommHome,
     environ: Mapping[str, str],
@@ -137,13 +134,13 @@ def _register_handle(
     refused = _check_join_preconditions(context, request)
     if refused:
         return refused._replace(notes=(*earlier_notes, *refused.notes))
-    choice = _HandleChoice("")
+    choice = HandleChoice("")
     clearance = NO_RULINGS
     owners = AddressOwnerLookup(home, environ, context.project, context.self_file.path)
 
     def choose_handle_and_add_entry(snapshot: Registry) -> bool:
         nonlocal choice
-        choice = _choose_handle(_HandleChoiceInputs(snapshot, owners, clearance, home.clock.now()), context, request)
+        choice = choose_handle(HandleChoiceInputs(snapshot, owners, clearance, home.clock.now()), context, request.name)
         if not choice.handle:
             return False
         entry = _build_registry_entry(context, request, format_timestamp(home.clock.now()))
@@ -159,7 +156,9 @@ def _register_handle(
         line = "comm: the registry could not be read, so no handle was derived; nothing was written"
         return JoinFailure((*earlier_notes, line), ExitCode.FAILED)
     if not context.row:  # query the daemon first, so that the registry lock is not held while waiting for it
-        clearance = row_claims.query_handle_availability(home, environ, context, _candidate_handles(context, request))
+        clearance = row_claims.query_handle_availability(
+            home, environ, context, candidate_handles(context, request.name)
+        )
         earlier_notes = (*earlier_notes, *clearance.notes)
     written = registry.update_registry(home, choose_handle_and_add_entry, request.wait)
     if isinstance(written, RegistryWriteFailed):
@@ -256,157 +255,6 @@ def _check_join_preconditions(context: SessionIdentity, request: JoinRequest) ->
     return JoinFailure((claimed, refusal), ExitCode.REFUSED)
 
 
-# -- Choosing a handle -------------------------------------------------------------------------------------------------
-
-
-def _candidate_handles(context: SessionIdentity, request: JoinRequest) -> Iterator[str]:
-    """Lazily yield every address (handle) that this session might register."""
-    if request.name:
-        yield request.name
-        return
-    if previous := _get_handle_from_self_file(context):
-        yield previous
-    for tier in names.TIERS:
-        yield names.derive_handle(context.project.folder, context.handle_host, tier)
-
-
-def _get_handle_from_self_file(context: SessionIdentity) -> str:
-    """Return the address in this project's identity (self) file, even if another terminal or project now holds it."""
-    return context.name or (context.self_file.handle if context.held_by_row or context.taken_by_project else "")
-
-
-class _HandleChoiceInputs(NamedTuple):
-    """The inputs for choosing which address a session registers."""
-
-    snapshot: Registry
-    owners: AddressOwnerLookup
-    clearance: AddressAvailabilityReport
-    now: float
-
-
-def _choose_handle(state: _HandleChoiceInputs, context: SessionIdentity, request: JoinRequest) -> _HandleChoice:
-    """Choose the address to register: the requested one, the session's stored one, or a default one."""
-    snapshot, _, clearance, _ = state
-    if request.name:
-        if other := state.owners.find_handle_sharing_inbox(snapshot, request.name):
-            reason = letter_case.format_shared_inbox_error(request.name, other)
-            return _HandleChoice("", (f"comm-join.sh: REFUSING to join: {reason}; choose another name",))
-        row = _find_terminal_holding_address(snapshot, request.name, context, clearance)
-        return (
-            _HandleChoice("", (_format_address_in_use_error(request.name, row),))
-            if row
-            else _HandleChoice(request.name, _format_takeover_warning(state, request.name))
-        )
-    previous = _get_handle_from_self_file(context)
-    if not previous:
-        return _choose_derived_handle(state, context)
-    # A handle known only from the self file is not pinned, so it is skipped like a derived one (HLD-11).
-    if _find_terminal_holding_address(snapshot, previous, context, clearance):
-        skip = _AddressUnavailableMessage(
-            f"comm: @{previous} (named by this session's self file) is held by a row; {_FROM_OUTSIDE}"
-        )
-    elif (
-        _belongs_to_other_project(snapshot, previous, context)
-        or (context.taken_by_project and state.owners.find_other_owning_project(snapshot, previous))
-        or state.owners.find_handle_sharing_inbox(snapshot, previous)
-    ):
-        skip = _describe_handle_collision(state, previous)
-    else:
-        return _HandleChoice(previous)
-    derived = _choose_derived_handle(state, context)
-    return skip.make_handle_choice_with_warnings(derived.handle) if derived.handle else derived
-
-
-def _format_takeover_warning(state: _HandleChoiceInputs, handle: str) -> tuple[str, ...]:
-    """Return a warning if the address that the user requested is being taken from another project (NAM-10)."""
-    other = state.owners.find_other_owning_project(state.snapshot, handle)
-    if not other or (
-        other == UNKNOWN_PROJECT and not registry.is_entry_recently_seen(state.snapshot.entry(handle), state.now)
-    ):
-        return ()
-    return (f"comm-join.sh: WARNING — @{handle} was held by {other}; from now on its mail is read here, and not there",)
-
-
-def _choose_derived_handle(state: _HandleChoiceInputs, context: SessionIdentity) -> _HandleChoice:
-    """Choose the first free one of the project's three default addresses, with a note if one was skipped.
-
-    An address that another project owns is never free. An address that an agent terminal holds counts as free only if
-    this process also runs in an agent terminal.
-    """
-    handle = row = ""
-    first_skip: _AddressUnavailableMessage | None = None
-    for handle in state.owners.candidate_handles(state.snapshot, context.handle_host):
-        row = _find_terminal_holding_address(state.snapshot, handle, context, state.clearance)
-        if row:
-            first_skip = first_skip or _AddressUnavailableMessage(f"comm: @{handle} is held by a row; {_FROM_OUTSIDE}")
-        elif state.owners.find_other_owning_project(state.snapshot, handle):
-            first_skip = first_skip or _describe_handle_collision(state, handle)
-        else:
-            return first_skip.make_handle_choice_with_warnings(handle) if first_skip else _HandleChoice(handle)
-    if row:
-        return _HandleChoice("", (_format_address_in_use_error(handle, row),))
-    return _HandleChoice(
-        "", (f"comm: every derived handle is held by another project, @{handle} too; give one with --name",)
-    )
-
-
-_FROM_OUTSIDE = "a session outside any row joins as @"
-
-
-class _AddressUnavailableMessage(NamedTuple):
-    """A note for the user that an address was taken. Its text is `before`, the address chosen instead, then `after`."""
-
-    before: str
-    after: str = ""
-    live_handle: str = ""
-    """The skipped handle, if it is live. It may be this session's own earlier handle."""
-
-    def make_handle_choice_with_warnings(self, handle: str) -> _HandleChoice:
-        line = f"{self.before}{handle}{self.after}"
-        return (
-            _HandleChoice(handle, (line, _format_handle_still_in_use_warning(self.live_handle, handle)), True)
-            if self.live_handle
-            else _HandleChoice(handle, (line,))
-        )
-
-
-def _describe_handle_collision(state: _HandleChoiceInputs, handle: str) -> _AddressUnavailableMessage:
-    holder = state.owners.find_other_owning_project(state.snapshot, handle)
-    live = handle if registry.is_entry_recently_seen(state.snapshot.entry(handle), state.now) else ""
-    return _AddressUnavailableMessage(
-        f"comm: '@{handle}' is already held by {holder} — joining as '@", "' instead", live
-    )
-
-
-def _format_handle_still_in_use_warning(live: str, taken: str) -> str:
-    return (
-        f"comm-join.sh: WARNING — @{live} is live, so what is sent to it does not come here. If it was this session's "
-        f"own and nobody else's, take it back: comm-leave.sh --name {taken}, then comm-join.sh --name {live}"
-    )
-
-
-def _belongs_to_other_project(snapshot: Registry, handle: str, context: SessionIdentity) -> bool:
-    """Return whether an address's registry entry names another project."""
-    return identity.get_registered_project_root(snapshot, handle) not in {"", context.project.root}
-
-
-def _find_terminal_holding_address(
-    snapshot: Registry, handle: str, context: SessionIdentity, clearance: AddressAvailabilityReport
-) -> str:
-    """Return the id of the agent terminal that already holds the address `handle`; empty if the caller may take it.
-
-    Always empty if the caller runs inside an agent terminal, since it may then take an address back from any other.
-    """
-    return "" if context.row else row_claims.find_terminal_holding_address(snapshot, handle, context, clearance)
-
-
-def _format_address_in_use_error(handle: str, row: str) -> str:
-    return (
-        f"comm-join.sh: REFUSING to join: @{handle} is held by a row (row {row}); "
-        "a session outside any row cannot join as it"
-    )
-
-
 # -- Writing the entry and files ---------------------------------------------------------------------------------------
 
 
@@ -489,7 +337,7 @@ def unregister_session(home: CommHome, context: SessionIdentity) -> LeaveSuccess
 
     def remove_own_entry(snapshot: Registry) -> bool:
         other_row = identity.classify_handle_ownership(snapshot, context.name, context.row)[0] is HandleOwnerKind.OTHER
-        if other_row or _belongs_to_other_project(snapshot, context.name, context):
+        if other_row or belongs_to_other_project(snapshot, context.name, context):
             return False
         return snapshot.entries_by_handle.pop(context.name, None) is not None
 

@@ -1,9 +1,8 @@
-"""Starts (spawns) and stops (despawns) agent terminals, which the protocol calls rows or workspaces.
+"""Starts (spawns) agent terminals, which the protocol calls rows or workspaces.
 
 A terminal is named after its repository, not its task (NAM-01). A project root has at most one terminal (NAM-15). An
-address that is still in the registry is not reused (NAM-17). A process that may not act as a session cannot start or
-stop terminals (SUB-12). If the registry is unreadable, both operations fail before the daemon is asked to change
-anything.
+address that is still in the registry is not reused (NAM-17). A process that may not act as a session cannot start
+terminals (SUB-12). If the registry is unreadable, the command fails before the daemon is asked to change anything.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ from contextlib import suppress
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.sessions import handle_links
-from sot_tui.base import real_paths, user_input
+from sot_tui.base import real_paths
 from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -26,7 +25,7 @@ from sot_tui.session.rows import DaemonRequestSettings, DaemonTerminalInfo, Term
 from sot_tui.wire import links, topology
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
     from typing import Any
 
     from sot_tui.comm.home import CommHome
@@ -215,48 +214,6 @@ def addresses_of_ended_agents(
     }
 
 
-def despawn_agent(
-    home: CommHome,
-    environ: Mapping[str, str],
-    context: SessionIdentity,
-    target: str,
-    endpoint: str = "",
-    *,
-    listed_row: Callable[[], str] = str,
-) -> TerminalCommandSuccess | TerminalCommandFailure:
-    """Stop an agent, and remove its terminal and its registry entry.
-
-    `target` is the terminal's address, id, slug or label. If none matches, the callback `listed_row` supplies the id of
-    the terminal that the dashboard lists under that name.
-    """
-    refused = _explain_why_cannot_start_or_stop("comm-despawn.sh", context)
-    if refused:
-        return TerminalCommandFailure(refused)
-    if isinstance(registry.read_registry(home), registry.RegistryReadFailed):
-        return TerminalCommandFailure("FAILED: the registry could not be read; nothing was despawned")
-    daemon = rows.find_daemon(home, environ, context, endpoint)
-    if isinstance(daemon, TerminalRequestFailure):
-        return _make_despawn_failure(daemon)
-    existing_rows = rows.list_terminals(daemon)
-    row = _find_target_terminal(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
-    if isinstance(row, TerminalRequestFailure) and isinstance(existing_rows, list) and (row_id := listed_row()):
-        row = _find_target_terminal(existing_rows, row_id)
-    ended = row if isinstance(row, TerminalRequestFailure) else rows.destroy_terminal(daemon, row.id)
-    if isinstance(row, TerminalRequestFailure) or isinstance(ended, TerminalRequestFailure):
-        assert isinstance(ended, TerminalRequestFailure)  # noqa: S101  (for the type checker)
-        return _make_despawn_failure(ended, daemon.notes)
-    description = f"@{row.handle} (terminal {row.id})" if row.handle else f"terminal {row.id}"
-    # Remove anything that the daemon's own pruning left behind.
-    written = registry.update_registry(
-        home,
-        lambda snapshot: registry.remove_row_entries(snapshot, row.id, row.handle, None),
-        RegistryLockTimeout.RULED,
-    )
-    if isinstance(written, registry.RegistryWriteFailed):
-        return TerminalCommandFailure(f"{description} has ended, but its entry stays. {written.message}", daemon.notes)
-    return TerminalCommandSuccess(f"Despawned {description}.", daemon.notes)
-
-
 def explain_missing_identity(script: str, context: SessionIdentity) -> str:
     """Return an error message if this process has no identity, and so may not control agent terminals; else ""."""
     if context.refusal:
@@ -266,7 +223,7 @@ def explain_missing_identity(script: str, context: SessionIdentity) -> str:
     return f"{script}: your sot-comm identity did not resolve, so no terminal is touched. Join first: sot-tui join"
 
 
-def _explain_why_cannot_start_or_stop(script: str, context: SessionIdentity) -> str:
+def explain_why_cannot_start_or_stop(script: str, context: SessionIdentity) -> str:
     """Return why this process may not start or stop agent terminals; empty if it may.
 
     A process in an agent's terminal needs a messaging address to do so. One in a plain shell does not.
@@ -295,9 +252,6 @@ def explain_unavailable_handle(snapshot: Registry, owners: AddressOwnerLookup, h
     if snapshot.entry(handle) is None:
         return ""
     return f"REFUSING: @{handle} has a registry entry, and its owner may be alive; nothing was spawned"
-
-
-# -- Spawning ----------------------------------------------------------------------------------------------------------
 
 
 class SpawnPlan(NamedTuple):
@@ -333,7 +287,7 @@ def _locate_project(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
 ) -> _NewAgentProjectLocation | TerminalCommandFailure:
     """Validate a spawn request and find its project, before anything is changed."""
-    refused = _explain_why_cannot_start_or_stop("comm-spawn.sh", context)
+    refused = explain_why_cannot_start_or_stop("comm-spawn.sh", context)
     if refused:
         return TerminalCommandFailure(refused)
     daemon = rows.find_daemon(home, environ, context, request.endpoint)
@@ -487,32 +441,4 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
 
 def _make_spawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
     consequence = "whether a terminal was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
-    return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
-
-
-# -- Despawning --------------------------------------------------------------------------------------------------------
-
-
-def _find_target_terminal(
-    existing_rows: list[DaemonTerminalInfo], target: str
-) -> DaemonTerminalInfo | TerminalRequestFailure:
-    """Find the one agent terminal (row) that `target` names: by address, then by id, then by slug or label."""
-    handle = user_input.parse_handle(target)
-    matches = [row for row in existing_rows if row.handle == handle]
-    if not target.startswith("@") and not matches:
-        matches = [row for row in existing_rows if row.id == target] or [
-            row for row in existing_rows if target in {row.slug, row.label}
-        ]
-    matches = matches or [row for row in existing_rows if row.handle and row.handle.lower() == handle.lower()]
-    if len(matches) == 1:
-        return matches[0]
-    if matches:
-        listing = ", ".join(f"{row.id} ({row.root})" for row in matches)
-        return TerminalRequestFailure(f"more than one terminal is meant by '{target}': {listing}")
-    hint = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
-    return TerminalRequestFailure(f"no agent started here is called {target}{hint}")
-
-
-def _make_despawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
-    consequence = "whether the terminal has ended is not known" if failure.outcome_unknown else "nothing was despawned"
     return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)

@@ -11,7 +11,7 @@ from functools import partial
 from sot_tui.base import config, options, user_input
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.session import spawning
+from sot_tui.session.terminal_control import despawning
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import report_usage_error
 from sot_tui.verbs.spawn import report_spawn_outcome
@@ -38,7 +38,7 @@ def main(argv: list[str]) -> int:
     endpoint = values.get("--endpoint", "")
     listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))
     return report_spawn_outcome(
-        spawning.despawn_agent(home, os.environ, identify_caller(home), operands[0], endpoint, listed_row=listed_row)
+        despawning.despawn_agent(home, os.environ, identify_caller(home), operands[0], endpoint, listed_row=listed_row)
     )
 
 

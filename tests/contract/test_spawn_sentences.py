@@ -14,8 +14,9 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.base.errors import UsageError
-from sot_tui.session import probing, spawning
+from sot_tui.session import spawning
 from sot_tui.session.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
+from sot_tui.session.terminal_control import despawning, probing
 from tests.fake_session import NOW, Session
 from tests.fake_system import JumpingClock
 from tests.scripted_daemon import ScriptedDaemon
@@ -94,7 +95,7 @@ def spawn(session: Session, folder: Path, **wish: Any) -> TerminalCommandSuccess
 
 
 def despawn(session: Session, target: str) -> TerminalCommandSuccess | TerminalCommandFailure:
-    return spawning.despawn_agent(session.home, session.environ, session.who_am_i(), target)
+    return despawning.despawn_agent(session.home, session.environ, session.who_am_i(), target)
 
 
 def probe(session: Session, name: str, line: str = "") -> TerminalCommandSuccess | TerminalCommandFailure:

@@ -18,6 +18,7 @@ from sot_tui.fleet import labels, occupants, scan, state as rules
 from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
+from sot_tui.session.terminal_control import despawning
 from sot_tui.verbs import send
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller
@@ -302,7 +303,8 @@ class _MergeCommand:
 
     def _stop_agent(self, row: str) -> None:
         if isinstance(
-            ended := spawning.despawn_agent(self._home, os.environ, self._caller, row), spawning.TerminalCommandFailure
+            ended := despawning.despawn_agent(self._home, os.environ, self._caller, row),
+            spawning.TerminalCommandFailure,
         ):
             raise RefusedError(ended.message)
 

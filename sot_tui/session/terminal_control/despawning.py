@@ -1,0 +1,88 @@
+"""Stops (despawns) an agent, and removes its terminal and its registry entry.
+
+A process that may not act as a session cannot stop terminals (SUB-12). If the registry is unreadable, the command fails
+before the daemon is asked to change anything.
+"""
+
+from __future__ import annotations
+
+from sot_tui.base import user_input
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import registry
+from sot_tui.comm.registry_lock import RegistryLockTimeout
+from sot_tui.session import rows
+from sot_tui.session.rows import DaemonTerminalInfo, TerminalRequestFailure
+from sot_tui.session.spawning import TerminalCommandFailure, TerminalCommandSuccess, explain_why_cannot_start_or_stop
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.identity import SessionIdentity
+
+
+def despawn_agent(
+    home: CommHome,
+    environ: Mapping[str, str],
+    context: SessionIdentity,
+    target: str,
+    endpoint: str = "",
+    *,
+    listed_row: Callable[[], str] = str,
+) -> TerminalCommandSuccess | TerminalCommandFailure:
+    """Stop an agent, and remove its terminal and its registry entry.
+
+    `target` is the terminal's address, id, slug or label. If none matches, the callback `listed_row` supplies the id of
+    the terminal that the dashboard lists under that name.
+    """
+    refused = explain_why_cannot_start_or_stop("comm-despawn.sh", context)
+    if refused:
+        return TerminalCommandFailure(refused)
+    if isinstance(registry.read_registry(home), registry.RegistryReadFailed):
+        return TerminalCommandFailure("FAILED: the registry could not be read; nothing was despawned")
+    daemon = rows.find_daemon(home, environ, context, endpoint)
+    if isinstance(daemon, TerminalRequestFailure):
+        return _make_despawn_failure(daemon)
+    existing_rows = rows.list_terminals(daemon)
+    row = _find_target_terminal(existing_rows, target) if isinstance(existing_rows, list) else existing_rows
+    if isinstance(row, TerminalRequestFailure) and isinstance(existing_rows, list) and (row_id := listed_row()):
+        row = _find_target_terminal(existing_rows, row_id)
+    ended = row if isinstance(row, TerminalRequestFailure) else rows.destroy_terminal(daemon, row.id)
+    if isinstance(row, TerminalRequestFailure) or isinstance(ended, TerminalRequestFailure):
+        assert isinstance(ended, TerminalRequestFailure)  # noqa: S101  (for the type checker)
+        return _make_despawn_failure(ended, daemon.notes)
+    description = f"@{row.handle} (terminal {row.id})" if row.handle else f"terminal {row.id}"
+    # Remove anything that the daemon's own pruning left behind.
+    written = registry.update_registry(
+        home,
+        lambda snapshot: registry.remove_row_entries(snapshot, row.id, row.handle, None),
+        RegistryLockTimeout.RULED,
+    )
+    if isinstance(written, registry.RegistryWriteFailed):
+        return TerminalCommandFailure(f"{description} has ended, but its entry stays. {written.message}", daemon.notes)
+    return TerminalCommandSuccess(f"Despawned {description}.", daemon.notes)
+
+
+def _find_target_terminal(
+    existing_rows: list[DaemonTerminalInfo], target: str
+) -> DaemonTerminalInfo | TerminalRequestFailure:
+    """Find the one agent terminal (row) that `target` names: by address, then by id, then by slug or label."""
+    handle = user_input.parse_handle(target)
+    matches = [row for row in existing_rows if row.handle == handle]
+    if not target.startswith("@") and not matches:
+        matches = [row for row in existing_rows if row.id == target] or [
+            row for row in existing_rows if target in {row.slug, row.label}
+        ]
+    matches = matches or [row for row in existing_rows if row.handle and row.handle.lower() == handle.lower()]
+    if len(matches) == 1:
+        return matches[0]
+    if matches:
+        listing = ", ".join(f"{row.id} ({row.root})" for row in matches)
+        return TerminalRequestFailure(f"more than one terminal is meant by '{target}': {listing}")
+    hint = f" (comm-leave.sh --name {handle} removes an orphan's entry)" if target.startswith("@") else ""
+    return TerminalRequestFailure(f"no agent started here is called {target}{hint}")
+
+
+def _make_despawn_failure(failure: TerminalRequestFailure, notes: tuple[str, ...] = ()) -> TerminalCommandFailure:
+    consequence = "whether the terminal has ended is not known" if failure.outcome_unknown else "nothing was despawned"
+    return TerminalCommandFailure(f"FAILED: {failure.reason}; {consequence}", notes)
