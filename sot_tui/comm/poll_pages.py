@@ -35,10 +35,10 @@ def fits_on_page(text: bytes, max_bytes: int = PAGE_BYTES) -> bool:
 
 
 def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = PAGE_BYTES) -> PollOutputPage:
-    """Return as many of the formatted messages in `entries` as fit on one page of `sot-tui poll` output.
+    """Return the next page of unread messages to print: as many as fit in `max_bytes`, or part of a long one.
 
-    An empty entry stands for an inbox line that is not a message. `offset` is how many bytes of the first message
-    earlier pages have already shown.
+    `entries` has the printable text of each unread inbox line, and is empty for a line that is not a message. `offset`
+    is how many bytes of the first message were printed on earlier pages.
     """
     if offset:
         entries = [_CONTINUED + entries[0][offset:], *entries[1:]]

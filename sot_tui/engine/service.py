@@ -365,7 +365,7 @@ class Engine:
 
     def _register_terminals_with_server(self, rows: RowManager) -> None:
         if self.server is not None:
-            self.server.replace_row_supervisor(rows)
+            self.server.switch_to_new_terminal_manager(rows)
 
     async def _check_settings_and_user_address(self) -> None:
         if await self.core.run_in_thread("look", self._settings.reload_if_changed):

@@ -120,8 +120,8 @@ def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: 
     )
 
 
-class MachineAlertDetector:
-    """Detects what to alert the user about on one machine: newly waiting agents, and new push notifications."""
+class NewNotificationCollector:
+    """Collects what to notify the user of on one machine: agents that began to wait, and new phone notifications."""
 
     def __init__(self, machine: WindowState) -> None:
         self.machine = machine

@@ -110,7 +110,7 @@ class SotApp(App[None]):
         self._osc, self._bell = osc, bell
         self.reports_tab_status = True
         """The `tab_status` setting."""
-        self._alerts = {"": alerts.MachineAlertDetector(self.window_state)}
+        self._alerts = {"": alerts.NewNotificationCollector(self.window_state)}
         self._ticks, self._redraws = 0, RedrawSchedule()
         self._last_overview: AgentListSnapshot | None = None
         self.shown = asyncio.Event()
@@ -369,29 +369,27 @@ class SotApp(App[None]):
         if not isinstance(self._driver, TerminalDriver) or (self._osc == alerts.OFF and not self._bell):
             return
         notices = [
-            text
-            for source in self._get_alert_detectors_of_machines()
-            for text in source.take_waiting_agent_notifications()
+            text for source in self._get_notification_collectors() for text in source.take_waiting_agent_notifications()
         ]
         for notice in notices:
             self._write_to_terminal(alerts.build_notification_escape_sequence(self._osc, notice, os.environ))
         if notices and self._bell:
             self._write_to_terminal(alerts.BELL)
 
-    def _get_alert_detectors_of_machines(self) -> list[alerts.MachineAlertDetector]:
-        """Return the alert detector of each connected machine, creating one when a machine is first connected.
+    def _get_notification_collectors(self) -> list[alerts.NewNotificationCollector]:
+        """Return the notification collector of each connected machine, creating one when it first connects.
 
         Agents that are already waiting at that moment get no alert.
         """
         for name, machine in self.window_state.machines.items():
             if not machine.outage and (name not in self._alerts or self._alerts[name].machine is not machine):
-                self._alerts[name] = alerts.MachineAlertDetector(machine)
+                self._alerts[name] = alerts.NewNotificationCollector(machine)
                 self.run_worker(self._reload_drafts(name), group="drafts", exit_on_error=False)
         return [self._alerts[name] for name, machine in self.window_state.machines.items() if not machine.outage]
 
     def _show_toasts_for_new_pushes(self) -> None:
         """Show toasts for new push notifications if an event log has changed."""
-        for source in self._get_alert_detectors_of_machines():
+        for source in self._get_notification_collectors():
             if source.poll_event_log_for_change():
                 name, drafts = source.machine.machine, self.window_state.drafts
                 if drafts.list_unsent():  # another window may have sent one of them
@@ -402,7 +400,7 @@ class SotApp(App[None]):
                     self._show_push_toasts(source), group=f"toasts{name}", exclusive=True, exit_on_error=False
                 )
 
-    async def _show_push_toasts(self, source: alerts.MachineAlertDetector) -> None:
+    async def _show_push_toasts(self, source: alerts.NewNotificationCollector) -> None:
         toasts, may_have_new_drafts = await source.read_push_toasts_and_check_for_notice()
         if may_have_new_drafts:
             self.run_worker(self._reload_drafts(source.machine.machine), group="drafts", exit_on_error=False)

@@ -214,8 +214,8 @@ class ControlServer:
             await asyncio.wait(self._in_flight, timeout=seconds)
         await asyncio.gather(*(connection.close() for connection in tuple(self._connections)), return_exceptions=True)
 
-    def replace_row_supervisor(self, rows: RowOperations) -> None:
-        """Switch to a new supervisor of agent terminals (rows) after that service has restarted."""
+    def switch_to_new_terminal_manager(self, rows: RowOperations) -> None:
+        """Send terminal requests to `rows` from now on. Called when the service that runs agent terminals restarts."""
         self._unsubscribe_rows()
         self._rows, self._op_context = rows, replace(self._op_context, rows=rows)
         self._unsubscribe_rows = rows.subscribe_to_changes(self._publish_row_change)

@@ -1,8 +1,9 @@
-"""A conversation with a scroll position and a search. Calls may block, and run in the view's worker thread.
+"""Scrolls and searches an agent's conversation log, and renders the lines that are visible in the dashboard.
 
-The position is a block (a message or tool calls) and a line offset from its top. Scrolling only changes the offset;
-`render_frame` then loads and renders just enough to show that position. The log's size therefore affects only searches,
-which run in small steps. While a page is being fetched from another machine, the previous frame stays on screen.
+Only the visible part is loaded, so a huge log scrolls as fast as a small one. The scroll position is stored as a block
+(one message, or a group of tool calls) and a line offset within it. Searches must read the whole log, so they run in
+small steps. Calls may block, and run in a worker thread. While data is being fetched from another machine, the previous
+lines stay on screen.
 """
 
 from __future__ import annotations

@@ -43,7 +43,7 @@ class _AgentToEnd(NamedTuple):
         return wording.format_agent_state_and_summary(self.machine.fleet, self.entry, self.machine.now())
 
     @property
-    def has_companion_shell(self) -> bool:
+    def has_shell_open_beside_agent(self) -> bool:
         terminal = self.terminal
         return terminal is not None and any(other.beside == terminal.id for other in self.machine.fleet.rows.values())
 
@@ -117,7 +117,7 @@ async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
 def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
     facts = [("Now", agent.state_and_summary_text)]
     if agent.terminal and agent.is_running:
-        shell = ", including its shell" * agent.has_companion_shell
+        shell = ", including its shell" * agent.has_shell_open_beside_agent
         facts.append(
             (
                 "End",
@@ -127,7 +127,7 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
                 ),
             )
         )
-    shell = ", and closes its shell" * (agent.has_companion_shell and not agent.is_running)
+    shell = ", and closes its shell" * (agent.has_shell_open_beside_agent and not agent.is_running)
     facts += [
         ("Remove", f"Takes it off the list{shell if agent.terminal else ' until it joins again'}."),
         ("On disk", f"Nothing is deleted: {_describe_files_kept_on_disk(agent)}."),
@@ -150,7 +150,7 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
     if running:
         which = "them and all they" if running == len(agents) else f"the {running} still running and all they"
         facts.append(("End", f"Stops {which} started. You can run them again."))
-    shells = ", and closes the shells beside them" * any(agent.has_companion_shell for agent in agents)
+    shells = ", and closes the shells beside them" * any(agent.has_shell_open_beside_agent for agent in agents)
     facts += [
         ("Remove", f"Takes them off the list{shells}."),
         ("On disk", "Nothing is deleted: worktrees, branches, uncommitted files, conversations and messages stay."),

@@ -339,12 +339,13 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         if y < len(self._painted):
             self._painted[y] = state
         overlays = [
-            cells.StyledColumnRange(start, end, self._get_cursor_or_highlight_style(name)) for start, end, name in spans
+            cells.StyledColumnRange(start, end, self._get_style_for_cursor_selection_or_search_match(name))
+            for start, end, name in spans
         ]
         palette = None if self.app.native_ansi_color else themes.get_terminal_palette_for_theme(self.app.current_theme)
         return cells.render_row(row or (), width, palette, overlays)
 
-    def _get_cursor_or_highlight_style(self, part: str) -> Style:
+    def _get_style_for_cursor_selection_or_search_match(self, part: str) -> Style:
         if self.app.native_ansi_color and part in _PLAIN:
             return _PLAIN[part]
         if part != "cursor":
