@@ -18,7 +18,7 @@ DEADLINE_S = 60.0
 """How long to wait for a reply. This only ends a hung test."""
 
 
-def hello(role: str = "cli", name: str = "", host: str = "atlas", **more: object) -> bytes:
+def hello(role: str = "cli", name: str = "", host: str = "atlas", **fields: object) -> bytes:
     """Return a hello frame as the shell scripts write it."""
     payload = {
         "client_id": "sot-comm",
@@ -29,7 +29,7 @@ def hello(role: str = "cli", name: str = "", host: str = "atlas", **more: object
         "os_user": f"uid:{os.geteuid()}",
         "role": role,
         "name": name,
-        **more,
+        **fields,
     }
     return request("hello", {key: value for key, value in payload.items() if value is not None}, 1)
 
@@ -39,7 +39,7 @@ def request(op: str, payload: object, number: int = 1) -> bytes:
     return f'{{"v":1,"id":{number},"kind":"req","op":"{op}","payload":{body}}}\n'.encode()
 
 
-class Caller:
+class ControlClient:
     """One connection to the control socket, as an async context manager."""
 
     def __init__(self, path: str) -> None:
@@ -52,36 +52,36 @@ class Caller:
         return self
 
     async def __aexit__(
-        self, kind: type[BaseException] | None, fault: BaseException | None, trace: TracebackType | None
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self.writer.transport.abort()
 
-    def say(self, data: bytes) -> None:
+    def send(self, data: bytes) -> None:
         self.writer.write(data)
 
     async def line(self) -> bytes:
         """Return the next line, or b"" at EOF."""
         async with asyncio.timeout(DEADLINE_S):
             try:
-                found = await self.reader.readline()
+                line = await self.reader.readline()
             except ConnectionResetError:
                 return b""
-        if found:
-            self.lines.append(found)
-        return found
+        if line:
+            self.lines.append(line)
+        return line
 
     async def frame(self, op: str, kind: str = "res") -> dict[str, Any]:
         """Return the next frame with this op and kind, skipping all others."""
         while line := await self.line():
             if f'"op":"{op}"'.encode() in line and f'"kind":"{kind}"'.encode() in line:
-                found: dict[str, Any] = json.loads(line)
-                return found
+                frame: dict[str, Any] = json.loads(line)
+                return frame
         raise AssertionError(f"it ended before a {kind} of {op}; there came {self.lines}")
 
     async def event(self, op: str) -> Any:
         return (await self.frame(op, "evt"))["payload"]
 
-    async def ends(self) -> bytes:
+    async def read_to_eof(self) -> bytes:
         """Read until EOF and return the data."""
         async with asyncio.timeout(DEADLINE_S):
             try:
@@ -89,22 +89,22 @@ class Caller:
             except ConnectionResetError:
                 return b""
 
-    async def greet(self, **more: Any) -> dict[str, Any]:
+    async def send_hello(self, **fields: Any) -> dict[str, Any]:
         """Send a hello and return the reply frame."""
-        self.say(hello(**more))
+        self.send(hello(**fields))
         return await self.frame("hello")
 
     async def ask(self, op: str, payload: object, number: int = 7) -> Any:
         """Send a request on the open connection and return the reply's payload."""
-        self.say(request(op, payload, number))
+        self.send(request(op, payload, number))
         while True:
-            found = await self.frame(op)
-            if found["id"] == number:
-                return found["payload"]
+            frame = await self.frame(op)
+            if frame["id"] == number:
+                return frame["payload"]
 
 
-async def burst(path: str, op: str, payload: object, **more: Any) -> Any:
+async def request_like_script(path: str, op: str, payload: object, **fields: Any) -> Any:
     """Send a hello and a request in one write, both with id 1, as scripts do. Return the reply's payload."""
-    async with Caller(path) as caller:
-        caller.say(hello(**more) + request(op, payload))
-        return (await caller.frame(op))["payload"]
+    async with ControlClient(path) as client:
+        client.send(hello(**fields) + request(op, payload))
+        return (await client.frame(op))["payload"]

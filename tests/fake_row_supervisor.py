@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Typed:
+class TypingResult:
     count: int
     enter: str
 
@@ -33,7 +33,7 @@ class FakeRowSupervisor:
     has_finished_startup_checks: bool = True
     hold: asyncio.Event | None = None
     """If present, `type` waits for this event between the text and Enter."""
-    refuses: TerminalRequestRefused | None = None
+    refusal: TerminalRequestRefused | None = None
     """If present, every change is refused with this value."""
     listeners: list[Callable[[str, Row], None]] = field(default_factory=list)
 
@@ -59,8 +59,8 @@ class FakeRowSupervisor:
         return next(held, "")
 
     async def create_terminal(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
-        if self.refuses:
-            return self.refuses
+        if self.refusal:
+            return self.refusal
         if not os.path.isdir(wanted.root):
             return TerminalRequestRefused("no_such_path", f"project_root does not exist: {wanted.root}")
         slug = names.slugify(wanted.label)
@@ -68,19 +68,19 @@ class FakeRowSupervisor:
         row = self.add(
             slug, label=wanted.label, root=wanted.root, agent=agent, agent_name=wanted.agent_name, task=wanted.task
         )
-        self.say("created", row)
+        self.notify_listeners("created", row)
         return row
 
     async def stop_and_remove_terminal(self, key: str) -> object | TerminalRequestRefused:
-        if self.refuses:
-            return self.refuses
+        if self.refusal:
+            return self.refusal
         row = self.rows.pop(key)
-        self.say("destroyed", row)
+        self.notify_listeners("destroyed", row)
         return row
 
     async def assign_mail_address(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
-        if self.refuses:
-            return self.refuses
+        if self.refusal:
+            return self.refusal
         if not names.is_file_safe_handle(handle):
             return TerminalRequestRefused("bad_handle", f'invalid handle: "{handle}"')
         if row_id not in self.rows:
@@ -89,7 +89,7 @@ class FakeRowSupervisor:
             if other.agent_handle == handle:
                 self.rows[other.id] = replace(other, agent_handle="")
         self.rows[row_id] = replace(self.rows[row_id], agent_handle=handle)
-        self.say("agent_joined", self.rows[row_id])
+        self.notify_listeners("agent_joined", self.rows[row_id])
         return None
 
     async def mark_turn_seen(self, key: str) -> str:
@@ -97,12 +97,12 @@ class FakeRowSupervisor:
         return key
 
     async def restart_agent(self, key: str) -> Row | TerminalRequestRefused:
-        if self.refuses:
-            return self.refuses
+        if self.refusal:
+            return self.refusal
         self.rows[key] = replace(self.rows[key], phase=TerminalPhase.READY)
         return self.rows[key]
 
-    async def type_input(self, key: str, data: bytes, *, enter: bool) -> Typed | TerminalRequestRefused:
+    async def type_input(self, key: str, data: bytes, *, enter: bool) -> TypingResult | TerminalRequestRefused:
         row = self.find_terminal(key)
         assert row is not None
         if row.phase is not TerminalPhase.READY:
@@ -115,7 +115,7 @@ class FakeRowSupervisor:
             await self.hold.wait()
         if enter:
             self.typed.append((row.id, b"\r", True))
-        return Typed(len(data), "sent" if enter else "not_sent")
+        return TypingResult(len(data), "sent" if enter else "not_sent")
 
     async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
         row = self.find_terminal(key)
@@ -129,6 +129,6 @@ class FakeRowSupervisor:
         self.listeners.append(changed)
         return lambda: self.listeners.remove(changed)
 
-    def say(self, action: str, row: Row) -> None:
+    def notify_listeners(self, action: str, row: Row) -> None:
         for changed in tuple(self.listeners):
             changed(action, row)

@@ -38,11 +38,11 @@ class JumpingClock:
 
     def sleep(self, seconds: float) -> None:
         self.slept.append(seconds)
-        self.pass_(seconds)
+        self.advance(seconds)
         if self.on_sleep is not None:
             self.on_sleep(seconds)
 
-    def pass_(self, seconds: float) -> None:
+    def advance(self, seconds: float) -> None:
         # Round to microseconds, so that twenty steps of 0.05 add up to exactly 1.
         self.wall = round(self.wall + seconds, 6)
         self.mono = round(self.mono + seconds, 6)
@@ -62,7 +62,7 @@ class MountedDisk(Disk):
         return self.mountinfo == FRESH_MOUNT
 
 
-class Machine:
+class FakeMachine:
     """A fake machine, whose processes are a table of pids and start times."""
 
     def __init__(self, name: str = "box", machine: str = "m1", boot: str = "b1", namespace: str = "4026531836") -> None:
@@ -71,14 +71,14 @@ class Machine:
         self.ticks = 100
         self.pids = 1000
 
-    def start(self, pid: int | None = None) -> Process:
+    def start(self, pid: int | None = None) -> FakeProcess:
         """Start a fake process, optionally with a given free pid."""
         self.pids += 1
         self.ticks += 1
         pid = pid or self.pids
         assert pid not in self.running
         self.running[pid] = str(self.ticks)
-        return Process(self, pid)
+        return FakeProcess(self, pid)
 
     def end(self, pid: int) -> None:
         self.running.pop(pid, None)
@@ -89,10 +89,10 @@ class Machine:
         self.ticks = 100
 
 
-class Process:
+class FakeProcess:
     """A process on a fake machine, with its view of that machine and of the other processes."""
 
-    def __init__(self, machine: Machine, pid: int) -> None:
+    def __init__(self, machine: FakeMachine, pid: int) -> None:
         self.machine, self._pid, self._serial = machine, pid, 0
 
     def host_name(self) -> str:

@@ -30,16 +30,16 @@ class FakeEngine:
     def __init__(self, home: CommHome) -> None:
         self.home = home
         self.fleet = Fleet(home=home.path, host="atlas", doubt_secs=300)
-        self.done: list[object] = []
+        self.commands: list[object] = []
         self.outcome: object = None
         self.listeners: list[Callable[[], None]] = []
-        self.at_now: Callable[[], None] | None = None
+        self.on_next_now: Callable[[], None] | None = None
         """A callback that runs once, at the next call of `now`."""
 
     def now(self) -> float:
-        happens, self.at_now = self.at_now, None
-        if happens is not None:
-            happens()
+        callback, self.on_next_now = self.on_next_now, None
+        if callback is not None:
+            callback()
         return self.home.clock.now()
 
     def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
@@ -47,7 +47,7 @@ class FakeEngine:
         return lambda: self.listeners.remove(changed)
 
     async def run_command(self, command: Command[Any], _origin: object = None) -> Any:
-        self.done.append(command)
+        self.commands.append(command)
         return self.outcome
 
     def log_refused_caller(self, *_: object) -> None:
@@ -62,13 +62,13 @@ class FakeEngine:
             changed()
 
 
-class Daemon(NamedTuple):
+class InProcessDaemon(NamedTuple):
     """A running test server and the objects behind it."""
 
     home: CommHome
     server: ControlServer
     rows: FakeRowSupervisor
-    desk: FakeEngine
+    engine: FakeEngine
     log: list[tuple[str, bool]]
 
     @property
@@ -83,28 +83,33 @@ async def daemon(
     rows: FakeRowSupervisor | None = None,
     environ: Mapping[str, str] | None = None,
     offers: OfferToLinks | None = None,
-    no_person: Callable[[CommHome, int], str] = ancestry.explain_why_process_is_not_user,
+    why_not_user: Callable[[CommHome, int], str] = ancestry.explain_why_process_is_not_user,
     path: str = "",
-) -> AsyncIterator[Daemon]:
+) -> AsyncIterator[InProcessDaemon]:
     """Run the server for the duration of the `async with` block."""
     path = path or f"{os.environ['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock"
-    desk, log = FakeEngine(home), []
-    book = rows or FakeRowSupervisor()
-    its: RowOperations = book
-    site = ControlServerConfig(home, environ or dict(os.environ), "atlas", path, "9.9")
+    engine, log = FakeEngine(home), []
+    supervisor = rows or FakeRowSupervisor()
+    operations: RowOperations = supervisor
+    config = ControlServerConfig(home, environ or dict(os.environ), "atlas", path, "9.9")
     server = ControlServer(
-        site, its, desk, lambda words, good: log.append((words, good)), offers=offers, why_not_user=no_person
+        config,
+        operations,
+        engine,
+        lambda text, good: log.append((text, good)),
+        offers=offers,
+        why_not_user=why_not_user,
     )
-    serving = asyncio.create_task(server.serve(lambda: None))
+    server_task = asyncio.create_task(server.serve(lambda: None))
     ready = asyncio.create_task(server.ready.wait())
-    await asyncio.wait([serving, ready], timeout=DEADLINE_S, return_when=asyncio.FIRST_COMPLETED)
+    await asyncio.wait([server_task, ready], timeout=DEADLINE_S, return_when=asyncio.FIRST_COMPLETED)
     ready.cancel()
-    if serving.done():
-        serving.result()
+    if server_task.done():
+        server_task.result()
     try:
-        yield Daemon(home, server, book, desk, log)
+        yield InProcessDaemon(home, server, supervisor, engine, log)
     finally:
-        if not serving.done():
-            serving.cancel()
-        await asyncio.gather(serving, return_exceptions=True)
+        if not server_task.done():
+            server_task.cancel()
+        await asyncio.gather(server_task, return_exceptions=True)
         server.close()

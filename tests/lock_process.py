@@ -25,16 +25,16 @@ from sot_tui.comm.registry_lock import HeldRegistryLock, acquire_registry_lock, 
 
 DEADLINE_S = 60.0
 """How long to wait for a reply. This only ends a hung test."""
-NAMESPACE = ("unshare", "-Urpf", "--mount-proc")
+NEW_PID_NAMESPACE = ("unshare", "-Urpf", "--mount-proc")
 """Command prefix that runs a process in a new pid namespace."""
 
 
-class Actor:
+class LockProcess:
     """A child process that operates on one comm home, controlled by JSON lines."""
 
-    def __init__(self, home: CommHome, before: tuple[str, ...] = (), **environ: str) -> None:
+    def __init__(self, home: CommHome, prefix: tuple[str, ...] = (), **environ: str) -> None:
         self.process = subprocess.Popen(
-            [*before, sys.executable, "-P", __file__, home.path],
+            [*prefix, sys.executable, "-P", __file__, home.path],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -54,12 +54,12 @@ class Actor:
     def pid(self) -> int:
         return self.process.pid
 
-    def tells(self, **fields: object) -> None:
+    def send(self, **fields: object) -> None:
         assert self.process.stdin is not None
         self.process.stdin.write(json.dumps(fields).encode() + b"\n")
         self.process.stdin.flush()
 
-    def hears(self) -> dict[str, Any]:
+    def receive(self) -> dict[str, Any]:
         assert self.process.stdout is not None
         if not select.select([self.process.stdout], [], [], DEADLINE_S)[0]:
             raise AssertionError(f"process {self.pid} said nothing for {DEADLINE_S} s")
@@ -70,9 +70,9 @@ class Actor:
         message: dict[str, Any] = json.loads(line)
         return message
 
-    def asks(self, **fields: object) -> dict[str, Any]:
-        self.tells(**fields)
-        return self.hears()
+    def request(self, **fields: object) -> dict[str, Any]:
+        self.send(**fields)
+        return self.receive()
 
     def kill(self) -> None:
         """Kill and reap the process. It counts as dead only once its pid is free."""
@@ -102,12 +102,12 @@ def make_reclaimable_home(folder: Path) -> CommHome:
     return pytest.skip("no folder of this machine lies on a mount that proves fresh reads")
 
 
-def _say(**fields: object) -> None:
+def _reply(**fields: object) -> None:
     sys.stdout.write(json.dumps(fields) + "\n")
     sys.stdout.flush()
 
 
-def _hear() -> dict[str, Any]:
+def _read_command() -> dict[str, Any]:
     line = sys.stdin.readline()
     if not line:
         sys.exit(0)
@@ -115,7 +115,7 @@ def _hear() -> dict[str, Any]:
     return message
 
 
-def _adds(name: str) -> Any:
+def _add_entry(name: str) -> Any:
     def change(registry: Registry) -> bool:
         registry.entries_by_handle[name] = {"pid": os.getpid()}
         return True
@@ -127,39 +127,42 @@ def _main() -> None:
     home = CommHome(sys.argv[1])
     held: HeldRegistryLock | None = None
     while True:
-        said = _hear()
+        command = _read_command()
         stopped: list[str] = []
 
-        def at(
-            point: str, stop: str = said.get("stop", ""), die: str = said.get("die", ""), stopped: list[str] = stopped
+        def on_race_point(
+            point: str,
+            stop: str = command.get("stop", ""),
+            die: str = command.get("die", ""),
+            stopped: list[str] = stopped,
         ) -> None:
             if point == die:
                 os.kill(os.getpid(), signal.SIGKILL)
             if point == stop and point not in stopped:
                 stopped.append(point)
-                _say(at=point)
-                _hear()
+                _reply(at=point)
+                _read_command()
 
-        set_race_point_listener(at)
-        match said["do"]:
+        set_race_point_listener(on_race_point)
+        match command["do"]:
             case "take":
-                outcome = acquire_registry_lock(home, RegistryLockTimeout[said["wait"]])
+                outcome = acquire_registry_lock(home, RegistryLockTimeout[command["wait"]])
                 held = outcome if isinstance(outcome, HeldRegistryLock) else None
-                _say(taken=held is not None, said=getattr(outcome, "message", ""))
+                _reply(taken=held is not None, said=getattr(outcome, "message", ""))
             case "release":
                 assert held is not None
                 release_registry_lock(home, held)
-                _say(released=True)
+                _reply(released=True)
             case "forget":
                 held = None
                 registry_lock._reset_mutex_after_fork()
-                _say(forgotten=True)
+                _reply(forgotten=True)
             case "write":
-                written = update_registry(home, _adds(said["name"]), RegistryLockTimeout[said["wait"]])
-                _say(written=isinstance(written, RegistryWriteSucceeded), said=getattr(written, "message", ""))
+                written = update_registry(home, _add_entry(command["name"]), RegistryLockTimeout[command["wait"]])
+                _reply(written=isinstance(written, RegistryWriteSucceeded), said=getattr(written, "message", ""))
             case "clear":
                 cleared = clear_stale_lock(home)
-                _say(cleared=type(cleared).__name__, said=cleared.message)
+                _reply(cleared=type(cleared).__name__, said=cleared.message)
         set_race_point_listener(None)
 
 

@@ -24,15 +24,15 @@ from tests import preloaded
 DEADLINE_SECS = 60.0
 
 
-def until(fact, what=str):
+def until(condition, describe_failure=str):
     """Poll `fact` until it is truthy and return its value. On timeout, fail with the message from `what`."""
     deadline = time.monotonic() + DEADLINE_SECS
     pause = 0.05
-    while not (found := fact()):
-        assert time.monotonic() < deadline, what()
+    while not (value := condition()):
+        assert time.monotonic() < deadline, describe_failure()
         time.sleep(pause)
         pause = min(pause * 1.5, 0.3)
-    return found
+    return value
 
 
 class Machine:
@@ -46,17 +46,17 @@ class Machine:
         self.commands = Path(sys.executable).parent
         """The folder of the `sot-tui`, `sotd` and `python` to run."""
 
-    def run(self, *words, given=""):
-        done = self._run(
-            [self.commands / "sot-tui", *words],
+    def run(self, *args, given=""):
+        result = self._run(
+            [self.commands / "sot-tui", *args],
             cwd=self.project,
             input=given,
             capture_output=True,
             text=True,
             check=False,
         )
-        assert done.returncode == 0, done
-        return done.stdout
+        assert result.returncode == 0, result
+        return result.stdout
 
     def write(self, name, text):
         """Write a file under the home folder."""
@@ -88,10 +88,10 @@ class Machine:
     def do(self, name, **fields):
         return self.ask("tui.do", command=name, fields=fields)["outcome"]
 
-    def listed(self):
+    def list_json(self):
         return json.loads(self.run("list", "--json"))
 
-    def asked(self):
+    def answerable_requests(self):
         """Return the needs that can be answered through a hook or a server."""
         return [need for need in self.ask("tui.needs").get("needs", []) if need["door"] in {"hook", "server"}]
 
@@ -100,16 +100,16 @@ class Machine:
 
     def mail(self, handle="Api-box"):
         until(lambda: self.entry(handle).get("last_seen"))
-        said = self.ask("comm.file", **{"from": "other-box", "to": handle, "text": "numbers please"})
-        assert said.get("ok"), said
+        reply = self.ask("comm.file", **{"from": "other-box", "to": handle, "text": "numbers please"})
+        assert reply.get("ok"), reply
 
     def row(self, agent, *command):
         self.start()
-        made = self.do("create_row", label="", root=str(self.project), agent=agent, command=command)
-        assert made["good"], made
-        return AgentInRow(self, made["row"])
+        created = self.do("create_row", label="", root=str(self.project), agent=agent, command=command)
+        assert created["good"], created
+        return AgentInRow(self, created["row"])
 
-    def plain(self, command):
+    def start_in_tmux(self, command):
         return AgentInTmux(self, command)
 
     def pids(self):
@@ -124,34 +124,36 @@ class Machine:
 class RunningAgent:
     """Base class for a running agent that a test types into and observes."""
 
-    def shows(self, words):
-        until(lambda: words in self.text(), lambda: f"it never showed {words!r}\n{self.text()}")
+    def wait_for_text(self, text):
+        until(lambda: text in self.text(), lambda: f"it never showed {text!r}\n{self.text()}")
 
-    def say(self, words):
-        self.type(words)
-        self.shows(words[-20:])
+    def submit_prompt(self, text):
+        self.type(text)
+        self.wait_for_text(text[-20:])
         time.sleep(0.3)  # agents treat an Enter right after text as part of a paste
         self.type("\r")
 
-    def asks(self, words=""):
+    def wait_for_request(self, text=""):
         """Wait for an answerable request that contains this text, and return it."""
-        return until(lambda: [need for need in self.machine.asked() if words in need["text"]], self.text)[0]
+        return until(lambda: [need for need in self.machine.answerable_requests() if text in need["text"]], self.text)[
+            0
+        ]
 
-    def reply(self, words, label):
+    def reply(self, text, label):
         """Answer with `sot-tui answer`, choosing the first option whose label contains `label`."""
-        need = self.asks(words)
-        numbers = [one["number"] for one in need["answers"] if label in one["label"]]
+        need = self.wait_for_request(text)
+        numbers = [option["number"] for option in need["answers"] if label in option["label"]]
         assert numbers, need
         return self.machine.run("answer", need["id"], str(numbers[0]))
 
-    def becomes(self, state, words="", **keys):
+    def wait_for_state(self, state, text="", **keys):
         """Wait until the agent's list entry has this state, summary text and keys, and return the entry."""
 
-        def fits():
+        def matching_entry():
             line = self.line()
-            return line and line.items() >= {"state": state, **keys}.items() and words in line["summary"] and line
+            return line and line.items() >= {"state": state, **keys}.items() and text in line["summary"] and line
 
-        return until(fits, lambda: f"it never became {state} {words} {keys}\n{self.line()}\n{self.text()}")
+        return until(matching_entry, lambda: f"it never became {state} {text} {keys}\n{self.line()}\n{self.text()}")
 
 
 class AgentInRow(RunningAgent):
@@ -164,7 +166,7 @@ class AgentInRow(RunningAgent):
         fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
         assert not isinstance(fleet, RegistryReadFailed), fleet
         listed = json.loads(json.dumps(as_json.serialize_fleet(fleet, home.clock.now())))
-        return next((one for one in listed["agents"] if one["row"] == self.id), None)
+        return next((entry for entry in listed["agents"] if entry["row"] == self.id), None)
 
     def text(self):
         return "\n".join(self.machine.ask("pty.screen", workspace_id=self.id).get("lines", []))
@@ -174,16 +176,16 @@ class AgentInRow(RunningAgent):
         until(lambda: self.machine.ask("pty.input", workspace_id=self.id, data_b64=data).get("ok"))
 
     def dialog(self, command="read_dialog"):
-        return until(lambda: (found := self.machine.do(command, row=self.id))["lines"] and found, self.text)
+        return until(lambda: (value := self.machine.do(command, row=self.id))["lines"] and value, self.text)
 
     def answer(self, key):
         """Answer the row's dialog as the dashboard does."""
         self.dialog()
         time.sleep(0.6)  # agents ignore keys just after a dialog opens
-        said = self.machine.do("answer_dialog", row=self.id, key=key, seen=self.dialog("read_whole_dialog")["lines"])
-        assert said["good"], f"{said}\n{self.text()}"
+        reply = self.machine.do("answer_dialog", row=self.id, key=key, seen=self.dialog("read_whole_dialog")["lines"])
+        assert reply["good"], f"{reply}\n{self.text()}"
 
-    def again(self):
+    def restart(self):
         """Stop the agent if it is running, resume it, and return the command line used."""
         assert self.machine.do("end_row", row=self.id, remove=False)["good"]
         line = self.machine.do("resume_line", row=self.id)["text"]
@@ -199,14 +201,14 @@ class AgentInTmux(RunningAgent):
             "-f", "/dev/null", "new-session", "-d", "-x", "110", "-y", "35", "-c", machine.project, f"{command}; cat"
         )
 
-    def tmux(self, *words):
-        command = ["tmux", "-u", "-S", self._socket, *words]
+    def tmux(self, *args):
+        command = ["tmux", "-u", "-S", self._socket, *args]
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
     def line(self):
         """Return the only agent's list entry, from the daemon if one is running."""
-        listed = self.machine.ask("tui.fleet") if self.machine.daemon else self.machine.listed()
-        lines = [one for one in (*listed["agents"], *listed["sessions"]) if one["state"] != "you"]
+        listed = self.machine.ask("tui.fleet") if self.machine.daemon else self.machine.list_json()
+        lines = [entry for entry in (*listed["agents"], *listed["sessions"]) if entry["state"] != "you"]
         return lines[0] if len(lines) == 1 else None
 
     def text(self):
@@ -225,10 +227,10 @@ def machine(request, comm_home, monkeypatch):
         "LANG": "C.UTF-8",
     }.items():
         monkeypatch.setenv(name, value)
-    made = Machine(comm_home.parent, forks=not request.node.get_closest_marker("live"))
-    monkeypatch.setenv("PATH", f"{made.home}/.local/bin", prepend=":")
-    yield made
-    made.stop()
-    for pid in (*made.pids(), *made.pids()):
+    created = Machine(comm_home.parent, forks=not request.node.get_closest_marker("live"))
+    monkeypatch.setenv("PATH", f"{created.home}/.local/bin", prepend=":")
+    yield created
+    created.stop()
+    for pid in (*created.pids(), *created.pids()):
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 TS = "2026-01-02T03:04:05Z"
 
 
-class Machine(SystemProcessInfo):
+class MachineWithId(SystemProcessInfo):
     """This machine with a fixed machine id, so that hosts without one run the same tests."""
 
     def __init__(self, machine_id: str = "m1") -> None:
@@ -28,7 +28,7 @@ class Machine(SystemProcessInfo):
         return self._machine_id
 
 
-NAMELESS = Machine(UNREADABLE_FIELD)
+MACHINE_WITHOUT_ID = MachineWithId(UNREADABLE_FIELD)
 """A machine without a machine id."""
 
 
@@ -36,10 +36,10 @@ def mail_home(
     path: Path, *, disk: Disk | None = None, clock: Clock | None = None, procs: SystemProcessInfo | None = None
 ) -> CommHome:
     """Create a comm home with its folders, and the lock manager record that lets this process append."""
-    home = CommHome(str(path), disk or MountedDisk(), clock or SystemClock(), procs or Machine())
+    home = CommHome(str(path), disk or MountedDisk(), clock or SystemClock(), procs or MachineWithId())
     for folder in (path, path / "inbox", path / "read", path / "self"):
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    if procs is not NAMELESS:
+    if procs is not MACHINE_WITHOUT_ID:
         record = path / "inbox-lock-manager"
         record.write_text(f"{mounts.identify_file_locking_system(home)}\nm1\n")
         record.chmod(0o600)

@@ -20,7 +20,7 @@ from sot_tui.wake.terminal import TerminalEmulator
 if TYPE_CHECKING:
     from pathlib import Path
 
-AFRESH = b"\x18\x1b\\\x1b[?1049l\x1bc\x1b[?1049h\x1b[?1049l\x1b[2J\x1b[H\x1b7"
+RESET_SEQUENCE = b"\x18\x1b\\\x1b[?1049l\x1bc\x1b[?1049h\x1b[?1049l\x1b[2J\x1b[H\x1b7"
 """Resets any terminal: ends an open control string, clears the main screen and moves the saved cursors home."""
 
 _DEADLINE_S = 60.0
@@ -53,8 +53,8 @@ def text(shown: ScreenCapture) -> list[str]:
 
 def capture_screen(rows: tuple[tuple[Cell, ...], ...], x: int, y: int) -> ScreenCapture:
     """Convert our emulator's rows and cursor to the comparable form, dropping links."""
-    parted = ([cell._replace(data=char, link="") for cell in row for char in cell.data] for row in rows)
-    return ScreenCapture(tuple(map(_trimmed, parted)), (x, y))
+    split_rows = ([cell._replace(data=char, link="") for cell in row for char in cell.data] for row in rows)
+    return ScreenCapture(tuple(map(_trim_blanks, split_rows)), (x, y))
 
 
 def screen_text(output: bytes, columns: int, lines: int) -> str:
@@ -64,7 +64,7 @@ def screen_text(output: bytes, columns: int, lines: int) -> str:
     return "\n".join("".join([cell.data for cell in row]) for row in terminal.snapshot(now=9.0).rows)
 
 
-def _trimmed(cells: list[Cell]) -> tuple[Cell, ...]:
+def _trim_blanks(cells: list[Cell]) -> tuple[Cell, ...]:
     while cells and cells[-1]._replace(bg="default") == BLANK:
         cells.pop()
     return tuple(cells)
@@ -86,7 +86,7 @@ class Tmux:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
         )
-        self._answer()
+        self._read_reply()
         for _ in range(panes - 1):
             self.ask(f"new-window -d '{keep}'")
         for option in ("status off", "window-size manual", "history-limit 500"):
@@ -112,40 +112,40 @@ class Tmux:
 
     def show(self, programs: list[bytes]) -> list[ScreenCapture]:
         """Write each input to its own pane and return the resulting screens."""
-        for place in range(len(programs)):
-            self.write(place, programs[place])
-        return [self.look(place) for place in range(len(programs))]
+        for pane in range(len(programs)):
+            self.write(pane, programs[pane])
+        return [self.capture(pane) for pane in range(len(programs))]
 
-    def write(self, place: int, program: bytes) -> None:
+    def write(self, pane: int, program: bytes) -> None:
         """Write bytes to a pane and wait until tmux has processed them."""
-        file = self._files[place]
+        file = self._files[pane]
         termios.tcflush(file, termios.TCIFLUSH)  # discard tmux's replies to queries
         self._count += 1
         mark = f"mark {self._count}"
         _write_all(file, program + f"\x1b\\\x1b]2;{mark}\x07".encode())
         deadline = time.monotonic() + _DEADLINE_S
-        while (title := self.ask(f"display-message -p -t {self.windows[place]} '#{{pane_title}}'")) != [mark]:
+        while (title := self.ask(f"display-message -p -t {self.windows[pane]} '#{{pane_title}}'")) != [mark]:
             assert time.monotonic() < deadline, f"tmux says {title} where {mark} was written"
 
-    def resize(self, place: int, columns: int, lines: int) -> None:
-        self.ask(f"resize-window -t {self.windows[place]} -x {columns} -y {lines}")
+    def resize(self, pane: int, columns: int, lines: int) -> None:
+        self.ask(f"resize-window -t {self.windows[pane]} -x {columns} -y {lines}")
 
-    def look(self, place: int) -> ScreenCapture:
+    def capture(self, pane: int) -> ScreenCapture:
         """Return a pane's current screen."""
-        window = self.windows[place]
+        window = self.windows[pane]
         output = self.ask(f"display-message -p -t {window} '#{{cursor_x}} #{{cursor_y}} #{{pane_width}}'")[0]
         x, y, columns = map(int, output.split())
         lines = self.ask(f"capture-pane -p -e -N -t {window}")
-        return ScreenCapture(tuple(_trimmed(row) for row in _parsed(lines)), (min(x, columns - 1), y))
+        return ScreenCapture(tuple(_trim_blanks(row) for row in _parse_capture(lines)), (min(x, columns - 1), y))
 
     def ask(self, command: str) -> list[str]:
         """Run a tmux command and return its lines."""
         assert self._client.stdin
         self._client.stdin.write(command.encode() + b"\n")
         self._client.stdin.flush()
-        return self._answer()
+        return self._read_reply()
 
-    def _answer(self) -> list[str]:
+    def _read_reply(self) -> list[str]:
         assert self._client.stdout
         lines: list[str] | None = None
         for raw in self._client.stdout:
@@ -173,10 +173,10 @@ def _write_all(file: int, data: bytes) -> None:
 
 
 _FLAGS = {1: "bold", 2: "dim", 3: "italic", 5: "blink", 7: "reverse", 8: "hidden", 9: "strike", 53: "overline"}
-_PLACED = {38: "fg", 48: "bg", 58: "underline_color"}
+_COLOR_FIELDS = {38: "fg", 48: "bg", 58: "underline_color"}
 
 
-def _parsed(lines: list[str]) -> list[list[Cell]]:
+def _parse_capture(lines: list[str]) -> list[list[Cell]]:
     """Parse the output of `capture-pane -e`. Attributes carry over from one row to the next."""
     rows = []
     style: dict[str, Any] = {}
@@ -186,7 +186,7 @@ def _parsed(lines: list[str]) -> list[list[Cell]]:
         for match in _SEQUENCE.finditer(line):
             params, shift, char = match.groups()
             if params is not None:
-                _turn(style, [part.split(":") for part in params.split(";")])
+                _apply_sgr(style, [part.split(":") for part in params.split(";")])
             elif shift:
                 graphics = shift == "\x0e"
             elif char:
@@ -195,7 +195,7 @@ def _parsed(lines: list[str]) -> list[list[Cell]]:
     return rows
 
 
-def _turn(style: dict[str, Any], numbers: list[list[str]]) -> None:
+def _apply_sgr(style: dict[str, Any], numbers: list[list[str]]) -> None:
     """Apply the parameters of one SGR sequence to `style`."""
     while numbers:
         parts = numbers.pop(0)
@@ -208,18 +208,18 @@ def _turn(style: dict[str, Any], numbers: list[list[str]]) -> None:
             style["underline"] = int(parts[1]) if len(parts) > 1 else 1
         elif number in _FLAGS:
             style[_FLAGS[number]] = True
-        elif number in _PLACED:
+        elif number in _COLOR_FIELDS:
             if len(parts) == 1:
                 kind = numbers.pop(0)[0]
                 rest = [numbers.pop(0)[0] for _ in range(1 if kind == "5" else 3)]
             else:
                 kind, *rest = [part for part in parts[1:] if part]
             mixed = "".join([f"{int(level):02x}" for level in rest[-3:]])
-            style[_PLACED[number]] = COLORS[int(rest[0])] if kind == "5" else mixed
+            style[_COLOR_FIELDS[number]] = COLORS[int(rest[0])] if kind == "5" else mixed
         else:
-            place = "fg" if number // 10 in {3, 9} else "bg"
+            field = "fg" if number // 10 in {3, 9} else "bg"
             bright = 8 if number >= 90 else 0
-            style[place] = "default" if number % 10 == 9 else NAMED_COLORS[number % 10 + bright]
+            style[field] = "default" if number % 10 == 9 else NAMED_COLORS[number % 10 + bright]
 
 
 class Ghostty:

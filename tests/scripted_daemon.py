@@ -23,7 +23,7 @@ MISMATCH = {
 """The hello reply of a daemon with an older protocol."""
 TWO_ACCOUNTS = {"error": "this host has said hello as two OS accounts", "code": "os_user_conflict"}
 """The hello reply of a daemon that has seen two accounts from one host."""
-WELCOME = {
+HELLO_REPLY = {
     "session_id": "6f0c",
     "revision": 12,
     "snapshot_pending": False,
@@ -56,21 +56,21 @@ class ScriptedDaemon:
         self.path = path
         self.answers = answers or {}
         """The reply for each op: a payload, a function of the request's payload, or None for no reply."""
-        self.hello: object = WELCOME
+        self.hello: object = HELLO_REPLY
         """The reply to the hello, or None for no reply."""
-        self.first = b""
+        self.preamble = b""
         """Bytes to send before anything else."""
-        self.between = b""
+        self.between_replies = b""
         """Bytes to send between the two replies."""
         self.closes_at_hello = False
         """Whether to close after the hello reply, leaving the request unread."""
-        self.keeps = 1 << 30
+        self.reply_byte_limit = 1 << 30
         """How many bytes of the reply to send before closing."""
         self.hold: threading.Event | None = None
         """If present, the reply waits for this event."""
-        self.burst: list[bytes] = []
+        self.received_bytes: list[bytes] = []
         """The bytes received on each connection."""
-        self.asked: list[tuple[str, Any]] = []
+        self.requests: list[tuple[str, Any]] = []
         """The op and payload of each request, except hellos."""
         self._stop = threading.Event()
         self._threads: list[threading.Thread] = []
@@ -80,7 +80,7 @@ class ScriptedDaemon:
         return f"unix:{self.path}"
 
     def ops(self) -> list[str]:
-        return [op for op, _ in self.asked]
+        return [op for op, _ in self.requests]
 
     def __enter__(self) -> Self:
         self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -101,8 +101,8 @@ class ScriptedDaemon:
             thread.join(DEADLINE_S)
             assert not thread.is_alive()
 
-    def _start(self, run: Callable[..., None], *words: object) -> None:
-        thread = threading.Thread(target=run, args=words, daemon=True)
+    def _start(self, run: Callable[..., None], *args: object) -> None:
+        thread = threading.Thread(target=run, args=args, daemon=True)
         self._threads.append(thread)
         thread.start()
 
@@ -117,7 +117,7 @@ class ScriptedDaemon:
     def _serve(self, connection: socket.socket) -> None:
         connection.settimeout(DEADLINE_S)
         with connection, suppress(OSError), connection.makefile("rb") as lines:
-            connection.sendall(self.first)
+            connection.sendall(self.preamble)
             if self.closes_at_hello:
                 # Read only one byte, so that unread data remains when the connection closes.
                 connection.recv(1)
@@ -126,11 +126,11 @@ class ScriptedDaemon:
             hello = lines.readline()
             if self.hello is not None:
                 connection.sendall(line("res", "hello", self.hello, rev=12))
-            connection.sendall(self.between)
+            connection.sendall(self.between_replies)
             request = lines.readline()
-            self.burst.append(hello + request)
+            self.received_bytes.append(hello + request)
             frame = json.loads(request)
-            self.asked.append((frame["op"], frame["payload"]))
+            self.requests.append((frame["op"], frame["payload"]))
             answer = self.answers.get(frame["op"], {"error": f"unknown op: {frame['op']}"})
             if callable(answer):
                 answer = answer(frame["payload"])
@@ -138,7 +138,7 @@ class ScriptedDaemon:
                 self.hold.wait(DEADLINE_S)
             if answer is not None:
                 data = line("res", frame["op"], answer, number=frame["id"])
-                connection.sendall(data[: self.keeps])
-                if self.keeps < len(data):
+                connection.sendall(data[: self.reply_byte_limit])
+                if self.reply_byte_limit < len(data):
                     return
             lines.read()  # until the client disconnects

@@ -47,8 +47,8 @@ class OtherMachine:
         self.home, self.commands, self.daemon = folder / "home", Path(BIN), True
         self.machine = stored.RemoteMachine(name, name)
         self.started_daemons = []
-        for below in ("home/api", "config", "state", "run"):
-            (folder / below).mkdir(mode=0o700, parents=True)
+        for subfolder in ("home/api", "config", "state", "run"):
+            (folder / subfolder).mkdir(mode=0o700, parents=True)
         self.env = {
             "HOME": f"{folder}/home",
             "XDG_CONFIG_HOME": f"{folder}/config",
@@ -77,13 +77,13 @@ class OtherMachine:
         options.setdefault("why_not_user", lambda _home, _pid: "")
         return RemoteEngineClient(get_current_comm_home(), os.environ, self.machine, **options)
 
-    def run(self, *words):
+    def run(self, *args):
         """Run `sot-tui` in its project, and return the output."""
-        done = preloaded.run(
-            [f"{BIN}/sot-tui", *words], cwd=self.project, env=self.env, capture_output=True, text=True, check=False
+        result = preloaded.run(
+            [f"{BIN}/sot-tui", *args], cwd=self.project, env=self.env, capture_output=True, text=True, check=False
         )
-        assert done.returncode == 0, done
-        return done.stdout
+        assert result.returncode == 0, result
+        return result.stdout
 
     def start(self):
         """Start its daemon, unless it is running."""
@@ -105,10 +105,10 @@ class OtherMachine:
     def row(self, *command, label=""):
         """Start a terminal in its project, and return its id."""
         self.start()
-        made = self.do("create_row", label=label, root=str(self.project), agent="none", command=command)
-        assert made["good"], made
-        until(lambda: "lines" in self.ask("pty.screen", workspace_id=made["row"]))
-        return made["row"]
+        created = self.do("create_row", label=label, root=str(self.project), agent="none", command=command)
+        assert created["good"], created
+        until(lambda: "lines" in self.ask("pty.screen", workspace_id=created["row"]))
+        return created["row"]
 
     def write(self, name, fields):
         """Write a JSON file under its home folder."""
@@ -124,12 +124,12 @@ class OtherMachine:
         """Return the text of its daemon's event log."""
         return "\n".join(line["text"] for line in self.do("read_events", after=0)["lines"])
 
-    def cut(self):
+    def disconnect(self):
         """End every ssh session to it, and refuse new ones."""
         (self.folder / "down").touch()
         self.signal_sessions(signal.SIGKILL)
 
-    def mend(self):
+    def reconnect(self):
         (self.folder / "down").unlink()
 
     def signal_sessions(self, number):
@@ -156,10 +156,10 @@ class OtherMachines:
 
     def add(self, name, *, listed=True):
         """Make a machine. If `listed`, it is also in this machine's list, as after `sot-tui machine add`."""
-        self.made.append(made := OtherMachine(self.folder / name, name))
+        self.made.append(machine := OtherMachine(self.folder / name, name))
         if listed:
-            stored.save_machine(get_current_comm_home(), os.environ, made.machine)
-        return made
+            stored.save_machine(get_current_comm_home(), os.environ, machine.machine)
+        return machine
 
     def calls(self):
         """Return the arguments of each ssh call so far."""
@@ -173,11 +173,11 @@ def other_machines(comm_home, monkeypatch):
     monkeypatch.setenv("PATH", f"{machines.folder}/bin", prepend=":")
     monkeypatch.setattr(ssh_connection, "SILENCE_SECS", DEADLINE_SECS)  # a busy computer is no dead link
     yield machines
-    for made in machines.made:
-        (made.folder / "down").touch()
-        while pids := made.pids():
+    for machine in machines.made:
+        (machine.folder / "down").touch()
+        while pids := machine.pids():
             for pid in pids:
                 with suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
-        for daemon in made.started_daemons:
+        for daemon in machine.started_daemons:
             daemon.wait()

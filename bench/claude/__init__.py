@@ -22,7 +22,7 @@ from unittest import mock
 
 from bench.shared.measure import Figure
 from tests.live import agent_setup
-from tests.live.fake_api import Call, StandIn
+from tests.live.fake_api import FakeModelApi, ToolCall
 from tests.machine import AgentInRow, Machine, until
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ def figures(folder: Path) -> Iterator[Figure]:
         yield from (Figure(name, partial(_report_missing, missing[0]), None, 1, "") for name in (START, BASH_CALL))
         return
     with (
-        StandIn() as api,
+        FakeModelApi() as api,
         _private_machine(folder / "plain", api, search_path) as plain_machine,
         _private_machine(folder / "ours", api, search_path) as our_machine,
     ):
@@ -58,7 +58,7 @@ def _report_missing(program: str) -> None:
 
 
 @contextmanager
-def _private_machine(folder: Path, api: StandIn, search_path: str) -> Iterator[Any]:
+def _private_machine(folder: Path, api: FakeModelApi, search_path: str) -> Iterator[Any]:
     """Point this process's environment at a new home folder, and end everything that runs there afterwards."""
     for name in ("home", "run"):
         (folder / name).mkdir(mode=0o700, parents=True)
@@ -80,7 +80,7 @@ class ClaudeUser:
 
     _task_numbers = count()
 
-    def __init__(self, machine: Any, api: StandIn) -> None:
+    def __init__(self, machine: Any, api: FakeModelApi) -> None:
         self.machine, self.api = machine, api
         self.agent: Any = None
 
@@ -100,18 +100,18 @@ class ClaudeUser:
         task = self.new_task()
         time.sleep(SETTLE_SECS)
         self._forget_requests()
-        self.api.script = [Call("Bash", {"command": "true"})] * CALLS_PER_ROUND
-        self.agent.say(task)
+        self.api.script = [ToolCall("Bash", {"command": "true"})] * CALLS_PER_ROUND
+        self.agent.submit_prompt(task)
         until(lambda: not self.api.script, self.agent.text)
         until(lambda: len(self._request_times(task)) > CALLS_PER_ROUND, self.agent.text)
         return statistics.median(later - earlier for earlier, later in pairwise(self._request_times(task)))
 
     def _forget_requests(self) -> None:
-        self.api.asked.clear()
-        self.api.asked_at.clear()
+        self.api.requests.clear()
+        self.api.request_times.clear()
 
     def _request_times(self, task: str) -> list[float]:
-        requests = zip(self.api.asked, self.api.asked_at, strict=False)
+        requests = zip(self.api.requests, self.api.request_times, strict=False)
         return [received_at for body, received_at in requests if body.get("tools") and task in str(body["messages"])]
 
 
@@ -122,8 +122,8 @@ class ShellUser(ClaudeUser):
         if self.agent:
             self.agent.tmux("kill-server")
         home = shlex.quote(str(self.machine.home))
-        self.agent, task = self.machine.plain(f"HOME={home} PS1='shell> ' bash --norc"), self.new_task()
-        self.agent.shows("shell>")
+        self.agent, task = self.machine.start_in_tmux(f"HOME={home} PS1='shell> ' bash --norc"), self.new_task()
+        self.agent.wait_for_text("shell>")
         self.agent.type(f'claude "{task}"')
         return self.time_until_request(task, lambda: self.agent.type("\r"))
 
@@ -131,11 +131,11 @@ class ShellUser(ClaudeUser):
 class DashboardUser(ClaudeUser):
     """Starts Claude Code from the dashboard's form."""
 
-    def __init__(self, machine: Any, api: StandIn) -> None:
+    def __init__(self, machine: Any, api: FakeModelApi) -> None:
         super().__init__(machine, api)
-        self.dashboard = machine.plain("sot-tui")
+        self.dashboard = machine.start_in_tmux("sot-tui")
         until(lambda: machine.ask("ping"), self.dashboard.text)
-        self.dashboard.shows(" You ")
+        self.dashboard.wait_for_text(" You ")
 
     def time_start(self) -> float:
         if self.agent:
@@ -143,9 +143,9 @@ class DashboardUser(ClaudeUser):
             until(lambda: not self._list_rows())
         task = self.new_task()
         self.dashboard.type("n")
-        self.dashboard.shows("^s start")
+        self.dashboard.wait_for_text("^s start")
         self.dashboard.type(task)
-        self.dashboard.shows(task)
+        self.dashboard.wait_for_text(task)
         seconds = self.time_until_request(task, lambda: self.dashboard.type("\x13"))
         self.agent = AgentInRow(self.machine, until(self._list_rows)[0])
         return seconds

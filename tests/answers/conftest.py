@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests.answers.scripted_claude import Claude
+from tests.answers.scripted_claude import ScriptedClaude
 from tests.machine import machine
 
 __all__ = ["machine"]
@@ -13,10 +13,10 @@ __all__ = ["machine"]
 @pytest.fixture
 def claude(machine):
     """Return an idle session outside any row; no daemon runs yet."""
-    one = Claude(machine)
-    with subprocess.Popen(one.command, cwd=machine.project) as process:
+    agent = ScriptedClaude(machine)
+    with subprocess.Popen(agent.command, cwd=machine.project) as process:
         try:
-            one.becomes("idle")
-            yield one
+            agent.set_status("idle")
+            yield agent
         finally:
             process.kill()

@@ -13,7 +13,7 @@ SILENT = (0, "", "")
 _LOOP = 'exec 3<>"$0/jobs"; echo $$ >"$0/pid"; while read -r job <&3; do sh "$job" & done'
 
 
-def written(path):
+def wait_for_file_text(path):
     """Return a file's text once its line is whole."""
     until(lambda: path.exists() and path.read_text().endswith("\n"), path.__str__)
     return path.read_text()
@@ -23,11 +23,11 @@ class Job:
     def __init__(self, path):
         self.file = path.with_suffix
 
-    def is_over(self):
+    def has_finished(self):
         return self.file(".code").exists()
 
     def result(self):
-        return int(written(self.file(".code"))), self.file(".out").read_text(), self.file(".err").read_text()
+        return int(wait_for_file_text(self.file(".code"))), self.file(".out").read_text(), self.file(".err").read_text()
 
     def decision(self):
         code, out, err = self.result()
@@ -35,7 +35,7 @@ class Job:
         return json.loads(out)["hookSpecificOutput"]["decision"]
 
 
-class Scripted:
+class ScriptedProcess:
     """Whoever starts `command` decides where it runs."""
 
     def __init__(self, machine, name="claude"):
@@ -47,22 +47,22 @@ class Scripted:
 
     @property
     def pid(self):
-        return int(written(self.folder / "pid"))
+        return int(wait_for_file_text(self.folder / "pid"))
 
-    def start(self, *words, given=""):
+    def start(self, *args, given=""):
         path = self.folder / str(next(self._numbers))
         path.with_suffix(".in").write_text(given)
-        path.write_text(f'{shlex.join(map(str, words))} <"$0.in" >"$0.out" 2>"$0.err"; echo $? >"$0.code"')
+        path.write_text(f'{shlex.join(map(str, args))} <"$0.in" >"$0.out" 2>"$0.err"; echo $? >"$0.code"')
         assert self.pid
         (self.folder / "jobs").write_text(f"{path}\n")
         return Job(path)
 
 
-class Claude(Scripted):
-    def becomes(self, status):
-        said = {"sessionId": self.id, "cwd": str(self.machine.project), "status": status}
-        said |= {"statusUpdatedAt": int(time.time() * 1000), "waitingFor": "permission prompt"}
-        draft = self.machine.write(".claude/sessions/draft", said)
+class ScriptedClaude(ScriptedProcess):
+    def set_status(self, status):
+        session = {"sessionId": self.id, "cwd": str(self.machine.project), "status": status}
+        session |= {"statusUpdatedAt": int(time.time() * 1000), "waitingFor": "permission prompt"}
+        draft = self.machine.write(".claude/sessions/draft", session)
         draft.rename(draft.with_name(f"{self.pid}.json"))
 
     def hook(self, event, *variables, **fields):
@@ -78,10 +78,10 @@ class Claude(Scripted):
     def ask(self, *variables, **fields):
         """Open a dialog, and return its hook."""
         if self.machine.daemon:
-            until(door_of(self.machine).exists)
-        self.becomes("waiting")
+            until(answer_socket_path(self.machine).exists)
+        self.set_status("waiting")
         return self.hook("ask", *variables, tool_name="Bash", tool_input={"command": "make clean"}, **fields)
 
 
-def door_of(machine):
+def answer_socket_path(machine):
     return machine.folder / "state/sot/tui/door.sock"

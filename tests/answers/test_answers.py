@@ -14,7 +14,7 @@ import pytest
 
 from sot_tui.base import paths
 from tests import preloaded
-from tests.answers.scripted_claude import SILENT, Claude, Scripted, door_of
+from tests.answers.scripted_claude import SILENT, ScriptedClaude, ScriptedProcess, answer_socket_path
 from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.verbs.test_verbs_process import beneath
 from tests.machine import until
@@ -55,7 +55,7 @@ except ConnectionError:
 def waiting(machine, claude):
     """Return a hook that waits, and the id of its request."""
     machine.start()
-    return claude.ask(), until(machine.asked)[0]["id"]
+    return claude.ask(), until(machine.answerable_requests)[0]["id"]
 
 
 def is_taken(machine, name, *numbers, text=""):
@@ -109,11 +109,11 @@ def test_answer_when_forged_unfit_or_the_second_then_only_the_right_one_counts(m
 
 def test_answer_when_the_terminal_was_first_then_it_reaches_no_dialog(machine, claude, waiting):
     hook, name = waiting
-    claude.becomes("busy")
+    claude.set_status("busy")
     following = claude.ask()
     assert not is_taken(machine, name, 1)
     assert hook.result() == SILENT
-    until(machine.asked)
+    until(machine.answerable_requests)
     assert not is_taken(machine, name, 1)
     os.kill(claude.pid, signal.SIGKILL)
     os.waitpid(claude.pid, 0)
@@ -125,28 +125,28 @@ def test_request_when_the_engine_is_killed_then_the_next_has_it_under_the_same_i
     machine.daemon.kill()
     machine.stop()
     machine.start()
-    until(machine.asked)
+    until(machine.answerable_requests)
     assert is_taken(machine, name, 1)
     assert hook.decision() == {"behavior": "allow"}
 
 
 def test_request_when_it_names_another_session_then_it_is_not_listed(machine, claude):
-    other = Claude(machine)
+    other = ScriptedClaude(machine)
     machine.row("none", *other.command)
-    other.becomes("waiting")
+    other.set_status("waiting")
     hook = claude.ask(session_id=other.id)
-    until(lambda: hook.is_over() or machine.asked())
-    assert machine.asked() == []
+    until(lambda: hook.has_finished() or machine.answerable_requests())
+    assert machine.answerable_requests() == []
     assert hook.result() == SILENT
 
 
 def test_hook_when_variables_name_another_engine_then_it_asks_its_own(machine, claude):
-    in_row, path = Claude(machine), machine.folder / "run/false.sock"
+    in_row, path = ScriptedClaude(machine), machine.folder / "run/false.sock"
     machine.row("none", *in_row.command)
     with listening(path) as false:
         claude.ask(f"SOT_SOCKET={path}")
         in_row.ask(f"SOT_SOCKET={path}", f"XDG_STATE_HOME={path.parent}")
-        until(lambda: {need["session"] for need in machine.asked()} == {claude.id, in_row.id})
+        until(lambda: {need["session"] for need in machine.answerable_requests()} == {claude.id, in_row.id})
         assert not is_called(false)
 
 
@@ -156,21 +156,21 @@ def test_hook_when_no_engine_runs_then_it_ends_without_a_word(claude):
 
 @pytest.mark.parametrize(("held", "sent"), [(fcntl.LOCK_UN, b""), (fcntl.LOCK_SH, b""), (fcntl.LOCK_EX, b"{")])
 def test_false_engine_when_it_does_not_hold_the_lock_then_it_gets_no_byte(machine, claude, held, sent):
-    door_of(machine).parent.mkdir(parents=True)
-    with listening(door_of(machine)) as false, open(paths.daemon_lock_path(os.environ), "wb") as lock:
+    answer_socket_path(machine).parent.mkdir(parents=True)
+    with listening(answer_socket_path(machine)) as false, open(paths.daemon_lock_path(os.environ), "wb") as lock:
         fcntl.flock(lock, held)
         hook = claude.ask()
         until(lambda: is_called(false))
         with false.accept()[0] as line:
             assert line.recv(1) == sent
-            claude.becomes("busy")
+            claude.set_status("busy")
             assert hook.result() == SILENT
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another account")
 def test_door_when_its_modes_let_another_account_in_then_that_is_dropped_unheard(machine):
     machine.start()
-    until((door := door_of(machine)).exists)
+    until((door := answer_socket_path(machine)).exists)
     assert (door.stat().st_mode & 0o777, door.parent.stat().st_mode & 0o777) == (0o600, 0o700)
     door.chmod(0o666)
     door.parent.chmod(0o711)
@@ -180,7 +180,7 @@ def test_door_when_its_modes_let_another_account_in_then_that_is_dropped_unheard
 def test_dialog_when_it_has_no_door_then_a_person_answers_by_keys_and_no_row_does(machine):
     row = machine.row("none", sys.executable, str(machine.write("claude", DIALOG)))
     until(lambda: any(need["door"] for need in machine.ask("tui.needs")["needs"]), row.text)
-    other = Scripted(machine, "bash")
+    other = ScriptedProcess(machine, "bash")
     assert machine.do("create_row", label="", root=str(machine.home), agent="none", command=other.command)["good"]
     assert "only a person" in other.start(sys.executable, "-c", TYPE_ONE, row.id).result()[2]
     (need,) = json.loads(machine.run("needs", "--json"))["needs"]
@@ -192,7 +192,7 @@ def test_dialog_when_it_has_no_door_then_a_person_answers_by_keys_and_no_row_doe
     )
     assert not is_taken(machine, need["id"], text="words")
     machine.run("answer", need["id"], "2")
-    row.shows("got 2")
+    row.wait_for_text("got 2")
 
 
 def test_zero_refuses_and_any_later_answer_is_too_late(machine, waiting):
@@ -205,14 +205,14 @@ def test_zero_refuses_and_any_later_answer_is_too_late(machine, waiting):
 
 def test_yes_to_a_diff_is_refused_once_the_file_has_changed(machine, claude):
     machine.start()
-    until(door_of(machine).exists)
+    until(answer_socket_path(machine).exists)
     path = machine.write("rates", "keep\ntax\n")
-    claude.becomes("waiting")
+    claude.set_status("waiting")
     hook = claude.hook("ask", tool_name="Write", tool_input={"file_path": str(path), "content": "keep\n"})
-    (shown,) = until(machine.asked)
+    (shown,) = until(machine.answerable_requests)
     path.write_text("keep\nnew work\n")
     assert not is_taken(machine, shown["id"], 1)
-    (current,) = machine.asked()
+    (current,) = machine.answerable_requests()
     assert (shown["text"][-5:], current["text"][-10:]) == ("\n-tax", "\n-new work")
     assert is_taken(machine, current["id"], 1)
     assert hook.decision() == {"behavior": "allow"}
@@ -221,11 +221,13 @@ def test_yes_to_a_diff_is_refused_once_the_file_has_changed(machine, claude):
 
 def test_one_conversation_in_two_processes_has_each_request_once(machine, claude):
     machine.start()
-    twin = Claude(machine)
+    twin = ScriptedClaude(machine)
     twin.id = claude.id
     row = machine.row("none", *twin.command)
     hooks = {None: claude.ask(), row.id: twin.ask()}
-    needs = until(lambda: len({need["id"] for need in machine.asked()}) == 2 and machine.asked())
+    needs = until(
+        lambda: len({need["id"] for need in machine.answerable_requests()}) == 2 and machine.answerable_requests()
+    )
     assert sorted(need["row"] or "" for need in needs) == ["", row.id]
     for need, number in zip(needs, (1, 2), strict=True):
         assert is_taken(machine, need["id"], number)
@@ -244,13 +246,13 @@ def test_request_whose_dialog_follows_its_hook_is_listed_without_answers(machine
         return [need for need in machine.ask("tui.needs")["needs"] if words in need["text"]]
 
     machine.start()
-    until(door_of(machine).exists)
-    claude.becomes("busy")
+    until(answer_socket_path(machine).exists)
+    claude.set_status("busy")
     assert claude.hook(event, **fields).result() == SILENT
-    claude.becomes("waiting")
+    claude.set_status("waiting")
     (need,) = until(listed)
     assert (need["answers"], need["door"], need["words"]) == ([], None, None)
     assert not is_taken(machine, need["id"], 1)
     assert not is_taken(machine, need["id"], 0)
-    claude.becomes("busy")
+    claude.set_status("busy")
     until(lambda: not listed())

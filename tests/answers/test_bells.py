@@ -11,7 +11,7 @@ from sot_tui.session.announced_mail import NOTICE
 from tests.answers.scripted_claude import SILENT
 from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import until
-from tests.screens.real_engine import joined
+from tests.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.e2e
 WOKEN = (2, "", f"{NOTICE}\n")
@@ -37,7 +37,7 @@ def test_bell_when_text_is_in_it_then_only_new_mail_brings_the_fixed_sentence(cl
 async def test_message_when_a_bell_has_told_of_it_then_the_dashboard_knows(claude, bell, comm_home):
     mail(comm_home)
     assert claude.hook("bell", file_path=bell).result() == WOKEN
-    async with joined(comm_home) as opened:
+    async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: "Api-box" in opened.fleet.sessions)
         assert [one.rung for one in (await opened.engine.run_command(ReadInbox("Api-box"))).letters] == [
             YesNoUnknown.YES

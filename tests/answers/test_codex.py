@@ -13,7 +13,7 @@ from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import codex_thread
 from sot_tui.wire import client
-from tests.answers.scripted_claude import written
+from tests.answers.scripted_claude import wait_for_file_text
 from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.verbs.test_verbs_process import beneath
 from tests.machine import until
@@ -45,7 +45,7 @@ def test_own_server_when_it_comes_up_then_it_ends_with_its_terminal_else_none_is
         one.kill()
     assert said == (f"--remote unix://{path} -C {machine.home} resume\n" if serves else "--no-daemon resume\n")
     if serves:
-        until(lambda: not processes.read_arguments_or_process_name(int(written(machine.home / "pid"))))
+        until(lambda: not processes.read_arguments_or_process_name(int(wait_for_file_text(machine.home / "pid"))))
 
 
 def test_threads_when_on_the_shared_server_then_each_is_itself_and_none_its_starter(machine):

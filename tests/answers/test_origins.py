@@ -11,13 +11,13 @@ from sot_tui.engine.refusal_log import BURST, REFILL_SECS, RefusalLogRateLimiter
 from tests.answers.test_answers import DIALOG, TYPE_ONE
 from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import until
-from tests.questions.conftest import events
+from tests.questions.conftest import read_event_log
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="the origin comes from /proc")]
 
 
 def logged(machine, pattern):
-    return until(lambda: re.search(pattern, events(machine)), lambda: events(machine))
+    return until(lambda: re.search(pattern, read_event_log(machine)), lambda: read_event_log(machine))
 
 
 def open_dialog(machine):
@@ -31,7 +31,7 @@ def test_origin_is_the_callers_process_whatever_it_claims(machine):
     machine.do("answer_need", id="none", numbers=[1], way="by a push button")
     machine.do("send_prompt", to="nobody", text="go on")
     logged(machine, rf"(?s)answer by a command \(pid {os.getpid()}\b.* row by a command \(pid {os.getpid()}\b")
-    assert "push button" not in events(machine)
+    assert "push button" not in read_event_log(machine)
 
 
 def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude):
@@ -42,10 +42,10 @@ def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude)
     assert "only a person" in claude.start(sys.executable, "-c", TYPE_ONE, row.id).result()[2]
     logged(machine, r"by a command \(pid \d+.*: refused typing into")
 
-    users_tmux = machine.plain("true")
+    users_tmux = machine.start_in_tmux("true")
     socket = users_tmux.tmux("display", "-p", "#{socket_path}").strip()
     claude.start("tmux", "-S", socket, "new-window", f"{COMMAND} answer {need} 2 </dev/null; cat").result()
-    row.shows("got 2")
+    row.wait_for_text("got 2")
     terminal = users_tmux.tmux("display", "-p", "#{pane_tty}").strip().removeprefix("/dev/")
     logged(machine, rf"by a command \(pid \d+, {terminal}\): Answered “No”")
 

@@ -7,7 +7,7 @@ from sot_tui.work.branches import landed
 from sot_tui.work.timed_process import GitReader
 from tests.e2e.verbs.test_worktrees import PERSON
 
-FUNCTIONS = """\
+SHELL_FUNCTIONS = """\
 set -e
 save() { printf '%s\\n' "$2" >"$1"; git add -A; git commit -qm "Write $2 to $1"; }
 edit() { sed "$1s/.*/$2/" long >long.new; mv long.new long; git commit -qam "Put $2 in line $1"; }
@@ -15,7 +15,7 @@ squash() { git merge -q --squash "$1" >/dev/null; git commit -qm "${2:-Squash}";
 """
 
 
-class Shop:
+class ScriptedRepository:
     """A repository `shop` on main, driven by shell scripts. Other checkouts lie beside it."""
 
     def __init__(self, parent):
@@ -25,7 +25,7 @@ class Shop:
 
     def sh(self, script, at="shop"):
         done = subprocess.run(
-            ["sh", "-c", FUNCTIONS + script], cwd=self.parent / at, capture_output=True, text=True, check=False
+            ["sh", "-c", SHELL_FUNCTIONS + script], cwd=self.parent / at, capture_output=True, text=True, check=False
         )
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout.strip()
@@ -47,4 +47,4 @@ class Shop:
 def shop(tmp_path, monkeypatch):
     for name, value in PERSON.items():
         monkeypatch.setenv(name, value)
-    return Shop(tmp_path.resolve())
+    return ScriptedRepository(tmp_path.resolve())

@@ -19,7 +19,7 @@ def wait_for_journal(project, name):
 def kill_removal(project, damage):
     """Merge @a, and kill sot-tui and its git after `damage` has been done in the worktree."""
     script = f'case "$*" in *"worktree remove"*) cd {project.tree("a")}; {damage}; kill -9 $PPID; exit 1;; esac'
-    assert project.box.run("merge", "@a", "--yes", env={**project.box.env, "PATH": project.before_git(script)})[0]
+    assert project.box.run("merge", "@a", "--yes", env={**project.box.env, "PATH": project.wrap_git(script)})[0]
     wait_for_journal(project, "a")
 
 
@@ -130,7 +130,7 @@ def test_removal_when_killed_and_the_merge_is_undone_then_the_branch_stays(built
 def test_creation_when_killed_halfway_then_the_next_command_clears_it_away(project, retry):
     project.save(project.work, {".gitattributes": "z filter=wire\n", "z": "z"})
     project.git("config", "filter.wire.smudge", '[ -z "$VICTIM" ] || kill -9 $VICTIM 0; cat')
-    path = project.program("git", f'VICTIM=$PPID exec {shutil.which("git")} "$@"')
+    path = project.write_program("git", f'VICTIM=$PPID exec {shutil.which("git")} "$@"')
     assert project.box.run("worktree-new", "a", "--no-row", env={**project.box.env, "PATH": path})[0]
     wait_for_journal(project, "a")
     assert (project.tree("a") / "one").exists()

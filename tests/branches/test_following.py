@@ -6,7 +6,7 @@ import subprocess
 
 from tests.answers.conftest import claude, machine
 from tests.changes.repos import commit, git
-from tests.fake_session import Session
+from tests.fake_session import FakeSession
 
 __all__ = ["claude", "machine"]
 
@@ -41,11 +41,11 @@ def test_agent_when_it_enters_a_worktree_then_it_is_followed_until_it_leaves_or_
 
 
 def test_address_when_its_agent_is_in_a_claude_worktree_then_it_holds_there_but_in_no_other(comm_home):
-    session = Session(comm_home.parent).in_row("ws-1")
+    session = FakeSession(comm_home.parent).in_row("ws-1")
     project = session.cwd
     subprocess.run(["git", "init", "-q", project], check=True)
     commit(project, cart="1\n")
-    handle = session.joined().handle
+    handle = session.assert_joins().handle
     for folder, expected in ((".claude/worktrees/tax", handle), ("other", "")):
         git(project, "worktree", "add", "--detach", folder)
         session.cwd = project / folder

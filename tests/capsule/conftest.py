@@ -19,6 +19,6 @@ __all__ = ["forked_subprocesses"]
 @pytest.fixture
 def row(comm_home: Path) -> Iterator[CapsuleRow]:
     """Return a row that has never run."""
-    one = CapsuleRow(comm_home.parent)
-    yield one
-    one.clean()
+    capsule_row = CapsuleRow(comm_home.parent)
+    yield capsule_row
+    capsule_row.kill_all_processes()

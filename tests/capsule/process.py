@@ -23,16 +23,16 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
 DEADLINE_S = 60.0
-LOOK_S = 0.02
+POLL_INTERVAL_S = 0.02
 
 
-def until(fact: Callable[[], Any], what: str, secs: float = DEADLINE_S) -> Any:
+def until(condition: Callable[[], Any], description: str, secs: float = DEADLINE_S) -> Any:
     """Wait until a fact holds; return it."""
     deadline = time.monotonic() + secs
-    while not (found := fact()):
-        assert time.monotonic() < deadline, f"it never came within {secs:g} s: {what}"
-        time.sleep(LOOK_S)
-    return found
+    while not (value := condition()):
+        assert time.monotonic() < deadline, f"it never came within {secs:g} s: {description}"
+        time.sleep(POLL_INTERVAL_S)
+    return value
 
 
 def alive(pid: int) -> bool:
@@ -43,19 +43,19 @@ def alive(pid: int) -> bool:
         return False
 
 
-def new_run() -> str:
+def new_run_id() -> str:
     """Return a run id that sorts behind all earlier ones, as a UUIDv7 does."""
     moment = f"{time.time_ns() // 1000:016x}"
     return str(uuid.UUID(moment[:12] + "7" + moment[12:15] + "8" + uuid.uuid4().hex[:15]))
 
 
-class Up(NamedTuple):
+class StartResult(NamedTuple):
     """What a capsule's start came to."""
 
     code: int
     line: str
     run: str
-    wrong: str
+    stderr: str
 
     @property
     def pid(self) -> int:
@@ -70,10 +70,10 @@ class CapsuleRow:
         self.root = base / "project"
         self.root.mkdir(exist_ok=True)
         self.pids: list[int] = []
-        self.wires: list[Wire] = []
+        self.connections: list[CapsuleConnection] = []
 
     @property
-    def lane(self) -> str:
+    def socket_path(self) -> str:
         return paths.capsule_socket_path(str(self.folder))
 
     def start(
@@ -83,13 +83,13 @@ class CapsuleRow:
         environ: Mapping[str, str] | None = None,
         run: str = "",
         options: tuple[str, ...] = (),
-    ) -> Up:
+    ) -> StartResult:
         """Start a capsule and return what it said."""
-        run = run or new_run()
+        run = run or new_run_id()
         program = f"{os.path.dirname(sys.executable)}/sot-capsule"
-        words = [str(self.folder), "--run", run, "--cols", str(size[0]), "--lines", str(size[1]), *options]
-        done = subprocess.run(
-            [program, "-E", "-P", "-m", "sot_tui.engine.rows.capsule", *words, "--", *argv],
+        args = [str(self.folder), "--run", run, "--cols", str(size[0]), "--lines", str(size[1]), *options]
+        result = subprocess.run(
+            [program, "-E", "-P", "-m", "sot_tui.engine.rows.capsule", *args, "--", *argv],
             executable=sys.executable,
             cwd=self.root,
             env={**os.environ, "TERM": "xterm-256color", "LC_ALL": "C.UTF-8"} if environ is None else dict(environ),
@@ -99,69 +99,69 @@ class CapsuleRow:
             check=False,
             timeout=DEADLINE_S,
         )
-        up = Up(done.returncode, done.stdout.decode().rstrip("\n"), run, done.stderr.decode())
-        if up.code == 0:
-            self.pids.append(up.pid)
-        return up
+        started = StartResult(result.returncode, result.stdout.decode().rstrip("\n"), run, result.stderr.decode())
+        if started.code == 0:
+            self.pids.append(started.pid)
+        return started
 
-    def up(self, *argv: str, **more: Any) -> Wire:
+    def start_and_connect(self, *argv: str, **fields: Any) -> CapsuleConnection:
         """Start a capsule that comes up, and return a lane to it that has said hello."""
-        up = self.start(*argv, **more)
-        assert up.code == 0, up
-        return self.wire()
+        started = self.start(*argv, **fields)
+        assert started.code == 0, started
+        return self.connect()
 
-    def wire(self, *, greet: bool = True) -> Wire:
+    def connect(self, *, greet: bool = True) -> CapsuleConnection:
         """Return another connection to the lane."""
-        wire = Wire(self.lane)
-        self.wires.append(wire)
+        connection = CapsuleConnection(self.socket_path)
+        self.connections.append(connection)
         if greet:
-            assert wire.ask("hello", lane=1)["ok"] is True
-        return wire
+            assert connection.ask("hello", lane=1)["ok"] is True
+        return connection
 
     def record(self, run: str = "") -> run_folder.AgentRunRecord | None:
         """Return what is on disk of a run, the current one."""
         run = run or run_folder.read_current_run_id(Disk(), str(self.folder))
         return run_folder.read_run_record(Disk(), str(self.folder), run)
 
-    def ended(self) -> run_folder.AgentRunRecord:
+    def wait_for_end(self) -> run_folder.AgentRunRecord:
         """Wait until the run's end is on disk and its capsule is gone; return its record."""
         until(lambda: not any(map(alive, self.pids)), "the capsule has ended")
-        found = self.record()
-        assert found is not None
-        assert found.ended is not None
-        return found
+        record = self.record()
+        assert record is not None
+        assert record.ended is not None
+        return record
 
     def processes(self) -> list[int]:
         """Return every process whose command line names the row."""
-        found = []
+        pids = []
         for entry in Path("/proc").iterdir():
             with suppress(OSError):
                 if entry.name.isdecimal() and os.fsencode(self.folder) in (entry / "cmdline").read_bytes():
-                    found.append(int(entry.name))
-        return [pid for pid in found if pid != os.getpid() and alive(pid)]
+                    pids.append(int(entry.name))
+        return [pid for pid in pids if pid != os.getpid() and alive(pid)]
 
-    def clean(self) -> None:
+    def kill_all_processes(self) -> None:
         """End whatever is left: capsules, agents, and what these have left behind in the project."""
-        for wire in self.wires:
-            wire.close()
+        for connection in self.connections:
+            connection.close()
         for pid in {*self.pids, *self.processes()}:
             agents = _children(pid) if alive(pid) else []
-            for one in (pid, *agents):
+            for victim in (pid, *agents):
                 with suppress(ProcessLookupError):
-                    os.kill(one, signal.SIGKILL)
-        while left := self.left_behind():
+                    os.kill(victim, signal.SIGKILL)
+        while left := self.pids_in_project():
             for pid in left:
                 with suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
 
-    def left_behind(self) -> list[int]:
+    def pids_in_project(self) -> list[int]:
         """Return every process that stands in the row's project."""
-        found = []
+        pids = []
         for entry in Path("/proc").iterdir():
             with suppress(OSError):
                 if entry.name.isdecimal() and os.readlink(entry / "cwd") == str(self.root):
-                    found.append(int(entry.name))
-        return [pid for pid in found if pid != os.getpid() and alive(pid)]
+                    pids.append(int(entry.name))
+        return [pid for pid in pids if pid != os.getpid() and alive(pid)]
 
 
 def _children(pid: int) -> list[int]:
@@ -170,7 +170,7 @@ def _children(pid: int) -> list[int]:
     return []
 
 
-class Wire:
+class CapsuleConnection:
     """A blocking connection to a lane."""
 
     def __init__(self, path: str) -> None:
@@ -186,10 +186,10 @@ class Wire:
         self._lines.close()
         self.socket.close()
 
-    def post(self, op: str, **more: Any) -> int:
+    def send_request(self, op: str, **fields: Any) -> int:
         """Ask without waiting."""
         self._number += 1
-        self.socket.sendall(capsule_protocol.encode_line({"id": self._number, "op": op, **more}))
+        self.socket.sendall(capsule_protocol.encode_line({"id": self._number, "op": op, **fields}))
         return self._number
 
     def next(self) -> dict[str, Any] | None:
@@ -197,20 +197,20 @@ class Wire:
         line = self._lines.readline()
         return json.loads(line) if line else None
 
-    def ask(self, op: str, **more: Any) -> dict[str, Any]:
+    def ask(self, op: str, **fields: Any) -> dict[str, Any]:
         """Ask, and return the answer, its parts put together."""
-        number = self.post(op, **more)
-        whole: dict[str, Any] = {}
+        number = self.send_request(op, **fields)
+        merged: dict[str, Any] = {}
         while True:
-            said = self.next()
-            assert said is not None, f"the lane closed before the answer to {op}"
-            if said.get("id") != number:
-                self.events.append(said)
+            reply = self.next()
+            assert reply is not None, f"the lane closed before the answer to {op}"
+            if reply.get("id") != number:
+                self.events.append(reply)
                 continue
-            assert not ("looks" in said and "looks" in whole and said["looks"] != whole["looks"])
-            whole = {**whole, **said, "rows": {**whole.get("rows", {}), **said.get("rows", {})}}
-            if not said.get("more"):
-                return whole
+            assert not ("looks" in reply and "looks" in merged and reply["looks"] != merged["looks"])
+            merged = {**merged, **reply, "rows": {**merged.get("rows", {}), **reply.get("rows", {})}}
+            if not reply.get("more"):
+                return merged
 
     def type(self, text: str | bytes) -> dict[str, Any]:
         """Send bytes as they are."""
@@ -219,25 +219,25 @@ class Wire:
 
     def rows(self) -> list[str]:
         """Return the screen's rows as text, blanks at their ends cut."""
-        said = self.ask("snapshot", since=-1)
-        rows = capsule_protocol.decode_rows(said, said["cols"])
-        return ["".join(cell.data for cell in rows[place]).rstrip() for place in range(said["lines"])]
+        reply = self.ask("snapshot", since=-1)
+        rows = capsule_protocol.decode_rows(reply, reply["cols"])
+        return ["".join(cell.data for cell in rows[index]).rstrip() for index in range(reply["lines"])]
 
     def text(self) -> str:
         """Return the screen as text."""
         return "\n".join(self.rows()).rstrip("\n")
 
-    def shows(self, words: str, secs: float = DEADLINE_S) -> str:
+    def wait_for_text(self, text: str, secs: float = DEADLINE_S) -> str:
         """Wait until the screen shows some words; return it."""
         seen = ""
 
-        def look() -> bool:
+        def is_shown() -> bool:
             nonlocal seen
             seen = self.text()
-            return words in seen
+            return text in seen
 
         try:
-            until(look, words, secs)
+            until(is_shown, text, secs)
         except AssertionError as error:
             raise AssertionError(f"{error}\n{seen}") from None
         return seen

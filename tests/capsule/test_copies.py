@@ -11,7 +11,7 @@ printf '\033]52;c;%s\007copied %s\n' "$(printf %s "$text" | base64)" "$text"; do
 
 
 async def test_copy_when_a_viewer_asks_later_then_it_gets_only_the_later_ones(row):
-    row.up("sh", "-c", COPIER)
+    row.start_and_connect("sh", "-c", COPIER)
     async with lane_to(row) as lane:
         copies = []
         await lane.send_raw_input(b"early\n")

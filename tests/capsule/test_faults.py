@@ -22,7 +22,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import capsule_start, run_folder
 from sot_tui.engine.rows.capsule import EXIT_ROW_LOCKED
-from tests.capsule.process import Wire, alive, new_run, until
+from tests.capsule.process import CapsuleConnection, alive, new_run_id, until
 
 if TYPE_CHECKING:
     from tests.capsule.process import CapsuleRow
@@ -71,7 +71,7 @@ def test_model_when_it_fails_then_the_agent_goes_on_and_is_asked_to_draw_anew(ro
     """A fault in the screen model resets it, and the agent's output keeps flowing."""
     row.folder.parent.mkdir(parents=True)
     done = subprocess.run(
-        [sys.executable, "-c", BROKEN_MODEL, str(row.folder), new_run()], capture_output=True, text=True, check=True
+        [sys.executable, "-c", BROKEN_MODEL, str(row.folder), new_run_id()], capture_output=True, text=True, check=True
     )
     assert done.stdout == "1 ready ['drawn anew']\n"
 
@@ -82,7 +82,7 @@ def test_project_when_it_holds_modules_of_our_names_then_none_of_them_is_loaded(
         (row.root / name).write_text("open('loaded', 'w'); raise SystemExit('loaded')\n")
     (row.root / "sot_tui").mkdir()
     (row.root / "sot_tui" / "__init__.py").write_text("raise SystemExit('loaded')\n")
-    assert row.up("sh", "-c", "echo up; exec cat").shows("up")
+    assert row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
     assert not (row.root / "loaded").exists()
 
 
@@ -90,8 +90,8 @@ def test_environment_when_it_is_meant_for_another_python_then_only_the_agent_goe
     """A project's PYTHONPATH may hold modules of our names, and its PYTHONWARNINGS may end whoever warns."""
     (row.root / "json.py").write_text("raise SystemExit('loaded')\n")
     given = {**os.environ, "PYTHONPATH": str(row.root), "PYTHONWARNINGS": "error", "PYTHONHOME": "/nowhere"}
-    wire = row.up("sh", "-c", 'echo "$PYTHONPATH $PYTHONWARNINGS $PYTHONHOME"; exec cat', environ=given)
-    assert f"{row.root} error /nowhere" in wire.shows("/nowhere")
+    wire = row.start_and_connect("sh", "-c", 'echo "$PYTHONPATH $PYTHONWARNINGS $PYTHONHOME"; exec cat', environ=given)
+    assert f"{row.root} error /nowhere" in wire.wait_for_text("/nowhere")
 
 
 LOOP = """\
@@ -128,14 +128,14 @@ print(run.last_error, run.record.exit, "more" in open(f"{row}/voyages/{run_id}/r
 def test_fault_when_it_was_not_foreseen_then_it_is_told_and_the_run_goes_on_to_its_end(row: CapsuleRow) -> None:
     row.folder.parent.mkdir(parents=True)
     done = subprocess.run(
-        [sys.executable, "-c", LOOP, str(row.folder), new_run()], capture_output=True, text=True, check=True
+        [sys.executable, "-c", LOOP, str(row.folder), new_run_id()], capture_output=True, text=True, check=True
     )
     assert done.stdout == "KeyError: 'not foreseen' 9 True\n"
 
 
 def test_capsule_when_it_has_no_descriptor_left_then_it_waits_and_serves_those_it_has(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "stty -echo; echo up; exec cat")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "stty -echo; echo up; exec cat")
+    wire.wait_for_text("up")
     pid = row.pids[0]
     used = {int(name) for name in os.listdir(f"/proc/{pid}/fd")}
     before = resource.prlimit(pid, resource.RLIMIT_NOFILE)
@@ -143,18 +143,18 @@ def test_capsule_when_it_has_no_descriptor_left_then_it_waits_and_serves_those_i
     waiting = []
     for _ in range(3):
         connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        connection.connect(row.lane)
+        connection.connect(row.socket_path)
         waiting.append(connection)
     taken = _jiffies(pid)
     for number in range(10):
         wire.type(f"typed {number}\n")
-        wire.shows(f"typed {number}")
+        wire.wait_for_text(f"typed {number}")
     time.sleep(1.5)  # long enough for a loop that spins to show
     assert _jiffies(pid) - taken < 30
     resource.prlimit(pid, resource.RLIMIT_NOFILE, before)
     for connection in waiting:
         connection.close()
-    assert until(lambda: row.wire().status()["phase"] == "ready", "it accepts again")
+    assert until(lambda: row.connect().status()["phase"] == "ready", "it accepts again")
 
 
 def _jiffies(pid: int) -> int:
@@ -163,8 +163,8 @@ def _jiffies(pid: int) -> int:
 
 
 def test_capsule_when_the_agent_does_not_read_then_it_takes_no_core_for_what_waits(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "stty raw -echo; echo up; exec sleep 1000")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "stty raw -echo; echo up; exec sleep 1000")
+    wire.wait_for_text("up")
     while wire.type(b"x" * 4000).get("accepted"):
         pass
     taken = _jiffies(row.pids[0])
@@ -173,7 +173,7 @@ def test_capsule_when_the_agent_does_not_read_then_it_takes_no_core_for_what_wai
 
 
 def test_folder_when_it_is_removed_under_a_run_then_the_capsule_still_ends_with_its_agent(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "read line; exit 0")
+    wire = row.start_and_connect("sh", "-c", "read line; exit 0")
     shutil.rmtree(row.folder)
     wire.type("\n")
     until(lambda: not alive(row.pids[0]), "it has ended")
@@ -189,7 +189,7 @@ def test_lock_when_somebody_only_looks_whether_it_is_held_then_a_start_is_not_re
     try:
         assert looker.stdout
         assert looker.stdout.readline() == b"looking\n"
-        assert row.up("sh", "-c", "echo up; exec cat").shows("up")
+        assert row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
     finally:
         looker.communicate()
 
@@ -205,8 +205,8 @@ time.sleep(0.4)
 
 def orphaned(row: CapsuleRow) -> int:
     """Return an agent that ignores whatever can be ignored, and whose capsule was killed."""
-    wire = row.up("sh", "-c", "trap '' HUP TERM; echo up; while :; do sleep 0.1; done")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "trap '' HUP TERM; echo up; while :; do sleep 0.1; done")
+    wire.wait_for_text("up")
     agent = wire.agent()
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(row.pids[0]), "the capsule is gone")
@@ -221,7 +221,7 @@ def test_agent_when_it_outlives_its_capsule_then_the_next_one_ends_it_first(row:
     look = f"grep State /proc/{agent}/status; echo up; exec cat"
     up = row.start("sh", "-c", look, options=("--resume",))
     assert up.code == 0, up
-    assert "sleeping" not in row.wire().shows("up"), "it had ended before the next one began"
+    assert "sleeping" not in row.connect().wait_for_text("up"), "it had ended before the next one began"
     assert not alive(agent)
 
 
@@ -236,7 +236,7 @@ def test_process_when_it_is_not_known_for_the_agent_then_it_is_left_alone(
         assert record is not None
         path = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.json")
         path.write_text(json.dumps({**record._asdict(), **change}))
-        assert row.up("sh", "-c", "echo up; exec cat").shows("up")
+        assert row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
         assert alive(agent)
     finally:
         os.killpg(agent, signal.SIGKILL)
@@ -253,7 +253,7 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
     for number in range(rounds):
         moment = ("at once", "running", "ended", "any")[number % 4]
         agent = "echo up; exec cat" if moment == "running" else "echo up; sleep 0.1; exit 3"
-        run = new_run()
+        run = new_run_id()
         words = ["--run", run, "--cols", "80", "--lines", "24", "--", "sh", "-c", agent]
         program = f"{os.path.dirname(sys.executable)}/sot-capsule"
         started = subprocess.Popen(
@@ -288,7 +288,7 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
     assert {(False, False, False), (True, True, False), (True, True, True)} <= phases, "no moment was missed"
     up = row.start("sh", "-c", "echo up; exec cat")
     assert up.code != EXIT_ROW_LOCKED
-    assert row.wire().shows("up")
+    assert row.connect().wait_for_text("up")
     assert len(list((row.folder / "voyages").iterdir())) <= run_folder.RUNS_KEPT
 
 
@@ -314,12 +314,12 @@ def agents_of(row: CapsuleRow) -> list[int]:
 
 def test_wire_when_the_capsule_is_stopped_then_a_client_is_not_left_waiting(row: CapsuleRow) -> None:
     """A stopped capsule answers nothing: whoever asks must bound the wait; once it goes on, it answers."""
-    row.up("cat")
+    row.start_and_connect("cat")
     os.kill(row.pids[0], signal.SIGSTOP)
-    wire = Wire(row.lane)
-    row.wires.append(wire)
+    wire = CapsuleConnection(row.socket_path)
+    row.connections.append(wire)
     wire.socket.settimeout(0.2)
-    wire.post("status")
+    wire.send_request("status")
     with pytest.raises(TimeoutError):
         wire.socket.recv(1)
     os.kill(row.pids[0], signal.SIGCONT)

@@ -62,7 +62,7 @@ def test_flood_when_it_goes_on_then_memory_stays_flat_and_the_lag_is_told(
     row: CapsuleRow, flood: tuple[str, ...], secs: float
 ) -> None:
     """A flood shows up as lag. It costs no extra memory and never stalls the agent permanently."""
-    wire = row.up(*flood)
+    wire = row.start_and_connect(*flood)
     pid = row.pids[0]
     until(lambda: wire.status()["lag"] > 0, "it lags")
     until(lambda: resident(pid) and wire.status()["phase"] == "ready", "it is under way")
@@ -78,15 +78,15 @@ def test_flood_when_it_goes_on_then_memory_stays_flat_and_the_lag_is_told(
     assert max(lags) <= LAG_LIMIT + READ_BYTES
     assert max(lags) > 0
     assert wire.ask("keys", keys=[["c", "c"]])["accepted"] is True
-    ended = row.ended()
+    ended = row.wait_for_end()
     assert 2 in {ended.signal, ended.exit, (ended.exit or 0) - 128}, "Ctrl+C ends it at once"
 
 
 def test_flood_when_it_is_over_then_the_screen_comes_to_rest_at_its_end(row: CapsuleRow) -> None:
     """Nothing is skipped: the agent waits for the model instead, and never for good."""
-    wire = row.up("sh", "-c", "seq 1 200000; echo the end; exec cat")
+    wire = row.start_and_connect("sh", "-c", "seq 1 200000; echo the end; exec cat")
     until(lambda: wire.status()["lag"] > 0, "it lags")
-    shown = wire.shows("the end", 120)
+    shown = wire.wait_for_text("the end", 120)
     assert "200000" in shown
     assert wire.status()["lag"] == 0
     history = wire.ask("history", start=0, count=1)
@@ -98,19 +98,19 @@ def test_flood_when_it_is_in_one_row_then_another_is_served_at_once(row: Capsule
 
     quiet = Row(comm_home.parent, "ws-2")
     try:
-        flooded = row.up("yes")
-        wire = quiet.up("sh", "-c", "stty -echo; echo up; exec cat")
-        wire.shows("up")
+        flooded = row.start_and_connect("yes")
+        wire = quiet.start_and_connect("sh", "-c", "stty -echo; echo up; exec cat")
+        wire.wait_for_text("up")
         until(lambda: flooded.status()["lag"] > 0, "the one is flooded")
         for number in range(10):
             wire.type(f"typed {number}\n")
-            wire.shows(f"typed {number}")
+            wire.wait_for_text(f"typed {number}")
             assert flooded.ask("snapshot", since=-1)["lag"] >= 0
     finally:
-        quiet.clean()
+        quiet.kill_all_processes()
 
 
 def test_agent_when_nobody_looks_for_a_while_then_it_is_never_held_up(row: CapsuleRow) -> None:
     """The pump needs no viewer: the agent writes as much as it likes and ends by itself."""
     row.start("sh", "-c", "seq 1 50000; exit 3")
-    assert row.ended().exit == 3
+    assert row.wait_for_end().exit == 3

@@ -13,7 +13,7 @@ from sot_tui.engine.rows import capsule_protocol, run_folder
 from tests.capsule.process import until
 
 if TYPE_CHECKING:
-    from tests.capsule.process import CapsuleRow, Wire
+    from tests.capsule.process import CapsuleConnection, CapsuleRow
 
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 
@@ -39,8 +39,8 @@ class Reader:
         self.file = row.root / "read.bin"
         script = row.root / "reader.py"
         script.write_text(READER)
-        self.wire = row.up(sys.executable, "-I", str(script), modes, str(self.file), size=size)
-        self.wire.shows("up")
+        self.wire = row.start_and_connect(sys.executable, "-I", str(script), modes, str(self.file), size=size)
+        self.wire.wait_for_text("up")
 
     def got(self, data: bytes) -> None:
         """Wait until exactly this has come since the last time, and forget it."""
@@ -81,13 +81,13 @@ def test_query_when_the_agent_asks_then_its_terminal_answers(row: CapsuleRow) ->
 def test_size_when_it_changes_then_the_agent_is_told_and_the_screen_follows(row: CapsuleRow) -> None:
     wire = Reader(row).wire
     assert wire.ask("resize", cols=100, lines=40, who="pane 1")["cols"] == 100
-    wire.shows("size 100 40")
+    wire.wait_for_text("size 100 40")
     said = wire.ask("snapshot", since=-1)
     assert (said["cols"], said["lines"], len(said["rows"])) == (100, 40, 40)
     status = wire.status()
     assert (status["cols"], status["lines"], status["sized_by"]) == (100, 40, "pane 1")
     wire.ask("resize", cols=30, lines=5)
-    wire.shows("size 30 5")
+    wire.wait_for_text("size 30 5")
 
 
 def test_size_when_it_is_none_then_it_is_refused_and_nothing_changes(row: CapsuleRow) -> None:
@@ -101,15 +101,15 @@ def test_size_when_it_is_none_then_it_is_refused_and_nothing_changes(row: Capsul
 def test_size_when_it_is_the_smallest_or_the_largest_then_the_screen_is_shown(
     row: CapsuleRow, size: tuple[int, int]
 ) -> None:
-    wire = row.up("sh", "-c", r"printf '\033[7m%0500d\033[0m' 1; exec cat", size=size)
+    wire = row.start_and_connect("sh", "-c", r"printf '\033[7m%0500d\033[0m' 1; exec cat", size=size)
     until(lambda: wire.status()["revision"] > 1, "it has drawn")
     assert len(wire.rows()) == size[1]
 
 
-def stopped(row: CapsuleRow) -> Wire:
+def stopped(row: CapsuleRow) -> CapsuleConnection:
     """Return a lane to an agent that never reads, in a terminal that keeps every byte."""
-    wire = row.up("sh", "-c", "stty raw -echo; echo up; exec sleep 1000")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "stty raw -echo; echo up; exec sleep 1000")
+    wire.wait_for_text("up")
     return wire
 
 
@@ -131,8 +131,10 @@ def test_input_when_the_agent_does_not_read_then_it_waits_up_to_a_bound_and_is_r
 
 def test_input_when_the_agent_reads_again_then_everything_that_was_taken_comes_in_order(row: CapsuleRow) -> None:
     file = row.root / "read.bin"
-    wire = row.up("sh", "-c", f"stty raw -echo; echo up; while [ ! -e go ]; do sleep 0.05; done; exec cat >> {file}")
-    wire.shows("up")
+    wire = row.start_and_connect(
+        "sh", "-c", f"stty raw -echo; echo up; while [ ! -e go ]; do sleep 0.05; done; exec cat >> {file}"
+    )
+    wire.wait_for_text("up")
     sent = b""
     for number in range(10_000):
         piece = b"%05d " % number * 100
@@ -156,8 +158,8 @@ def test_input_when_it_is_more_than_the_bound_at_once_then_it_is_refused_whole(r
 def test_answers_of_the_terminal_when_the_agent_never_reads_then_they_leave_room_for_a_person(row: CapsuleRow) -> None:
     """An agent that asks without end and never reads must not use up what is meant for a person's keys."""
     script = r"stty raw -echo; echo up; while [ ! -e stop ]; do printf '\033[c\033[c\033[c\033[c'; done; exec sleep 99"
-    wire = row.up("sh", "-c", script)
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", script)
+    wire.wait_for_text("up")
     record = row.record()
     assert record is not None
     cast = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.cast")
@@ -182,7 +184,7 @@ def test_keys_when_they_are_none_then_they_are_refused_and_nothing_is_typed(row:
 
 def test_paste_when_it_comes_in_parts_then_it_is_one_paste_and_nothing_is_typed_into_it(row: CapsuleRow) -> None:
     reader = Reader(row, r"\x1b[?2004h")
-    other = row.wire()
+    other = row.connect()
     assert reader.wire.ask("paste", part="first", text="one\x1b[20")["ok"] is True
     for op, more in (("keys", {"keys": [["x", ""]]}), ("type", {"data_b64": "eA=="}), ("paste", {"text": "x"})):
         assert other.ask(op, **more)["code"] == "pasting"
@@ -196,7 +198,7 @@ def test_paste_when_it_comes_in_parts_then_it_is_one_paste_and_nothing_is_typed_
 @pytest.mark.parametrize("how", ["dropped", "gone"])
 def test_paste_when_it_is_given_up_then_it_is_ended_before_anything_else_is_typed(row: CapsuleRow, how: str) -> None:
     reader = Reader(row, r"\x1b[?2004h")
-    other = row.wire()
+    other = row.connect()
     assert other.ask("paste", part="first", text="half")["ok"] is True
     if how == "dropped":
         assert other.ask("paste", part="drop", text="")["ok"] is True

@@ -18,7 +18,7 @@ import pytest
 from sot_tui.engine.rows import capsule_protocol, capsule_server
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput
-from tests.capsule.process import Wire, alive, until
+from tests.capsule.process import CapsuleConnection, alive, until
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -30,10 +30,10 @@ pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 NOBODY = 65534
 
 
-def shell(row: CapsuleRow) -> Wire:
+def shell(row: CapsuleRow) -> CapsuleConnection:
     """Return a lane to an agent that echoes its lines."""
-    wire = row.up("sh", "-c", "stty -echo; echo up; exec cat")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "stty -echo; echo up; exec cat")
+    wire.wait_for_text("up")
     return wire
 
 
@@ -42,7 +42,7 @@ def shell(row: CapsuleRow) -> Wire:
 
 def test_hello_when_the_version_is_another_then_it_is_told_and_the_status_is_still_answered(row: CapsuleRow) -> None:
     shell(row)
-    wire = row.wire(greet=False)
+    wire = row.connect(greet=False)
     for version in (2, 0, "1", None, 1.5):
         said = wire.ask("hello", lane=version)
         assert (said["code"], said["lane"]) == ("lane_version", 1)
@@ -72,7 +72,7 @@ def test_request_when_it_is_unknown_then_it_is_refused_and_the_lane_goes_on(row:
 )  # fmt: skip
 def test_line_when_it_is_no_request_then_its_viewer_is_dropped_alone(row: CapsuleRow, line: bytes) -> None:
     wire = shell(row)
-    other = row.wire()
+    other = row.connect()
     with contextlib.suppress(ConnectionError):
         other.socket.sendall(line)
     with contextlib.suppress(ConnectionError):
@@ -93,7 +93,7 @@ def test_viewers_when_they_send_anything_at_all_then_the_agent_never_notices(row
     ]  # fmt: skip
     for _ in range(300):
         connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        connection.connect(row.lane)
+        connection.connect(row.socket_path)
         with contextlib.suppress(ConnectionError):
             for _ in range(mixer.randrange(5)):
                 piece = mixer.choice([*pieces, mixer.randbytes(mixer.randrange(200))])
@@ -101,7 +101,7 @@ def test_viewers_when_they_send_anything_at_all_then_the_agent_never_notices(row
         connection.close()
     assert wire.status()["phase"] == "ready"
     wire.type("still here\n")
-    wire.shows("still here")
+    wire.wait_for_text("still here")
     assert until(lambda: descriptors(row.pids[0]) < 20, "no connection is left over")
 
 
@@ -147,7 +147,7 @@ def spoken(path: str) -> bytes:
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another account")
 def test_account_when_it_is_another_then_it_cannot_connect_nor_read_or_write_anything(row: CapsuleRow) -> None:
     shell(row)
-    assert as_nobody(lambda: spoken(row.lane)) == b"13"
+    assert as_nobody(lambda: spoken(row.socket_path)) == b"13"
     run = row.record()
     assert run is not None
     for name in ("drawer.voyage", "supervisor.lock", f"voyages/{run.run}/run.cast", f"voyages/{run.run}/run.json"):
@@ -163,9 +163,9 @@ def test_account_when_it_is_another_and_the_socket_lies_open_then_it_is_dropped_
     wire = shell(row)
     for folder in (comm_home.parent, *list(row.folder.parents)[:2], row.folder):
         folder.chmod(0o755)
-    os.chmod(row.lane, 0o777)
-    assert as_nobody(lambda: spoken(row.lane)) == b"said: "
-    assert spoken(row.lane).startswith(b'said: {"id":1,"ok":true')
+    os.chmod(row.socket_path, 0o777)
+    assert as_nobody(lambda: spoken(row.socket_path)) == b"said: "
+    assert spoken(row.socket_path).startswith(b'said: {"id":1,"ok":true')
     assert wire.status()["phase"] == "ready"
 
 
@@ -174,14 +174,14 @@ def test_account_when_it_is_another_and_the_socket_lies_open_then_it_is_dropped_
 
 def test_viewers_when_ten_watch_then_each_is_told_once_and_sees_the_same(row: CapsuleRow) -> None:
     typist = shell(row)
-    viewers = [row.wire() for _ in range(10)]
+    viewers = [row.connect() for _ in range(10)]
     for viewer in viewers:
         viewer.ask("watch")
         viewer.text()
     typist.type("hello, all of you\n")
     for viewer in viewers:
         assert viewer.next()["event"] == "changed"  # type: ignore[index]
-        viewer.shows("hello, all of you")
+        viewer.wait_for_text("hello, all of you")
     screens = {json.dumps(viewer.ask("snapshot", since=-1)["rows"]) for viewer in viewers}
     assert len(screens) == 1
 
@@ -189,13 +189,13 @@ def test_viewers_when_ten_watch_then_each_is_told_once_and_sees_the_same(row: Ca
 def test_viewer_when_it_does_not_ask_again_then_it_is_told_no_more(row: CapsuleRow) -> None:
     """Change notices coalesce: at most one until the reader asks again, so a slow reader costs nothing."""
     typist = shell(row)
-    viewer = row.wire()
+    viewer = row.connect()
     viewer.ask("watch")
     viewer.text()
     for number in range(50):
         typist.type(f"line {number}\n")
-    typist.shows("line 49")
-    viewer.shows("line 49")
+    typist.wait_for_text("line 49")
+    viewer.wait_for_text("line 49")
     told = [event for event in viewer.events if event["event"] == "changed"]
     assert 1 <= len(told) <= 3
     viewer.socket.settimeout(0.3)
@@ -206,12 +206,12 @@ def test_viewer_when_it_does_not_ask_again_then_it_is_told_no_more(row: CapsuleR
 def test_viewers_when_there_are_too_many_then_the_next_is_dropped_and_the_others_go_on(row: CapsuleRow) -> None:
     wire = shell(row)
     for _ in range(capsule_server.VIEWERS_LIMIT - 1):
-        row.wire()
-    extra = Wire(row.lane)
-    row.wires.append(extra)
+        row.connect()
+    extra = CapsuleConnection(row.socket_path)
+    row.connections.append(extra)
     with contextlib.suppress(ConnectionError):
         assert extra.next() is None
-    row.wires.pop(1).close()
+    row.connections.pop(1).close()
     until(lambda: is_taken(row), "there is room again")
     assert wire.status()["phase"] == "ready"
 
@@ -219,15 +219,17 @@ def test_viewers_when_there_are_too_many_then_the_next_is_dropped_and_the_others
 def is_taken(row: CapsuleRow) -> bool:
     """Tell whether one more viewer is let in."""
     try:
-        return bool(row.wire().status()["phase"] == "ready")
+        return bool(row.connect().status()["phase"] == "ready")
     except (AssertionError, ConnectionError):
         return False
 
 
 def test_viewer_when_it_does_not_read_then_it_is_dropped_and_never_makes_anyone_wait(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", r"stty -echo; printf '\033[41m%039999d\033[0m\n' 1; exec cat", size=(400, 100))
+    wire = row.start_and_connect(
+        "sh", "-c", r"stty -echo; printf '\033[41m%039999d\033[0m\n' 1; exec cat", size=(400, 100)
+    )
     until(lambda: wire.status()["lag"] == 0 and wire.status()["revision"] > 1, "it has drawn")
-    bad = row.wire()
+    bad = row.connect()
     bad.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
     requests = b"".join(
         capsule_protocol.encode_line({"id": n, "op": "snapshot", "since": -1}) for n in range(100, 2000)
@@ -238,7 +240,7 @@ def test_viewer_when_it_does_not_read_then_it_is_dropped_and_never_makes_anyone_
     before = resident(row.pids[0])
     for number in range(20):
         wire.type(f"{number} is typed\n")
-        wire.shows(f"{number} is typed")
+        wire.wait_for_text(f"{number} is typed")
     assert resident(row.pids[0]) - before < 4096
     bad.socket.settimeout(capsule_server.STALL_SECS + 60)
     read = 0
@@ -262,10 +264,10 @@ def test_viewer_when_it_vanishes_amid_everything_then_nothing_is_left_of_it(row:
     wire = shell(row)
     before = descriptors(row.pids[0])
     for _ in range(200):
-        viewer = Wire(row.lane)
-        viewer.post("hello", lane=1)
-        viewer.post("watch")
-        viewer.post("snapshot")
+        viewer = CapsuleConnection(row.socket_path)
+        viewer.send_request("hello", lane=1)
+        viewer.send_request("watch")
+        viewer.send_request("snapshot")
         viewer.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         viewer.close()
     until(lambda: descriptors(row.pids[0]) <= before, "their connections are closed")
@@ -277,7 +279,7 @@ def test_viewer_when_it_vanishes_amid_everything_then_nothing_is_left_of_it(row:
 
 @contextlib.asynccontextmanager
 async def lane_to(row: CapsuleRow) -> AsyncIterator[CapsuleClient]:
-    lane = await CapsuleClient.open(row.lane)
+    lane = await CapsuleClient.open(row.socket_path)
     try:
         yield lane
     finally:
@@ -301,7 +303,7 @@ async def see(lane: CapsuleClient, words: str) -> Any:
 
 async def test_client_when_the_agent_draws_then_its_screen_is_the_capsules_whole_one(row: CapsuleRow) -> None:
     """The client merges changed rows; what it has then equals what a viewer who asks for everything is sent."""
-    wire = row.up(sys.executable, "-I", "-c", DRAWER, size=(60, 12))
+    wire = row.start_and_connect(sys.executable, "-I", "-c", DRAWER, size=(60, 12))
     async with lane_to(row) as lane:
         snapshot = await lane.fetch_screen_snapshot()
         for number in range(40):
@@ -346,7 +348,7 @@ async def test_client_when_it_types_then_it_is_told_what_was_taken(row: CapsuleR
 
 
 async def test_client_when_rows_have_gone_up_then_history_brings_them(row: CapsuleRow) -> None:
-    row.up("sh", "-c", "seq 1 1200; exec cat")
+    row.start_and_connect("sh", "-c", "seq 1 1200; exec cat")
     async with lane_to(row) as lane:
         await see(lane, "1200")
         history = await lane.read_scrollback(100, 9999)
@@ -357,7 +359,7 @@ async def test_client_when_rows_have_gone_up_then_history_brings_them(row: Capsu
 async def test_client_when_the_terminal_wraps_a_line_then_its_rows_are_told_on_the_screen_and_in_history(
     row: CapsuleRow,
 ) -> None:
-    row.up("sh", "-c", "stty -echo; seq -s ' ' 1 500; seq 1 40; seq -s ' ' 1 50; echo over; exec cat")
+    row.start_and_connect("sh", "-c", "stty -echo; seq -s ' ' 1 500; seq 1 40; seq -s ' ' 1 50; echo over; exec cat")
     async with lane_to(row) as lane:
         await see(lane, "over")
         history = await lane.read_scrollback(0, 100)
@@ -398,7 +400,7 @@ async def test_client_when_the_capsule_is_killed_then_it_is_gone_and_has_not_end
             await lane.fetch_screen_snapshot()
     until(lambda: not alive(row.pids[0]), "it is gone")
     with pytest.raises(CapsuleUnreachable):
-        await CapsuleClient.open(row.lane)
+        await CapsuleClient.open(row.socket_path)
 
 
 @contextlib.asynccontextmanager

@@ -14,8 +14,8 @@ pytestmark = pytest.mark.e2e
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 def test_capsule_when_it_draws_what_agents_draw_then_it_maps_no_library_for_hashes_or_archives(row):
-    wire = row.up("sh", "-c", "echo '✻ ─ ❯ 日 👍 up'; exec cat")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "echo '✻ ─ ❯ 日 👍 up'; exec cat")
+    wire.wait_for_text("up")
     maps = Path(f"/proc/{wire.ask('status')['pid']}/maps").read_text()
     assert not [name for name in ("wcwidth", "_hashlib", "_lzma") if name in maps]
 
@@ -41,8 +41,8 @@ assert screen.savepoints[0].cursor.x == 2
 
 def test_screen_when_drawn_while_nobody_looked_then_the_first_look_has_all_of_it(row):
     os.mkfifo(row.root / "say")
-    wire = row.up("sh", "-c", "echo up; exec cat <>say")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "echo up; exec cat <>say")
+    wire.wait_for_text("up")
     (cast,) = row.folder.glob("voyages/*/run.cast")
     for word in ("one", "two", "three"):
         (row.root / "say").write_text(word)

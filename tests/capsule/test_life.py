@@ -21,7 +21,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import last_screen, run_folder
 from sot_tui.engine.rows.capsule import EXIT_REFUSED, EXIT_ROW_LOCKED
 from sot_tui.session import ancestry
-from tests.capsule.process import CapsuleRow, alive, new_run, until
+from tests.capsule.process import CapsuleRow, alive, new_run_id, until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -38,7 +38,7 @@ def test_start_when_all_is_well_then_one_process_is_left_that_says_who_it_is(row
     said = json.loads(up.line)
     assert said == {"pid": up.pid, "start": SystemProcessInfo().read_process_start_time(up.pid), "run": up.run}
     assert row.processes() == [up.pid]
-    status = row.wire().status()
+    status = row.connect().status()
     assert {name: status[name] for name in ("lane", "pid", "start", "run", "row")} == {
         "lane": 1, **said, "row": str(row.folder),
     }  # fmt: skip
@@ -50,7 +50,7 @@ def test_start_when_all_is_well_then_one_process_is_left_that_says_who_it_is(row
 
 def test_process_when_looked_at_then_it_shows_its_row_as_every_session_inside_looks_for_it(row: CapsuleRow) -> None:
     """ROW-04: sessions recognise their capsule by `sot-capsule` and a `/workspaces/<id>` path ahead of `--`."""
-    wire = row.up("sh", "-c", "exec sleep 1000")
+    wire = row.start_and_connect("sh", "-c", "exec sleep 1000")
     words = Path(f"/proc/{row.pids[0]}/cmdline").read_bytes().split(b"\0")
     assert os.path.basename(words[0]) == b"sot-capsule"
     assert any(word.endswith(b"/workspaces/ws-1") for word in words[: words.index(b"--")])
@@ -61,7 +61,7 @@ def test_process_when_looked_at_then_it_shows_its_row_as_every_session_inside_lo
 
 
 def test_process_when_up_then_it_holds_nothing_of_whoever_started_it(row: CapsuleRow) -> None:
-    wire = row.up("cat")
+    wire = row.start_and_connect("cat")
     pid = row.pids[0]
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     assert int(fields[1]) != os.getpid()
@@ -77,7 +77,7 @@ def test_process_when_up_then_it_holds_nothing_of_whoever_started_it(row: Capsul
 
 
 def test_files_when_made_then_no_other_account_may_open_any(row: CapsuleRow) -> None:
-    row.up("sh", "-c", "echo up; exec cat").shows("up")
+    row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
     for folder, _, names in os.walk(row.folder.parent.parent):
         assert os.stat(folder).st_mode & 0o777 == 0o700, folder
         for name in names:
@@ -88,7 +88,7 @@ def test_files_when_made_then_no_other_account_may_open_any(row: CapsuleRow) -> 
 
 
 def test_agent_when_started_then_it_has_its_terminal_and_no_other_descriptor(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "ls -l /proc/self/fd; exec cat")
+    wire = row.start_and_connect("sh", "-c", "ls -l /proc/self/fd; exec cat")
     agent = wire.agent()
     until(lambda: os.readlink(f"/proc/{agent}/exe").endswith("/cat"), "the agent has become a cat")
     assert sorted(os.listdir(f"/proc/{agent}/fd")) == ["0", "1", "2"]
@@ -101,7 +101,7 @@ def test_agent_when_started_then_its_environment_is_the_one_that_was_given(
 ) -> None:
     """Python adds LC_CTYPE to a plain environment (PEP 538); an agent is not to notice in what it was started."""
     given = {"PATH": os.environ["PATH"], "HOME": os.environ["HOME"], "TERM": "xterm-256color", "EMPTY": "", **more}
-    wire = row.up("cat", environ=given)
+    wire = row.start_and_connect("cat", environ=given)
     agent = wire.agent()
     until(lambda: os.readlink(f"/proc/{agent}/exe").endswith("/cat"), "the agent runs")
     data = Path(f"/proc/{agent}/environ").read_bytes()
@@ -111,8 +111,8 @@ def test_agent_when_started_then_its_environment_is_the_one_that_was_given(
 
 def test_agent_when_started_then_every_signal_is_as_at_a_login(row: CapsuleRow) -> None:
     """An inherited, ignored SIGPIPE would make `yes | head -1` fail in a row."""
-    wire = row.up("sh", "-c", "yes | head -1; exec cat")
-    wire.shows("y")
+    wire = row.start_and_connect("sh", "-c", "yes | head -1; exec cat")
+    wire.wait_for_text("y")
     assert "Broken pipe" not in wire.text()
     status = Path(f"/proc/{wire.agent()}/status").read_text()
     masks = dict(line.split(":\t") for line in status.splitlines() if line.startswith("Sig"))
@@ -122,8 +122,10 @@ def test_agent_when_started_then_every_signal_is_as_at_a_login(row: CapsuleRow) 
 
 
 def test_agent_when_started_then_it_stands_in_the_project_and_leads_its_own_terminal(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", 'pwd; tty; umask; stty -a | grep -o "[-]*iutf8"; stty size; exec cat', size=(91, 17))
-    shown = wire.shows("17 91")
+    wire = row.start_and_connect(
+        "sh", "-c", 'pwd; tty; umask; stty -a | grep -o "[-]*iutf8"; stty size; exec cat', size=(91, 17)
+    )
+    shown = wire.wait_for_text("17 91")
     assert str(row.root) in shown
     assert "/dev/pts/" in shown
     assert "-iutf8" not in shown
@@ -140,7 +142,7 @@ def nothing_left(row: CapsuleRow) -> Iterator[CapsuleRow]:
     assert until(lambda: not row.processes(), "no process is left")
     assert run_folder.read_current_run_id(CommHome("/").disk, str(row.folder)) == ""
     assert not list((row.folder / "voyages").glob("*"))
-    assert not os.path.exists(row.lane)
+    assert not os.path.exists(row.socket_path)
 
 
 @pytest.mark.parametrize(
@@ -158,7 +160,7 @@ def test_start_when_the_program_is_missing_then_it_is_refused_and_nothing_runs(
 ) -> None:
     (nothing_left.root / "notes.txt").write_text("no program")
     up = nothing_left.start(program)
-    assert (up.code, up.line, up.wrong) == (EXIT_REFUSED, why, "")
+    assert (up.code, up.line, up.stderr) == (EXIT_REFUSED, why, "")
 
 
 def test_start_when_the_program_cannot_be_executed_then_it_is_refused_and_nothing_runs(
@@ -183,7 +185,7 @@ def test_start_when_the_interpreter_of_a_script_is_missing_then_it_is_refused(no
 def test_start_when_the_project_folder_is_gone_then_it_is_refused_and_nothing_runs(nothing_left: CapsuleRow) -> None:
     gone = nothing_left.root / "gone"
     gone.mkdir()
-    words = ["--run", new_run(), "--cols", "80", "--lines", "24", "--", "cat"]
+    words = ["--run", new_run_id(), "--cols", "80", "--lines", "24", "--", "cat"]
     code = "import os, sys; os.rmdir(os.getcwd()); os.execv(sys.executable, [sys.argv[1], *sys.argv[2:]])"
     done = subprocess.run(
         [
@@ -215,7 +217,7 @@ def test_start_when_the_project_folder_is_gone_then_it_is_refused_and_nothing_ru
 def test_start_when_the_words_make_no_sense_then_it_is_refused_in_one_line(
     row: CapsuleRow, words: tuple[str, ...]
 ) -> None:
-    known = {"ROW": str(row.folder), "RUN": new_run()}
+    known = {"ROW": str(row.folder), "RUN": new_run_id()}
     done = subprocess.run(
         [sys.executable, "-P", "-m", "sot_tui.engine.rows.capsule", *(known.get(word, word) for word in words)],
         capture_output=True,
@@ -229,12 +231,12 @@ def test_start_when_the_words_make_no_sense_then_it_is_refused_in_one_line(
 
 def test_start_when_another_capsule_holds_the_row_then_it_says_so_and_the_first_goes_on(row: CapsuleRow) -> None:
     """Exit code 70 means that the row already has a capsule."""
-    wire = row.up("sh", "-c", "echo first; exec cat")
+    wire = row.start_and_connect("sh", "-c", "echo first; exec cat")
     before = row.record()
     second = row.start("sh", "-c", "echo second")
     assert (second.code, second.line) == (EXIT_ROW_LOCKED, "refused: another capsule holds this row")
     assert row.record() == before
-    assert wire.shows("first")
+    assert wire.wait_for_text("first")
     assert row.processes() == row.pids
 
 
@@ -248,10 +250,10 @@ def test_start_when_the_rows_folder_is_a_file_then_it_is_refused(row: CapsuleRow
 
 def test_start_when_something_else_lies_where_the_socket_belongs_then_it_is_refused(row: CapsuleRow) -> None:
     row.folder.mkdir(parents=True)
-    Path(row.lane).write_text("a person's")
+    Path(row.socket_path).write_text("a person's")
     up = row.start("cat")
-    assert (up.code, up.line) == (EXIT_REFUSED, f"refused: {row.lane} is there, and is no socket")
-    assert Path(row.lane).read_text() == "a person's"
+    assert (up.code, up.line) == (EXIT_REFUSED, f"refused: {row.socket_path} is there, and is no socket")
+    assert Path(row.socket_path).read_text() == "a person's"
     assert not row.processes()
 
 
@@ -264,16 +266,16 @@ def test_lane_when_the_rows_path_is_too_long_then_it_lies_in_a_private_short_fol
     base.mkdir()
     deep = CapsuleRow(base)
     try:
-        assert deep.up("sh", "-c", "echo up; exec cat").shows("up")
-        assert deep.lane.startswith(paths.fallback_socket_folder() + "/")
-        assert len(deep.lane) < paths.MAX_SOCKET_PATH_BYTES
-        assert os.stat(deep.lane).st_mode & 0o777 == 0o600
+        assert deep.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
+        assert deep.socket_path.startswith(paths.fallback_socket_folder() + "/")
+        assert len(deep.socket_path) < paths.MAX_SOCKET_PATH_BYTES
+        assert os.stat(deep.socket_path).st_mode & 0o777 == 0o600
         assert os.stat(paths.fallback_socket_folder()).st_mode & 0o777 == 0o700
-        deep.wire().ask("end", reason="")
-        deep.ended()
-        assert not os.path.exists(deep.lane)
+        deep.connect().ask("end", reason="")
+        deep.wait_for_end()
+        assert not os.path.exists(deep.socket_path)
     finally:
-        deep.clean()
+        deep.kill_all_processes()
 
 
 # -- the end -----------------------------------------------------------------------------------------------------------
@@ -284,22 +286,22 @@ def test_agent_when_it_exits_then_its_status_is_on_disk_and_the_capsule_is_gone(
     row: CapsuleRow, command: str, status: int
 ) -> None:
     assert row.start("sh", "-c", f"echo the last words; {command}").code == 0
-    record = row.ended()
+    record = row.wait_for_end()
     assert (record.exit, record.signal, record.reason) == (status, None, "")
-    assert not os.path.exists(row.lane)
+    assert not os.path.exists(row.socket_path)
     cast = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.cast").read_text()
     assert "the last words" in cast
 
 
 def test_agent_when_it_is_killed_then_the_signal_is_on_disk(row: CapsuleRow) -> None:
-    wire = row.up("cat")
+    wire = row.start_and_connect("cat")
     os.kill(wire.agent(), signal.SIGKILL)
-    record = row.ended()
+    record = row.wait_for_end()
     assert (record.exit, record.signal) == (None, signal.SIGKILL)
 
 
 def test_watcher_when_the_agent_ends_then_it_is_told_so_before_the_lane_closes(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "read line; exit 7")
+    wire = row.start_and_connect("sh", "-c", "read line; exit 7")
     wire.type("\n")
     said = wire.next()
     assert said == {"event": "ended", "exit": 7, "signal": None, "reason": ""}
@@ -310,53 +312,55 @@ def test_watcher_when_the_agent_ends_then_it_is_told_so_before_the_lane_closes(r
 
 
 def test_end_when_it_is_asked_for_then_the_agent_is_hung_up_on(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "trap 'echo hung up; exit 5' HUP; echo up; while :; do sleep 0.05; done")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "trap 'echo hung up; exit 5' HUP; echo up; while :; do sleep 0.05; done")
+    wire.wait_for_text("up")
     assert wire.ask("end", reason="the row was destroyed")["phase"] == "ending"
-    record = row.ended()
+    record = row.wait_for_end()
     assert (record.exit, record.reason) == (5, "the row was destroyed")
 
 
 def test_end_when_the_agent_will_not_then_it_is_terminated_and_then_killed(row: CapsuleRow) -> None:
     """SIGHUP at once, SIGTERM after five seconds, SIGKILL after ten."""
-    wire = row.up("sh", "-c", "trap 'echo HUP' HUP; trap 'echo TERM' TERM; echo up; while :; do sleep 0.05; done")
-    wire.shows("up")
+    wire = row.start_and_connect(
+        "sh", "-c", "trap 'echo HUP' HUP; trap 'echo TERM' TERM; echo up; while :; do sleep 0.05; done"
+    )
+    wire.wait_for_text("up")
     wire.ask("end", reason="enough")
-    wire.shows("HUP")
+    wire.wait_for_text("HUP")
     assert wire.status()["phase"] == "ending"
-    wire.shows("TERM")
-    record = row.ended()
+    wire.wait_for_text("TERM")
+    record = row.wait_for_end()
     assert (record.exit, record.signal) == (None, signal.SIGKILL)
 
 
 def test_end_when_the_agent_is_stopped_then_it_is_woken_to_hear_it(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "echo up; exec sleep 1000")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "echo up; exec sleep 1000")
+    wire.wait_for_text("up")
     os.kill(wire.agent(), signal.SIGSTOP)
     wire.ask("end", reason="")
-    assert row.ended().signal == signal.SIGHUP
+    assert row.wait_for_end().signal == signal.SIGHUP
 
 
 def test_capsule_when_it_is_told_to_stop_then_its_agent_is_ended_and_that_is_on_disk(row: CapsuleRow) -> None:
-    wire = row.up("cat")
+    wire = row.start_and_connect("cat")
     wire.status()
     os.kill(row.pids[0], signal.SIGTERM)
-    record = row.ended()
+    record = row.wait_for_end()
     assert (record.signal, record.reason) == (signal.SIGHUP, "its terminal process was told to stop (SIGTERM)")
 
 
 def test_capsule_when_it_is_killed_then_its_agent_is_hung_up_on_and_the_row_can_start_again(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "echo up; exec sleep 1000")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "echo up; exec sleep 1000")
+    wire.wait_for_text("up")
     agent, run = wire.agent(), row.record()
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(agent), "the agent has ended")
     assert not row.processes()
     assert run is not None
     assert row.record(run.run) == run, "nobody has written how it ended"
-    assert os.path.exists(row.lane), "the dead leave their socket behind"
-    again = row.up("sh", "-c", "echo again; exec cat", options=("--resume",))
-    again.shows("again")
+    assert os.path.exists(row.socket_path), "the dead leave their socket behind"
+    again = row.start_and_connect("sh", "-c", "echo again; exec cat", options=("--resume",))
+    again.wait_for_text("again")
     record = row.record()
     assert record is not None
     assert (record.resumed, record.run != run.run) == (True, True)
@@ -365,20 +369,20 @@ def test_capsule_when_it_is_killed_then_its_agent_is_hung_up_on_and_the_row_can_
 def test_capsule_when_its_agent_leaves_something_behind_then_it_ends_all_the_same(row: CapsuleRow) -> None:
     """A program in the background keeps the terminal open and goes on writing; the agent's end is the end."""
     row.start("sh", "-c", "trap '' HUP; (while :; do echo behind; sleep 0.02; done) & exit 4")
-    assert row.ended().exit == 4
-    assert row.left_behind(), "it goes on, for it is not ours to end"
-    row.clean()
-    assert not row.left_behind(), "and nothing of a test's is left"
+    assert row.wait_for_end().exit == 4
+    assert row.pids_in_project(), "it goes on, for it is not ours to end"
+    row.kill_all_processes()
+    assert not row.pids_in_project(), "and nothing of a test's is left"
 
 
 def test_capsule_when_its_agent_lets_go_of_the_terminal_then_it_waits_for_the_agents_end(row: CapsuleRow) -> None:
-    wire = row.up("sh", "-c", "echo up; exec sleep 3 </dev/null >/dev/null 2>&1")
-    wire.shows("up")
+    wire = row.start_and_connect("sh", "-c", "echo up; exec sleep 3 </dev/null >/dev/null 2>&1")
+    wire.wait_for_text("up")
     agent = wire.agent()
     before = time_of(row.pids[0])
     until(lambda: not alive(agent), "the agent has ended")
     assert time_of(row.pids[0]) - before < 20, "it looks now and then, and does not spin"
-    assert row.ended().exit == 0
+    assert row.wait_for_end().exit == 0
 
 
 def time_of(pid: int) -> int:
@@ -389,7 +393,7 @@ def time_of(pid: int) -> int:
 
 def test_end_when_it_cannot_be_written_then_the_capsule_goes_on_answering_and_tries_again(row: CapsuleRow) -> None:
     """A capsule exits only after it has recorded its agent's end on disk."""
-    wire = row.up("sh", "-c", "read line; exit 6")
+    wire = row.start_and_connect("sh", "-c", "read line; exit 6")
     record = row.record()
     assert record is not None
     blocker = Path(run_folder.run_folder_path(str(row.folder), record.run), "run.json.draft")
@@ -406,7 +410,7 @@ def test_end_when_it_cannot_be_written_then_the_capsule_goes_on_answering_and_tr
     time.sleep(1)  # long enough for a loop that spins to show
     assert time_of(row.pids[0]) - before < 20
     blocker.rmdir()
-    assert row.ended().exit == 6
+    assert row.wait_for_end().exit == 6
 
 
 @pytest.fixture
@@ -426,7 +430,7 @@ def small_disk(comm_home: Path) -> Iterator[Path]:
 def test_disk_when_it_is_full_then_the_agent_goes_on_and_its_end_waits_for_room(small_disk: Path) -> None:
     row = CapsuleRow(small_disk)
     try:
-        wire = row.up("sh", "-c", "while read line; do echo got $line; done; exit 2")
+        wire = row.start_and_connect("sh", "-c", "while read line; do echo got $line; done; exit 2")
         ballast = small_disk / "ballast"
         with ballast.open("wb", buffering=0) as file:
             try:
@@ -435,16 +439,16 @@ def test_disk_when_it_is_full_then_the_agent_goes_on_and_its_end_waits_for_room(
             except OSError:
                 pass
         wire.type("one\n")
-        wire.shows("got one")
+        wire.wait_for_text("got one")
         for number in range(40):
             wire.type(f"{number}" * 100 + "\n")
         assert until(lambda: wire.status()["lost"], "the recording says what it lost")
         wire.type("\x04")
         until(lambda: wire.status()["fault"], "its end waits for room")
         ballast.unlink()
-        assert row.ended().exit == 2
+        assert row.wait_for_end().exit == 2
     finally:
-        row.clean()
+        row.kill_all_processes()
 
 
 def test_start_when_the_disk_is_full_then_it_is_refused_and_nothing_runs(small_disk: Path) -> None:
@@ -465,17 +469,19 @@ def test_start_when_the_disk_is_full_then_it_is_refused_and_nothing_runs(small_d
 def test_socket_when_a_dead_one_lies_there_then_it_is_replaced(row: CapsuleRow) -> None:
     row.folder.mkdir(parents=True, mode=0o700)
     dead = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    dead.bind(row.lane)
+    dead.bind(row.socket_path)
     dead.close()
-    assert row.up("sh", "-c", "echo up; exec cat").shows("up")
+    assert row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
 
 
 def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_folder(row: CapsuleRow) -> None:
     """The last screen stays available after the agent has exited."""
-    wire = row.up("sh", "-c", r"printf '\033[31mthe last words\033[0m'; read line; printf '\r\nand more'", size=(40, 5))
-    wire.shows("the last words")
+    wire = row.start_and_connect(
+        "sh", "-c", r"printf '\033[31mthe last words\033[0m'; read line; printf '\r\nand more'", size=(40, 5)
+    )
+    wire.wait_for_text("the last words")
     wire.type("\n")
-    record = row.ended()
+    record = row.wait_for_end()
     screen = last_screen.read_last_screen(Disk(), run_folder.run_folder_path(str(row.folder), record.run))
     assert screen is not None
     assert (screen.columns, screen.lines) == (40, 5)

@@ -14,10 +14,10 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import capsule_protocol, run_folder
 from tests.capsule.process import until
-from tests.oracles import AFRESH, Tmux, capture_screen
+from tests.oracles import RESET_SEQUENCE, Tmux, capture_screen
 
 if TYPE_CHECKING:
-    from tests.capsule.process import CapsuleRow, Wire
+    from tests.capsule.process import CapsuleConnection, CapsuleRow
 
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 
@@ -112,7 +112,7 @@ def output(row: CapsuleRow) -> bytes:
     return "".join(event[2] for event in events if event[1] == "o").encode()
 
 
-def still(row: CapsuleRow, wire: Wire) -> bytes:
+def still(row: CapsuleRow, wire: CapsuleConnection) -> bytes:
     """Wait until the program writes nothing more for a while, and its screen has all of it; return what it wrote."""
     last = b""
 
@@ -137,23 +137,23 @@ def test_program_when_it_runs_in_a_row_then_its_screen_is_the_one_tmux_shows(
         pytest.skip(f"{program.argv[0]} is not here")
     (row.root / "text.txt").write_text("".join(f"line {number}\n" for number in range(1, 301)))
     (row.root / "app.py").write_text(TEXTUAL)
-    wire = row.up(*program.argv, size=(100, 30))
+    wire = row.start_and_connect(*program.argv, size=(100, 30))
     try:
         with Tmux(comm_home.parent, 100, 30) as tmux:
-            wire.shows(program.first)
+            wire.wait_for_text(program.first)
             compared = 0
             for typed, words in (("", program.first), *program.steps):
                 if typed:
                     wire.type(typed)
-                wire.shows(words)
+                wire.wait_for_text(words)
                 written = still(row, wire)
                 said = wire.ask("snapshot", since=-1)
                 if output(row) != written:  # it draws by itself, as htop does: what was compared must be one moment
                     continue
                 rows = capsule_protocol.decode_rows(said, said["cols"])
                 ours = capture_screen(tuple(rows[place] for place in range(said["lines"])), *said["cursor"])
-                tmux.write(0, AFRESH + written)
-                theirs = tmux.look(0)
+                tmux.write(0, RESET_SEQUENCE + written)
+                theirs = tmux.capture(0)
                 assert ours == theirs, f"after {typed!r}"
                 compared += 1
             assert compared >= len(program.steps) - 1

@@ -11,7 +11,7 @@ import pytest
 from tests.capsule.process import until
 
 if TYPE_CHECKING:
-    from tests.capsule.process import CapsuleRow, Wire
+    from tests.capsule.process import CapsuleConnection, CapsuleRow
 
 pytestmark = pytest.mark.e2e
 
@@ -24,15 +24,15 @@ while data := os.read(0, 65536):
 """
 
 
-def _up(row: CapsuleRow) -> Wire:
+def _up(row: CapsuleRow) -> CapsuleConnection:
     script = row.root / "echo.py"
     script.write_text(ECHO)
-    wire = row.up(sys.executable, "-I", "-S", str(script))
-    wire.shows("up")
+    wire = row.start_and_connect(sys.executable, "-I", "-S", str(script))
+    wire.wait_for_text("up")
     return wire
 
 
-def _type_on(wire: Wire, text: str, seen: dict[str, Any]) -> dict[str, Any]:
+def _type_on(wire: CapsuleConnection, text: str, seen: dict[str, Any]) -> dict[str, Any]:
     data = base64.b64encode(text.encode()).decode()
     return wire.ask("type", data_b64=data, revision=seen["revision"], inputs=seen["inputs"])
 
@@ -42,7 +42,7 @@ def test_type_when_the_screen_is_as_it_was_seen_then_it_is_typed_and_is_no_perso
     seen = wire.ask("snapshot", since=-1)
     assert seen["person_s"] is None
     assert _type_on(wire, "line", seen)["accepted"] is True
-    wire.shows("<line>")
+    wire.wait_for_text("<line>")
     after = wire.ask("snapshot", since=-1)
     assert (after["inputs"], after["person_s"]) == (seen["inputs"], None)
 
@@ -51,7 +51,7 @@ def test_type_when_the_screen_is_another_one_then_nothing_is_typed(row: CapsuleR
     wire = _up(row)
     seen = wire.ask("snapshot", since=-1)
     assert _type_on(wire, "first", seen)["accepted"] is True
-    wire.shows("<first>")
+    wire.wait_for_text("<first>")
     assert _type_on(wire, "second", seen)["code"] == "moved"
     assert "second" not in wire.text()
 

@@ -1,6 +1,6 @@
 import pytest
 
-from tests.changes.repos import Gh, repository
+from tests.changes.repos import FakeGh, repository
 from tests.screens.pilot import patient_pilot
 
 __all__ = ["patient_pilot"]
@@ -13,4 +13,4 @@ def repo(tmp_path):
 
 @pytest.fixture(autouse=True)
 def gh(tmp_path, monkeypatch):
-    return Gh(tmp_path / "stand-in", monkeypatch)
+    return FakeGh(tmp_path / "stand-in", monkeypatch)

@@ -9,14 +9,14 @@ from sot_tui.work import diff
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import DiffRange, ReviewedVersion
-from tests.screens.real_engine import joined, put
+from tests.screens.real_engine import joined_dashboard, put_entries
 
 CODE = "".join(f"value_{number} = {number}\n" for number in range(1, 41))
 GIT = ["git", "-c", "user.name=T", "-c", "user.email=t@example.com", "-c", "protocol.file.allow=always"]
 
 
-def git(folder, *words, check=True):
-    return subprocess.run([*GIT, *words], cwd=folder, capture_output=True, text=True, check=check).stdout.strip()
+def git(folder, *args, check=True):
+    return subprocess.run([*GIT, *args], cwd=folder, capture_output=True, text=True, check=check).stdout.strip()
 
 
 def commit(folder, /, **files):
@@ -42,38 +42,38 @@ def worktree(repo, name):
     return repo.parent / name
 
 
-def look(folder, diff_range=DiffRange.SINCE_SEEN, *, writes=True):
+def review_folder(folder, diff_range=DiffRange.SINCE_SEEN, *, writes=True):
     """Review a folder as the changes screen does, and with `writes` record it as seen."""
     reader, store = ReviewDiffReader(os.environ, writes=writes), ReviewStore(os.environ, str(folder))
     snapshot = reader.take_snapshot(str(folder))
-    found = reader.build_diff(snapshot, diff_range, store.load_last_reviewed_version())
+    review = reader.build_diff(snapshot, diff_range, store.load_last_reviewed_version())
     if writes:
         store.save_last_reviewed_version(ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch))
     reader.close()
     return SimpleNamespace(
         snapshot=snapshot,
-        note=found.note,
-        entries={entry.file.path: entry for entry in found.files},
-        files=[entry.file for entry in found.files],
-        rows={entry.file.path: diff.parse_patches(entry.file, entry.patches) for entry in found.files},
+        note=review.note,
+        entries={entry.file.path: entry for entry in review.files},
+        files=[entry.file for entry in review.files],
+        rows={entry.file.path: diff.parse_patches(entry.file, entry.patches) for entry in review.files},
     )
 
 
-def sizes(found):
-    return {one.path: (one.status, one.note, one.added, one.removed) for one in found.files}
+def file_stats(review):
+    return {file.path: (file.status, file.note, file.added, file.removed) for file in review.files}
 
 
-async def sees(opened, *texts):
+async def wait_for_texts(opened, *texts):
     await opened.until(lambda: all(text in opened.screen_text() for text in texts), str(texts))
 
 
 @asynccontextmanager
-async def reviewing(comm_home, repo, size=(120, 40), branch="work"):
-    put(comm_home, shop={"root": str(repo), "state": "idle"})
-    async with joined(comm_home, size) as opened:
+async def open_review(comm_home, repo, size=(120, 40), branch="work"):
+    put_entries(comm_home, shop={"root": str(repo), "state": "idle"})
+    async with joined_dashboard(comm_home, size) as opened:
         opened.nav.select("shop")
         await opened.pilot.press("f")
-        await sees(opened, f"{branch} · ")
+        await wait_for_texts(opened, f"{branch} · ")
         yield opened
 
 
@@ -81,7 +81,7 @@ def files_below(folder):
     return {path: (path.stat().st_ino, path.read_bytes()) for path in folder.rglob("*") if path.is_file()}
 
 
-class Gh:
+class FakeGh:
     def __init__(self, folder, monkeypatch):
         folder.mkdir()
         self.folder = folder
@@ -89,9 +89,9 @@ class Gh:
         (folder / "gh").write_text(f'#!/bin/sh\ncd "{folder}"; echo "$*" >> calls; . ./does\n')
         (folder / "gh").chmod(0o755)
         monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
-        self.does("exit 1")
+        self.set_script("exit 1")
 
-    def does(self, script):
+    def set_script(self, script):
         (self.folder / "does").write_text(script)
 
     @property

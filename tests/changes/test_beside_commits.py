@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import paths
 from tests.changes.repos import GIT, commit, files_below, git
 from tests.e2e.terminal import Terminal
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 pytestmark = [pytest.mark.e2e, pytest.mark.lock]
 
@@ -18,34 +18,34 @@ pytestmark = [pytest.mark.e2e, pytest.mark.lock]
 @pytest.mark.parametrize("count", [20, pytest.param(10_000, marks=[pytest.mark.torture, pytest.mark.timeout(3600)])])
 def test_commits_when_a_dashboard_looks_all_the_time_then_none_fails(comm_home, repo, tmp_path, count):
     commit(repo, step="first = 1\nsecond = 2\n")
-    put(comm_home, shop={"root": str(repo), "state": "done", "done": True})
+    put_entries(comm_home, shop={"root": str(repo), "state": "done", "done": True})
     (editor := tmp_path / "editor").write_text('#!/bin/sh\necho "opened at $1" >> "$2"\n')
     editor.chmod(0o755)
     once = f"touch cart.py; echo step_$n > step.py; {shlex.join(GIT)} -c maintenance.auto=false commit -qam $n"
     with closing(Terminal(tmp_path, env=f"VISUAL={editor}")) as terminal:
-        terminal.shows("1 file changed")
+        terminal.wait_for_text("1 file changed")
         terminal.press("f", "j", "o")
-        terminal.shows("opened at +2")
+        terminal.wait_for_text("opened at +2")
         terminal.send("cfirst row\x1b\rsecond row\r")
-        terminal.shows("▌ second row")
-        terminal.shows("Not sent yet (1)")
+        terminal.wait_for_text("▌ second row")
+        terminal.wait_for_text("Not sent yet (1)")
         for first in range(1, count, 10):
             terminal.press("R")
             subprocess.run(["sh", "-ec", f"for n in $(seq {first} {first + 9}); do {once}; done"], cwd=repo, check=True)
-        terminal.shows(f"{count + 1} ahead of main")
-        terminal.shows(f"step_{count}")
+        terminal.wait_for_text(f"{count + 1} ahead of main")
+        terminal.wait_for_text(f"step_{count}")
     assert git(repo, "rev-list", "--count", "main..") == str(count + 1)
 
 
 def test_changes_when_read_only_then_they_are_shown_and_nothing_is_written(comm_home, repo, tmp_path, gh):
     (repo / "new.py").write_text("brand_new = 1\n")
-    put(comm_home, shop={"root": str(repo), "state": "done", "done": True})
+    put_entries(comm_home, shop={"root": str(repo), "state": "done", "done": True})
     before = files_below(repo)
     with closing(Terminal(tmp_path, program="-m sot_tui --readonly", env="NO_COLOR=1")) as terminal:
-        terminal.shows("1 file changed")
+        terminal.wait_for_text("1 file changed")
         terminal.press("f")
-        terminal.shows("brand_new = 1")
+        terminal.wait_for_text("brand_new = 1")
         terminal.press("c", "q")
-        terminal.shows("ended with 0")
+        terminal.wait_for_text("ended with 0")
     assert (files_below(repo), gh.calls) == (before, [])
     assert not os.path.exists(paths.tui_state_folder(os.environ))

@@ -14,8 +14,8 @@ from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecaster
-from tests.changes.repos import CODE, commit, files_below, git, sees, worktree
-from tests.screens.real_engine import DEADLINE_SECS, HOST, joined, put
+from tests.changes.repos import CODE, commit, files_below, git, wait_for_texts, worktree
+from tests.screens.real_engine import DEADLINE_SECS, HOST, joined_dashboard, put_entries
 
 
 def edit(line, value):
@@ -112,26 +112,26 @@ def test_forecast_when_git_is_too_old_then_it_says_so(repo, gh):
 async def test_list_when_a_turn_ends_in_a_conflict_then_the_line_warns_and_the_pane_has_the_files(comm_home, repo):
     one, two = worktree(repo, "one"), worktree(repo, "two")
     commit(two, cart=edit(1, "two"))
-    put(comm_home, one={"root": str(one), "state": "working"}, two={"root": str(two), "state": "idle"})
-    async with joined(comm_home, (80, 24), reads_git=True) as opened:
+    put_entries(comm_home, one={"root": str(one), "state": "working"}, two={"root": str(two), "state": "idle"})
+    async with joined_dashboard(comm_home, (80, 24), reads_git=True) as opened:
         opened.nav.select("one")
-        await sees(opened, "one · no changes")
+        await wait_for_texts(opened, "one · no changes")
         (one / "cart.py").write_text(edit(1, "one"))
-        put(comm_home, one={"root": str(one), "state": "idle"})
-        await sees(opened, "conflicts with two in cart.py")
+        put_entries(comm_home, one={"root": str(one), "state": "idle"})
+        await wait_for_texts(opened, "conflicts with two in cart.py")
         assert "conflicts with two" in opened.line_of("one")
         assert "conflicts with one" in opened.line_of("two")
-        put(comm_home, two=None)
+        put_entries(comm_home, two=None)
         await opened.until(lambda: "conflicts" not in opened.screen_text())
         commit(repo, cart=edit(1, "main"))
-        await sees(opened, "conflicts with main in cart.py")
+        await wait_for_texts(opened, "conflicts with main in cart.py")
 
 
 async def test_engine_when_at_rest_or_unwatched_then_it_starts_no_git(comm_home, repo, git_calls, monkeypatch):
     one, two = worktree(repo, "one"), worktree(repo, "two")
     commit(one, cart=edit(1, "one"))
     (two / "cart.py").write_text(edit(1, "two"))
-    put(comm_home, one={"root": str(one), "state": "idle"}, two={"root": str(two), "state": "idle"})
+    put_entries(comm_home, one={"root": str(one), "state": "idle"}, two={"root": str(two), "state": "idle"})
     monkeypatch.setattr(status, "STAT_SECS", 0.02)
     polls, list_outdated = [], status._list_folders_with_outdated_status
     monkeypatch.setattr(
@@ -159,7 +159,7 @@ async def test_engine_when_at_rest_or_unwatched_then_it_starts_no_git(comm_home,
         await until(lambda: not engine.fleet.git)
         commit(one, more="x\n")
         before = git_calls()
-        put(comm_home, one={"root": str(one), "state": "done"})
+        put_entries(comm_home, one={"root": str(one), "state": "done"})
         await rest(engine)
         assert git_calls() == before
 

@@ -12,10 +12,10 @@ from sot_tui.base.git.status import NO_BASE, GitStatus
 from sot_tui.work import changes, checkout, diff, new_worktree, summary
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.values import DiffRange
-from tests.changes.repos import CODE, commit, files_below, git, look, repository, sizes
-from tests.e2e.cli_sandbox import Box
+from tests.changes.repos import CODE, commit, file_stats, files_below, git, repository, review_folder
+from tests.e2e.cli_sandbox import CliSandbox
 from tests.e2e.verbs.test_json import asked
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 
 def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_untouched(tmp_path):
@@ -37,8 +37,8 @@ def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_un
     git(repo, "init", "inner")
     os.utime(repo / "done.py", (1, 1))  # git would like to refresh its index
     before = files_below(repo / ".git")
-    found = look(repo)
-    assert sizes(found) == {
+    found = review_folder(repo)
+    assert file_stats(found) == {
         ":(top)*\t\n\x1b": ("added", "", 3, 0),
         "basket.py": ("renamed", "", 0, 0),
         "done.py": ("added", "", 2, 0),
@@ -60,7 +60,7 @@ def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_un
         0,
         False,
     )
-    assert "done.py" not in sizes(look(repo, DiffRange.UNCOMMITTED))
+    assert "done.py" not in file_stats(review_folder(repo, DiffRange.UNCOMMITTED))
     assert files_below(repo / ".git") == before
 
 
@@ -95,34 +95,42 @@ def test_conflict_and_submodule_when_there_then_both_are_shown(repo):
     commit(repo, cart="ours\n")
     git(repo, "merge", "main", check=False)
     (repo / "sub/cart.py").write_text("dirty")
-    found = look(repo, DiffRange.UNCOMMITTED)
+    found = review_folder(repo, DiffRange.UNCOMMITTED)
     assert found.snapshot.notes == ("merge under way",)
-    assert sizes(found) == {"cart.py": ("modified", "", 4, 0), "sub": ("modified", "submodule", None, None)}
+    assert file_stats(found) == {"cart.py": ("modified", "", 4, 0), "sub": ("modified", "submodule", None, None)}
 
 
 def test_git_when_it_hangs_then_nothing_is_guessed(repo, gh):
     shutil.copy(gh.folder / "gh", gh.folder / "git")
-    gh.does("sleep 1000")
+    gh.set_script("sleep 1000")
     facts = changes.read_git_snapshot(str(repo), 0.1)
     assert (facts.notes, facts.files, facts.clean) == (("changes not known: git took too long",), None, None)
 
 
 def test_last_look_when_work_goes_on_then_only_the_agents_new_lines_are_shown(repo):
     (repo / "new.py").write_text("one\n")
-    assert sizes(look(repo, writes=False)) == sizes(look(repo)) == {"new.py": ("added", "", 1, 0)}
+    assert (
+        file_stats(review_folder(repo, writes=False))
+        == file_stats(review_folder(repo))
+        == {"new.py": ("added", "", 1, 0)}
+    )
     commit(repo, new="one\ntwo\n")
     git(repo, "checkout", "main")
     commit(repo, others="x\n")
     git(repo, "rebase", "main", "work")
-    assert sizes(look(repo, writes=False)) == sizes(look(repo)) == {"new.py": ("modified", "", 1, 0)}
-    assert not look(repo).files
+    assert (
+        file_stats(review_folder(repo, writes=False))
+        == file_stats(review_folder(repo))
+        == {"new.py": ("modified", "", 1, 0)}
+    )
+    assert not review_folder(repo).files
     git(repo, "commit", "--amend", "-m", "Other words")
     git(repo, "update-ref", "-d", "ORIG_HEAD")
     git(repo, "reflog", "expire", "--expire=now", "--all")
     git(repo, "gc", "--prune=now")
-    found = look(repo)
+    found = review_folder(repo)
     assert "no longer stored" in found.note
-    assert sizes(found) == {"new.py": ("added", "", 2, 0)}
+    assert file_stats(found) == {"new.py": ("added", "", 2, 0)}
 
 
 def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing_stays(repo, tmp_path, monkeypatch):
@@ -146,7 +154,7 @@ def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing
 def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
     new = CODE.replace("= 10\n", "= 10\nmore\n").replace("value_30 = 30\n", "")
     commit(repo, cart=new)
-    rows = look(repo).rows["cart.py"]
+    rows = review_folder(repo).rows["cart.py"]
     hidden = {row: new.splitlines()[row.new - 1 :][: row.hidden_count or None] for row in rows}
     rows = [
         one
@@ -159,7 +167,7 @@ def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
 
 def test_diff_when_too_long_then_the_small_files_are_still_shown(repo):
     commit(repo, huge="x\n" * (diff.MAX_LINES + 1), small="y\r\n")
-    rows = look(repo).rows
+    rows = review_folder(repo).rows
     assert [row.text for row in rows["huge.py"] + rows["small.py"]] == ["Too many lines to show here", "y"]
 
 
@@ -172,8 +180,10 @@ def test_command_when_the_agent_runs_nowhere_then_it_and_the_list_tell_its_chang
     tree = tmp_path / new_worktree.create_worktree(str(repo), "fix").path
     commit(tree, fix="a\n")
     commit(repo, other="b\n")
-    box = Box(tmp_path)
-    put(comm_home, fix={"root": str(tree)}, plain={"root": str(box.work)}, far={"root": "/nowhere", "host": "far"})
+    box = CliSandbox(tmp_path)
+    put_entries(
+        comm_home, fix={"root": str(tree)}, plain={"root": str(box.work)}, far={"root": "/nowhere", "host": "far"}
+    )
     said = asked(box, "changes", "@fix")
     assert [said[key] for key in ("branch", "base", "ahead", "behind", "clean")] == ["wt/fix", "work", 1, 1, True]
     assert [(one["path"], one["added"], one["removed"]) for one in said["files"]] == [("fix.py", 1, 0)]
@@ -211,7 +221,7 @@ def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_
     subprocess.run(["sh", "-ec", start], cwd=repo, check=True)
     commit(repo)
     subprocess.run(["sh", "-ec", work], cwd=repo, check=True)
-    found = look(repo, DiffRange.UNCOMMITTED)
+    found = review_folder(repo, DiffRange.UNCOMMITTED)
     git(repo, "add", "-A")
     assert found.snapshot.tree == git(repo, "write-tree")
 

@@ -12,81 +12,81 @@ from sot_tui.engine.client import LoadReview
 from sot_tui.engine.ops import json_values
 from sot_tui.screens.changes import editor_command
 from sot_tui.screens.changes.screen import ChangesScreen
-from tests.changes.repos import CODE, commit, reviewing, sees
-from tests.screens.real_engine import joined, put
+from tests.changes.repos import CODE, commit, open_review, wait_for_texts
+from tests.screens.real_engine import joined_dashboard, put_entries
 
 CHANGED = CODE.replace("= 20\n", "= twenty()\nextra = '[b]\x1b[2J'\n")
 
 
 async def test_comments_when_sent_then_one_message_quotes_the_code_and_its_reading_is_shown(comm_home, repo):
     commit(repo, cart=CHANGED)
-    async with reviewing(comm_home, repo) as opened:
-        await sees(opened, "16 unchanged lines", "'[b]␛[2J'")
+    async with open_review(comm_home, repo) as opened:
+        await wait_for_texts(opened, "16 unchanged lines", "'[b]␛[2J'")
         await opened.pilot.press("c", "q", "enter", "j", "V", "j", "c", "a", "alt+enter", "b", "enter")
         await opened.pilot.press("j", "c", "x", "escape", "ctrl+s")
-        await sees(opened, "lines 20-21 · Delivered, not read yet", "line 22 · Draft")
+        await wait_for_texts(opened, "lines 20-21 · Delivered, not read yet", "line 22 · Draft")
         (line,) = Path(opened.home.inbox_path("shop")).read_bytes().splitlines()
         assert json.loads(line)["msg"].split("\n\n")[1:] == [
             "cart.py:20 (in the old file)\n> -value_20 = 20\nq",
             "cart.py:20-21\n> +value_20 = twenty()\n> +extra = '[b]␛[2J'\na\nb",
         ]
         Path(opened.home.cursor_path("shop")).write_text(cursor.format_cursor(1, line))
-        await sees(opened, "lines 20-21 · Delivered, read")
+        await wait_for_texts(opened, "lines 20-21 · Delivered, read")
 
 
 async def test_comment_when_the_window_closes_or_the_send_fails_then_it_is_kept(comm_home, repo):
     commit(repo, cart=CHANGED)
-    async with reviewing(comm_home, repo, (50, 20)) as opened:
+    async with open_review(comm_home, repo, (50, 20)) as opened:
         await opened.pilot.press("j", "c", *"Why")
     (kept,) = Path(paths.tui_state_folder(os.environ)).glob("reviews/*/[0-9]*.json")
     kept.with_name("1.json").write_text("{")
-    async with reviewing(comm_home, repo) as opened:
-        await sees(opened, "Nothing has changed since you last looked", "Why")
+    async with open_review(comm_home, repo) as opened:
+        await wait_for_texts(opened, "Nothing has changed since you last looked", "Why")
         assert "1.json" in opened.app.window_state.last_outcome.sentence
-        put(comm_home, shop={"root": str(repo), "last_seen": "2020-01-01T00:00:00Z"})
+        put_entries(comm_home, shop={"root": str(repo), "last_seen": "2020-01-01T00:00:00Z"})
         await opened.pilot.press("tab")
-        await sees(opened, "line 20 · Draft")
+        await wait_for_texts(opened, "line 20 · Draft")
         await opened.pilot.press("j", "c", "ctrl+s")
         await opened.until(lambda: "Your comments are kept" in opened.app.window_state.last_outcome.sentence)
-        await sees(opened, "line 20 · Not sent yet")
+        await wait_for_texts(opened, "line 20 · Not sent yet")
         await opened.app.screen.comments.save_pending_comments()
         await opened.pilot.press("M")
-        await sees(opened, "Merge work into main", "1 comment of yours not sent yet")
+        await wait_for_texts(opened, "Merge work into main", "1 comment of yours not sent yet")
     assert kept.with_name("1.json").read_text() == "{"
 
 
 async def test_mouse_when_it_clicks_then_folds_open_and_a_long_file_is_there_to_its_end(comm_home, repo):
     commit(repo, cart=CHANGED, long="x\n" * 49_999 + "项" * 60 + " the_end\n")
-    async with reviewing(comm_home, repo, (80, 24)) as opened:
+    async with open_review(comm_home, repo, (80, 24)) as opened:
         screen = opened.app.screen
-        await opened.click_in(screen.diff, "2")
-        await sees(opened, "value_1 = 1")
-        await opened.click_in(screen.files, "file:1")
-        await sees(opened, "long.py  new")
+        await opened.click_list_line(screen.diff, "2")
+        await wait_for_texts(opened, "value_1 = 1")
+        await opened.click_list_line(screen.files, "file:1")
+        await wait_for_texts(opened, "long.py  new")
         await opened.pilot.press("right", "G")
-        await sees(opened, "50000 +", "the_end")
-        await opened.pilot.click("#changes-views", offset=(opened.says("#changes-views").index("Not") + 2, 0))
-        await sees(opened, "Everything is committed")
+        await wait_for_texts(opened, "50000 +", "the_end")
+        await opened.pilot.click("#changes-views", offset=(opened.widget_text("#changes-views").index("Not") + 2, 0))
+        await wait_for_texts(opened, "Everything is committed")
         await opened.pilot.press("c", "o", "enter", "V", "D", "]")
         assert opened.app.window_state.last_outcome.sentence == "There are no changes here"
 
 
 async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they_are_read(comm_home, repo):
-    put(comm_home, shop={"root": str(repo), "state": "working"})
-    async with joined(comm_home, (200, 50), reads_git=True) as opened:
+    put_entries(comm_home, shop={"root": str(repo), "state": "working"})
+    async with joined_dashboard(comm_home, (200, 50), reads_git=True) as opened:
         opened.nav.select("shop")
-        await sees(opened, "work · no changes")
+        await wait_for_texts(opened, "work · no changes")
         (repo / "one.py").write_text("1\n")
-        put(comm_home, shop={"root": str(repo), "state": "idle"})
-        await sees(opened, "1 file changed +1", "not committed", "one.py")
+        put_entries(comm_home, shop={"root": str(repo), "state": "idle"})
+        await wait_for_texts(opened, "1 file changed +1", "not committed", "one.py")
         assert "+1" in opened.line_of("shop")
         (repo / "two.py").write_text("2\n")
         await opened.pilot.press("j", "k")
-        await sees(opened, "2 files changed +2")
+        await wait_for_texts(opened, "2 files changed +2")
         await opened.pilot.press("f")
-        await sees(opened, "two.py  new")
+        await wait_for_texts(opened, "two.py  new")
         commit(repo, three="3\n")
-        await sees(opened, "1 ahead of main · all committed", "three.py  new")
+        await wait_for_texts(opened, "1 ahead of main · all committed", "three.py  new")
 
 
 @pytest.mark.parametrize(
@@ -128,22 +128,22 @@ class JsonClient:
 
 async def test_screen_when_the_agent_is_on_another_machine_then_it_works_and_survives_an_outage(comm_home, repo):
     commit(repo, cart=CHANGED)
-    put(comm_home, shop={"root": str(repo), "state": "idle"})
-    async with joined(comm_home, (120, 40)) as opened:
+    put_entries(comm_home, shop={"root": str(repo), "state": "idle"})
+    async with joined_dashboard(comm_home, (120, 40)) as opened:
         client, window = JsonClient(opened.engine), opened.app.window_state
         screen = ChangesScreen(window.add_machine("atlas", client), "shop", "shop@atlas", str(repo))
         await opened.app.push_screen(screen)
-        await sees(opened, "twenty()")
-        await opened.click_in(screen.diff, "2")
-        await sees(opened, "value_1 = 1")
+        await wait_for_texts(opened, "twenty()")
+        await opened.click_list_line(screen.diff, "2")
+        await wait_for_texts(opened, "value_1 = 1")
         await opened.pilot.press("o")
-        await sees(opened, "That file is on atlas")
+        await wait_for_texts(opened, "That file is on atlas")
         await screen.comments.save_pending_comments()
         client.is_lost = True
         await opened.pilot.press("R")
-        await sees(opened, "could not be read: atlas is offline", "twenty()")
+        await wait_for_texts(opened, "could not be read: atlas is offline", "twenty()")
         await opened.pilot.press("c", *"Why", "enter")
-        await sees(opened, "Not saved: atlas is offline")
+        await wait_for_texts(opened, "Not saved: atlas is offline")
         client.is_lost = False
         await screen.comments.save_pending_comments()
         assert [comment.text for comment in (await client.run_command(LoadReview(str(repo)))).comments] == ["Why"]

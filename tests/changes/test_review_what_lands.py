@@ -13,8 +13,8 @@ from sot_tui.engine.service import Engine
 from sot_tui.work import diff
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import DiffRange, ReviewComment
-from tests.changes.repos import CODE, commit, files_below, git, look, reviewing, sees, worktree
-from tests.screens.real_engine import HOST, joined
+from tests.changes.repos import CODE, commit, files_below, git, open_review, review_folder, wait_for_texts, worktree
+from tests.screens.real_engine import HOST, joined_dashboard
 
 OURS = CODE.replace("= 1\n", "= ours\n")
 FIXED = CODE.replace("= 1\n", "= theirs\n").replace("= 40\n", "= fix()\n")
@@ -31,14 +31,14 @@ def changed_lines(found, path):
 def test_last_look_when_a_resolution_drops_the_bases_fix_then_that_is_shown(repo, steps):
     tree = worktree(repo, "a")
     commit(tree, cart=OURS)
-    viewed = look(tree).entries["cart.py"].fingerprint
+    viewed = review_folder(tree).entries["cart.py"].fingerprint
     commit(repo, cart=FIXED, unrelated="x\n")
     for step in steps:
         git(tree, *step.split(), check=False)
     git(tree, "-c", "core.editor=true", "rebase", "--continue", check=False)
     assert (tree / "cart.py").read_text() == OURS
     before = files_below(repo / ".git")
-    found = look(tree)
+    found = review_folder(tree)
     assert changed_lines(found, "cart.py") == [
         *("-<<<<<<< main", "-value_1 = theirs", "-=======", "->>>>>>> what you saw"),
         *("-value_40 = fix()", "+value_40 = 40"),
@@ -46,19 +46,19 @@ def test_last_look_when_a_resolution_drops_the_bases_fix_then_that_is_shown(repo
     assert [(file.path, file.note) for file in found.files] == [("cart.py", "had a conflict")]
     assert found.entries["cart.py"].fingerprint != viewed
     assert files_below(repo / ".git") == before
-    assert not look(tree).files
+    assert not review_folder(tree).files
 
 
 def test_last_look_when_the_base_is_merged_then_only_a_fix_that_was_left_out_is_shown(repo):
     tree = worktree(repo, "a")
     commit(tree, cart=OURS)
-    look(tree)
+    review_folder(tree)
     commit(repo, cart=CODE.replace("= 40\n", "= fix()\n"))
     git(tree, "merge", "main")
-    assert not look(tree).files
+    assert not review_folder(tree).files
     commit(repo, guard="check()\n")
     git(tree, "merge", "-s", "ours", "main")
-    assert changed_lines(look(tree), "guard.py") == ["-check()"]
+    assert changed_lines(review_folder(tree), "guard.py") == ["-check()"]
 
 
 @pytest.mark.parametrize(
@@ -75,11 +75,11 @@ def test_last_look_when_a_conflict_has_no_markers_then_the_file_is_still_listed(
     for folder, script in ((tree, ours), (repo, theirs)):
         git(folder, "-c", f"alias.do=!{script}", "do")
         commit(folder)
-    look(tree)
+    review_folder(tree)
     git(tree, "merge", "main", check=False)
     git(tree, "read-tree", "--reset", "-u", keep)
     git(tree, "commit", "-m", "Merge")
-    ((path, found_status, note),) = [file[:3] for file in look(tree).files]
+    ((path, found_status, note),) = [file[:3] for file in review_folder(tree).files]
     assert (path, found_status, note.endswith("had a conflict")) == ("cart.py", status, True)
 
 
@@ -91,7 +91,7 @@ def test_generated_files_when_named_or_declared_so_then_they_are_recognized(repo
     (repo / "api").mkdir()
     for name in ("uv.lock", "api/go.sum", "api/client.py", "app.min.js", "mine.lock", "a.gen", "lock.py"):
         (repo / name).write_text(f"{name}\n")
-    assert {path: entry.generated for path, entry in look(repo).entries.items() if entry.generated} == {
+    assert {path: entry.generated for path, entry in review_folder(repo).entries.items() if entry.generated} == {
         **dict.fromkeys(("uv.lock", "api/go.sum"), "lock file"),
         **dict.fromkeys(("api/client.py", "app.min.js", "a.gen"), "generated"),
     }
@@ -106,45 +106,45 @@ def test_hidden_characters_when_they_differ_then_they_look_different():
 def test_diff_when_its_text_is_too_long_then_the_small_files_are_still_shown(repo, monkeypatch):
     monkeypatch.setattr(diff, "MAX_PATCH_CHARS", 1000)
     commit(repo, big="x" * 1000 + "\n", small="y\n")
-    rows = look(repo).rows
+    rows = review_folder(repo).rows
     assert [row.text for row in rows["big.py"] + rows["small.py"]] == ["Too many lines to show here", "y"]
 
 
 async def test_viewed_mark_when_the_file_changes_then_it_lapses(comm_home, repo):
     (repo / "uv.lock").write_text("pinned\n")
     commit(repo, a="first\n", b="second\n")
-    async with reviewing(comm_home, repo) as opened:
-        await sees(opened, "+ first", "▸ uv.lock  new, lock file")
+    async with open_review(comm_home, repo) as opened:
+        await wait_for_texts(opened, "+ first", "▸ uv.lock  new, lock file")
         assert "pinned" not in opened.screen_text()
         await opened.pilot.press("plus", "plus")
-        await sees(opened, "2 of 3 viewed", "▸ a.py  new, viewed", "✓ b.py")
+        await wait_for_texts(opened, "2 of 3 viewed", "▸ a.py  new, viewed", "✓ b.py")
         assert "first" not in opened.screen_text()
     (repo / "b.py").write_text("third\n")
-    async with reviewing(comm_home, repo) as opened:
+    async with open_review(comm_home, repo) as opened:
         await opened.pilot.press("tab")
-        await sees(opened, "1 of 3 viewed", "✓ a.py", "+ third")
+        await wait_for_texts(opened, "1 of 3 viewed", "✓ a.py", "+ third")
         await opened.pilot.press("g", "plus")
-        await sees(opened, "+ first")
+        await wait_for_texts(opened, "+ first")
         assert "of 3 viewed" not in opened.screen_text()
 
 
 async def test_search_when_typed_then_it_goes_through_the_matches_and_unfolds_files(comm_home, repo):
     (repo / "uv.lock").write_bytes(b"M\xfcller needle\n")
     commit(repo, a="x\n" * 100 + "a Needle\n", needle="y\n")
-    async with reviewing(comm_home, repo, (50, 20)) as opened:
+    async with open_review(comm_home, repo, (50, 20)) as opened:
         view = opened.app.screen.diff
         await opened.pilot.press("slash", *"needle")
-        await sees(opened, "1 of 3", "a Needle")
+        await wait_for_texts(opened, "1 of 3", "a Needle")
         assert view.get_path_and_line_at_cursor() == ("a.py", 101)
         await opened.pilot.press("down", "enter", "]")
-        await sees(opened, "3 of 3", "M<FC>ller needle")
+        await wait_for_texts(opened, "3 of 3", "M<FC>ller needle")
         await opened.pilot.press("]", "[", "[")
-        await sees(opened, "2 of 3")
+        await wait_for_texts(opened, "2 of 3")
         assert view.get_path_and_line_at_cursor()[0] == "needle.py"
         await opened.pilot.press("slash", *"Needle")
-        await sees(opened, "1 of 1")
+        await wait_for_texts(opened, "1 of 1")
         await opened.pilot.press("left_square_bracket")
-        await sees(opened, "No matches")
+        await wait_for_texts(opened, "No matches")
         await opened.pilot.press("escape")
         await opened.until(lambda: opened.app.screen.focused is view and "No matches" not in opened.screen_text())
 
@@ -164,8 +164,8 @@ async def test_comments_when_another_worktree_takes_the_path_then_the_unsent_one
     git(repo, "worktree", "remove", str(tree))
     commit(worktree(repo, "a"), a="2\n")
     assert store.count_unsent_comments() == 0
-    async with reviewing(comm_home, tree, branch="a") as opened:
-        await sees(opened, "+ 2")
+    async with open_review(comm_home, tree, branch="a") as opened:
+        await wait_for_texts(opened, "+ 2")
         assert not opened.app.screen.comments.by_id
         (draft,) = (await opened.engine.run_command(LoadDrafts())).drafts
         assert draft.text == "1 comment on your changes.\n\na.py:1\n> +1\nDelete this file"
@@ -179,7 +179,7 @@ async def test_comments_when_the_worktree_is_removed_then_they_end_but_not_when_
     repo.rename(away := repo.with_name("away"))
     assert not unmounted.is_worktree_removed()
     away.rename(repo)
-    async with joined(comm_home, reads_git=True) as opened:
+    async with joined_dashboard(comm_home, reads_git=True) as opened:
         await opened.until(opened.app.window_state.drafts.list_unsent)
         assert [draft.about for draft in opened.app.window_state.drafts.list_unsent()] == ["Comments on a"]
     assert (len(removed.load_comments().comments), len(unmounted.load_comments().comments)) == (0, 2)

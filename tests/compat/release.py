@@ -25,10 +25,10 @@ OLD_HOME, OLD_MACHINE = "/home/fixture/home", "f" * 32
 
 def unpack(home):
     """Unpack the fixture as if it had been written here a moment ago."""
-    desks = [hashlib.sha256(f"{one}/.sot-comm".encode()).hexdigest()[:16] for one in (OLD_HOME, home)]
+    state_keys = [hashlib.sha256(f"{folder}/.sot-comm".encode()).hexdigest()[:16] for folder in (OLD_HOME, home)]
     with tarfile.open(DATA / "state.tar.gz") as archive:
         for member in archive:
-            path = home / Path(member.name.replace(*desks)).relative_to("home")
+            path = home / Path(member.name.replace(*state_keys)).relative_to("home")
             if member.isdir():
                 path.mkdir(exist_ok=True)
             else:
@@ -52,34 +52,34 @@ def released(machine, monkeypatch):
 
 def archive(commit, folder):
     """Extract the package of a released commit into a folder, or skip the test where git does not have it."""
-    made = subprocess.run(["git", "archive", commit], cwd=Path(__file__).parents[2], capture_output=True, check=False)
-    if made.returncode:
+    result = subprocess.run(["git", "archive", commit], cwd=Path(__file__).parents[2], capture_output=True, check=False)
+    if result.returncode:
         pytest.skip(f"{commit} is not in this copy of the repository: it is a shallow clone or an archive")
     folder.mkdir(exist_ok=True)
-    subprocess.run(["tar", "-x", "--exclude=tests", "--exclude=snapshots"], input=made.stdout, cwd=folder, check=True)
+    subprocess.run(["tar", "-x", "--exclude=tests", "--exclude=snapshots"], input=result.stdout, cwd=folder, check=True)
     return folder
 
 
 def run(line, project="Work", given="", *, both=False, **variables):
     """Run a command line as the session of a project; return its exit code and output."""
     home = Path.home()
-    slot = home / "self" / f"{project}.txt"
-    env = os.environ | ({"SOT_COMM_SELF_FILE": str(slot)} if slot.exists() else {}) | variables
-    words = shlex.split(line.replace("~/", f"{home}/").replace("$PATH", shlex.quote(env["PATH"])))
-    while "=" in words[0]:
-        env.update([words.pop(0).split("=", 1)])
+    self_file = home / "self" / f"{project}.txt"
+    env = os.environ | ({"SOT_COMM_SELF_FILE": str(self_file)} if self_file.exists() else {}) | variables
+    args = shlex.split(line.replace("~/", f"{home}/").replace("$PATH", shlex.quote(env["PATH"])))
+    while "=" in args[0]:
+        env.update([args.pop(0).split("=", 1)])
     folder = home / "src" / project
-    if words[0] == "sot-tui":
-        code, out, err = forks.run([COMMAND, *words[1:]], given.encode(), folder, env)
+    if args[0] == "sot-tui":
+        code, out, err = forks.run([COMMAND, *args[1:]], given.encode(), folder, env)
     else:
-        done = subprocess.run(words, input=given.encode(), cwd=folder, env=env, capture_output=True, check=False)
-        code, out, err = done.returncode, done.stdout, done.stderr
+        result = subprocess.run(args, input=given.encode(), cwd=folder, env=env, capture_output=True, check=False)
+        code, out, err = result.returncode, result.stdout, result.stderr
     assert b"Traceback" not in err, err
     return code, (out + err if both else out or err).decode()
 
 
-def document(words, project="Work"):
-    return json.loads(run(f"sot-tui {words} --json", project)[1])
+def document(args, project="Work"):
+    return json.loads(run(f"sot-tui {args} --json", project)[1])
 
 
 def key_paths(value):

@@ -20,7 +20,7 @@ from tests.questions import ntfy_server
 SURFACE = json.loads((DATA / "59f187a/surface.json").read_text())
 COUPONS, WORKTREE = "shop-wt-coupons-fixbox", "shop-wt-coupons"
 OLD_ROOT = "/mnt/PLACEHOLDER"
-STAND_IN = r"""#!/bin/bash
+FAKE_PROGRAM = r"""#!/bin/bash
 # Notes how it was started. As claude it also writes a session file.
 if [[ $0 = */gh ]]; then
   echo '[{"number":1,"url":"https://a.invalid/1","state":"OPEN","headRefName":"wt/coupons","statusCheckRollup":[]}]'
@@ -94,7 +94,7 @@ def stored(machine, monkeypatch):
         monkeypatch.setenv(name, "fixbox")
     machine.ids = unpack(machine.folder)
     for name in ("claude", "codex", "robin", "gh"):
-        machine.write(f".local/bin/{name}", STAND_IN).chmod(0o700)
+        machine.write(f".local/bin/{name}", FAKE_PROGRAM).chmod(0o700)
     for name in ("sot-tui", "sotd"):
         (machine.home / ".local/bin" / name).symlink_to(os.path.join(os.path.dirname(COMMAND), name))
     with ntfy_server.serving() as server:
@@ -104,7 +104,7 @@ def stored(machine, monkeypatch):
         machine.stop()
 
 
-def start_of(machine, folder):
+def read_agent_start(machine, folder):
     """Return the arguments and the environment of the agent in a folder, as text."""
     path = machine.home / "starts" / folder
     until(lambda: path.exists() and path.read_text().endswith("END\n"), lambda: f"no agent started in {folder}")

@@ -61,7 +61,7 @@ def test_daemon_when_its_files_are_gone_then_it_lists_starts_and_prompts(machine
     until(lambda: machine.ask("ping"))
     (site / "sot_tui").rename(site / "replaced")
     row = machine.row("claude")
-    row.shows("started with")
+    row.wait_for_text("started with")
     assert list(machine.folder.glob("state/**/SKILL.md"))
     assert machine.run("needs")
     machine.run("prompt", f"@{until(row.line)['handle']}", "hello")

@@ -20,7 +20,7 @@ from tests.compat.release import archive
 from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import until
 from tests.questions import ntfy_server
-from tests.questions.question_sessions import Member
+from tests.questions.question_sessions import QuestionSession
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 UPGRADED = "Upgraded the background service"
@@ -67,7 +67,7 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
     row = machine.row("none", "sh", "-c", "echo pid$$.; exec cat")
     agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     hook = claude.ask()
-    until(machine.asked)
+    until(machine.answerable_requests)
     machine.config.unlink()
 
     assert claude.start(COMMAND, "list").result()[0] == 0
@@ -103,11 +103,11 @@ def test_buttons_and_queued_prompts_when_the_daemon_is_replaced_then_they_stay(m
         assert machine.do("send_prompt", to=f"row:{row.id}", text="later")["good"]
         with monkeypatch.context() as before_the_upgrade:
             before_the_upgrade.setenv("PYTHONPATH", old)
-            asker = Member(machine.folder, "asker")
+            asker = QuestionSession(machine.folder, "asker")
             question = asker.ask("@operator")
-        push = phone.gets("which branch?")
+        push = phone.wait_for_push("which branch?")
         hook = claude.ask()
-        phone.gets("make clean")
+        phone.wait_for_push("make clean")
         assert engine().pid == str(machine.daemon.pid)
 
         assert UPGRADED in run("list").stderr
@@ -115,8 +115,8 @@ def test_buttons_and_queued_prompts_when_the_daemon_is_replaced_then_they_stay(m
         assert asker.wait("@operator", question) == (0, "answered", "v2")
         assert row.line()["queue"]["count"] == 1
         # That release numbered a permission's answers differently, so its buttons are void and the push comes again.
-        phone.tap(phone.gets("make clean"), "Yes")
-        phone.tap(phone.gets("make clean", 2), "No")
+        phone.tap(phone.wait_for_push("make clean"), "Yes")
+        phone.tap(phone.wait_for_push("make clean", 2), "No")
         assert hook.decision()["behavior"] == "deny"
         subprocess.run([SOTD, "stop"], check=True)
 
@@ -166,7 +166,7 @@ def test_command_when_the_old_daemon_is_frozen_then_it_is_killed_and_replaced(ma
 
 
 def test_command_when_an_older_dashboard_hosts_then_it_only_says_what_to_do(machine, install):
-    terminal = machine.plain(f"PYTHONPATH={install(1)} {COMMAND}")
+    terminal = machine.start_in_tmux(f"PYTHONPATH={install(1)} {COMMAND}")
     until(lambda: machine.ask("ping"), terminal.text)
     dashboard = engine()
     assert f"close the dashboard with pid {dashboard.pid}" in run("list").stderr
@@ -175,9 +175,9 @@ def test_command_when_an_older_dashboard_hosts_then_it_only_says_what_to_do(mach
 
 def test_dashboard_when_the_daemon_is_older_then_it_replaces_it_unless_read_only(machine, install):
     start(machine, install(1))
-    machine.plain(f"{COMMAND} --readonly").shows("read-only")
+    machine.start_in_tmux(f"{COMMAND} --readonly").wait_for_text("read-only")
     assert engine().pid == str(machine.daemon.pid)
-    machine.plain(COMMAND).shows(UPGRADED)
+    machine.start_in_tmux(COMMAND).wait_for_text(UPGRADED)
     assert (engine().process_kind, engine().version) == ("daemon", about.get_package_version())
 
 

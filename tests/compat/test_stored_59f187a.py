@@ -9,9 +9,9 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work.review.store import ReviewStore
-from tests.answers.scripted_claude import door_of
+from tests.answers.scripted_claude import answer_socket_path
 from tests.compat.release import document, run
-from tests.compat.release_59f187a import COUPONS, WORKTREE, start_of
+from tests.compat.release_59f187a import COUPONS, WORKTREE, read_agent_start
 from tests.machine import until
 
 HOOK_FILES = {
@@ -67,11 +67,11 @@ def test_marks_and_comments_when_they_are_opened_then_each_keeps_its_state(store
 def test_daemon_when_it_opens_the_stored_data_then_agents_resume_and_questions_stay(stored):
     stored.start()
     ids = stored.ids
-    assert f"--resume {ids['sessions'][COUPONS]}" in start_of(stored, WORKTREE)
-    assert "--permission-mode default" in start_of(stored, WORKTREE)
-    assert f"resume {ids['sessions']['api-fixbox']}" in start_of(stored, "api")
-    assert start_of(stored, "nest").startswith("--plain --resume ")
-    assert "ROBIN_MOOD=bright" in start_of(stored, "nest")
+    assert f"--resume {ids['sessions'][COUPONS]}" in read_agent_start(stored, WORKTREE)
+    assert "--permission-mode default" in read_agent_start(stored, WORKTREE)
+    assert f"resume {ids['sessions']['api-fixbox']}" in read_agent_start(stored, "api")
+    assert read_agent_start(stored, "nest").startswith("--plain --resume ")
+    assert "ROBIN_MOOD=bright" in read_agent_start(stored, "nest")
 
     needs = until(lambda: (found := document("needs"))["needs"] and found)
     answers = {need["id"]: [answer["label"] for answer in need["answers"]] for need in needs["needs"]}
@@ -101,14 +101,14 @@ def test_hook_entries_when_they_run_as_installed_then_they_do_their_work(stored,
     stored.start()
     assert claude.start("sot-tui", "join", "--name", "baker").result()[0] == 0
     assert state_after("UserPromptSubmit", prompt="bake") == "working"
-    until((stored.home / ".local/state/sot/tui" / door_of(stored).name).exists)
-    claude.becomes("waiting")
+    until((stored.home / ".local/state/sot/tui" / answer_socket_path(stored).name).exists)
+    claude.set_status("waiting")
     tool = {"tool_name": "Bash", "tool_input": {"command": "make cake"}}
     (hook,) = fire("PermissionRequest", **tool)
-    (request,) = until(stored.asked)
+    (request,) = until(stored.answerable_requests)
     stored.run("answer", request["id"], "1")
     assert hook.decision()["behavior"] == "allow"
-    claude.becomes("idle")
+    claude.set_status("idle")
     assert run("sot-tui send @baker 'use less sugar'", "Docs")[0] == 0
     assert "additionalContext" in "".join(job.result()[1] for job in fire("PostToolUse", **tool))
     claude.start("sot-tui", "poll").result()

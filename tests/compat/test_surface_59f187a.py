@@ -14,7 +14,7 @@ from sot_tui.screens import actions
 from sot_tui.screens.actions import KeyContext
 from sot_tui.work import checkout
 from tests.compat.release import document, key_paths, run
-from tests.compat.release_59f187a import COUPONS, SURFACE, WORKTREE, start_of
+from tests.compat.release_59f187a import COUPONS, SURFACE, WORKTREE, read_agent_start
 from tests.machine import until
 
 FACTS, NAMES = SURFACE["facts"], SURFACE["names"]
@@ -84,7 +84,7 @@ def test_commands_when_a_daemon_runs_then_exit_codes_and_json_keys_hold(stored, 
     (screen_keys,) = recorded("keys: sot-tui screen ", NAMES).values()
     assert set(screen_keys) <= key_paths(document(f"screen {recording}"))
 
-    stored.plain("sot-tui")
+    stored.start_in_tmux("sot-tui")
     until(lambda: run("sot-tui ask @operator 'Are you there?'", "Docs")[0] == 0)
     asked = call("sot-tui ask @operator 'Tea?' --choice green --choice black --json", project="Docs")["id"]
     call("sot-tui wait @operator-fixbox --reply {} --timeout 0 --json", asked, project="Docs")
@@ -97,7 +97,7 @@ def test_commands_when_a_daemon_runs_then_exit_codes_and_json_keys_hold(stored, 
         if re.search(r"away o|answers o|answer 0|merge @shop", line):
             call(line)
 
-    assert set(NAMES["variables of a row"]) <= set(re.findall(r"(?m)^\w+", start_of(stored, "nest")))
+    assert set(NAMES["variables of a row"]) <= set(re.findall(r"(?m)^\w+", read_agent_start(stored, "nest")))
     for op, result in recorded("op: ").items():
         if " " not in op:
             assert not stored.ask(op).get("error", "").startswith("unknown op"), op
@@ -118,7 +118,7 @@ def test_settings_when_written_as_then_then_they_are_used(stored):
 def test_command_on_a_change_when_it_runs_then_it_has_its_variables(stored):
     stored.write(".config/sot/tui.toml", "on_ended = 'env > draft; mv draft ended'")
     stored.start()
-    row = re.search(r"SOT_WORKSPACE_ID=(.*)", start_of(stored, "nest"))[1]
+    row = re.search(r"SOT_WORKSPACE_ID=(.*)", read_agent_start(stored, "nest"))[1]
     until(lambda: stored.ask("pty.input", workspace_id=row, data_b64="Aw==").get("ok"))  # Ctrl+C
     until((stored.home / "ended").exists)
     variables = re.findall(r"(?m)^\w+", (stored.home / "ended").read_text())

@@ -32,7 +32,7 @@ from tests.compat.test_old_client import HELLO, connection
 from tests.e2e import forks
 from tests.in_process_daemon import daemon
 from tests.machine import until as wait
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 from tests.unit.engine.test_clients import environ, until
 
 
@@ -109,10 +109,10 @@ def test_fleet_when_it_has_unknown_fields_at_any_depth_then_the_rest_is_read(mor
 
 async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_names_the_restart(comm_home, monkeypatch):
     monkeypatch.setattr(socket_client, "HANDSHAKE_SECS", 60)
-    home = put(comm_home)
+    home = put_entries(comm_home)
     with closing(GrowingThreadPool("test", 2)) as pool:
-        async with daemon(home, no_person=lambda *_: "") as other:
-            other.desk.outcome = {"good": True, "later": 1}
+        async with daemon(home, why_not_user=lambda *_: "") as other:
+            other.engine.outcome = {"good": True, "later": 1}
             window = await socket_client.connect_to_engine(home, environ(), other.path, pool.run)
             try:
                 assert "sotd restart" in window.fleet.faults[-1].sentence

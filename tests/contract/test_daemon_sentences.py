@@ -22,10 +22,10 @@ from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeli
 from sot_tui.engine.rows.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import NOT_LISTENING
-from tests.control_client import Caller, burst, hello, request
+from tests.control_client import ControlClient, hello, request, request_like_script
 from tests.fake_system import STALE_MOUNT, JumpingClock, MountedDisk
-from tests.in_process_daemon import Daemon, daemon
-from tests.mailbox import NAMELESS, Machine, mail_home
+from tests.in_process_daemon import InProcessDaemon, daemon
+from tests.mailbox import MACHINE_WITHOUT_ID, MachineWithId, mail_home
 from tests.scripted_daemon import ScriptedDaemon
 
 if TYPE_CHECKING:
@@ -84,29 +84,29 @@ class Late(SystemClock):
 
 
 @pytest.fixture
-async def one(comm_home: Path) -> AsyncIterator[Daemon]:
+async def one(comm_home: Path) -> AsyncIterator[InProcessDaemon]:
     async with daemon(home_at(comm_home, h=live())) as found:
         yield found
 
 
-async def file(one: Daemon, **more: object) -> Any:
-    return await burst(one.path, "comm.file", {**MAIL, **more})
+async def file(one: InProcessDaemon, **more: object) -> Any:
+    return await request_like_script(one.path, "comm.file", {**MAIL, **more})
 
 
 # -- admission --------------------------------------------------------------------------------------------------------
 
 
-async def denied(one: Daemon, first: bytes) -> Any:
+async def denied(one: InProcessDaemon, first: bytes) -> Any:
     """Return the one refusal; nothing else is served and the connection ends."""
-    async with Caller(one.path) as caller:
-        caller.say(first + request("ping", {}))
+    async with ControlClient(one.path) as caller:
+        caller.send(first + request("ping", {}))
         found = json.loads(await caller.line())
         assert (found["kind"], found["op"]) == ("res", "hello")
-        assert await caller.ends() == b""
+        assert await caller.read_to_eof() == b""
     return found["payload"]
 
 
-async def test_hello_when_it_speaks_another_protocol_then_refused_with_both_versions(one: Daemon) -> None:
+async def test_hello_when_it_speaks_another_protocol_then_refused_with_both_versions(one: InProcessDaemon) -> None:
     """The refusal gives both sides' versions and asks for the older one to be updated."""
     assert await denied(one, hello(protocol=2, app_version="0.6.1")) == {
         "error": "protocol mismatch: backend 9.9 (protocol 3) vs frontend 0.6.1 (protocol 2) — update the older side",
@@ -125,22 +125,22 @@ async def test_hello_when_it_speaks_another_protocol_then_refused_with_both_vers
 @pytest.mark.parametrize("missing", ["host", "os_user"])
 @pytest.mark.parametrize("value", [None, ""])
 async def test_hello_when_it_does_not_say_who_is_there_then_refused(
-    one: Daemon, missing: str, value: str | None
+    one: InProcessDaemon, missing: str, value: str | None
 ) -> None:
     said = await denied(one, hello(**{missing: value}))  # type: ignore[arg-type]  # that is what is tested
     assert said == {"error": f"this hello does not say its {missing}", "code": "identity_missing"}
 
 
 async def test_hello_when_a_host_has_said_two_accounts_then_nobody_is_shut_out(
-    one: Daemon,
+    one: InProcessDaemon,
 ) -> None:
     """RES-03: our daemon never gives this reason, for the kernel has proved the account (decision 0041)."""
-    async with Caller(one.path) as early:
-        await early.greet(os_user="uid:1000")
+    async with ControlClient(one.path) as early:
+        await early.send_hello(os_user="uid:1000")
         for user in ("uid:1001", "uid:1000", "uid:1002"):
-            assert await burst(one.path, "ping", {}, os_user=user) == {"ok": True}
+            assert await request_like_script(one.path, "ping", {}, os_user=user) == {"ok": True}
         assert await early.ask("ping", {}) == {"ok": True}
-    assert await burst(one.path, "ping", {}, host="desk", os_user="uid:1001") == {"ok": True}
+    assert await request_like_script(one.path, "ping", {}, host="desk", os_user="uid:1001") == {"ok": True}
 
 
 @pytest.mark.parametrize(
@@ -156,7 +156,7 @@ async def test_hello_when_a_host_has_said_two_accounts_then_nobody_is_shut_out(
         request("hello", "me"),
     ],
 )
-async def test_first_frame_when_it_is_no_hello_then_unauthenticated(one: Daemon, first: bytes) -> None:
+async def test_first_frame_when_it_is_no_hello_then_unauthenticated(one: InProcessDaemon, first: bytes) -> None:
     """A connection must open with a valid hello that announces no blob."""
     assert (await denied(one, first))["code"] == "unauthenticated"
 
@@ -169,7 +169,9 @@ def test_hello_when_the_comm_home_has_bytes_that_are_no_text_then_it_is_the_same
     )
 
 
-async def test_hello_when_on_another_comm_home_then_told_which_one_is_served_and_how_to_part_them(one: Daemon) -> None:
+async def test_hello_when_on_another_comm_home_then_told_which_one_is_served_and_how_to_part_them(
+    one: InProcessDaemon,
+) -> None:
     said = await denied(one, hello(comm_home="/elsewhere"))
     assert said == {
         "error": f"this daemon serves the comm home {one.home.path}, and you are on /elsewhere: set SOT_COMM_HOME to "
@@ -178,15 +180,15 @@ async def test_hello_when_on_another_comm_home_then_told_which_one_is_served_and
         "code": "comm_home_mismatch",
         "comm_home": one.home.path,
     }
-    assert await burst(one.path, "ping", {}, comm_home=one.home.path) == {"ok": True}
+    assert await request_like_script(one.path, "ping", {}, comm_home=one.home.path) == {"ok": True}
     # Another box has a comm home of its own.
-    assert await burst(one.path, "ping", {}, host="desk", comm_home="/elsewhere") == {"ok": True}
+    assert await request_like_script(one.path, "ping", {}, host="desk", comm_home="/elsewhere") == {"ok": True}
 
 
 # -- comm.file --------------------------------------------------------------------------------------------------------
 
 
-async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_the_inbox(one: Daemon) -> None:
+async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_the_inbox(one: InProcessDaemon) -> None:
     """RT2-02: for a registered, live handle the daemon takes the inbox lock, appends, and replies `ok`."""
     before = format_timestamp(SystemClock().now())
     assert await file(one, text="grün\n\t😀 \x00") == {"ok": True}
@@ -203,13 +205,13 @@ async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_
 
 
 @pytest.mark.parametrize("to", ["", "a b", "../h", ".", "x" * 65, 'say "hi"\n'])
-async def test_file_when_the_receiver_is_no_handle_then_refused_with_it_quoted(one: Daemon, to: str) -> None:
+async def test_file_when_the_receiver_is_no_handle_then_refused_with_it_quoted(one: InProcessDaemon, to: str) -> None:
     """RES-03: `not a handle: …` shows the bad name as an escaped string literal."""
     said = await file(one, to=to)
     assert said == {"error": f"not a handle: {json.dumps(to)}", "code": "bad_handle"}
 
 
-async def test_file_when_no_box_knows_the_handle_then_not_here(one: Daemon) -> None:
+async def test_file_when_no_box_knows_the_handle_then_not_here(one: InProcessDaemon) -> None:
     """RT2-05: a handle that is registered nowhere gets `no box knows that handle: <h>`."""
     said = {"error": "no box knows that handle: nobody", "code": "not_here"}
     assert await file(one, to="nobody") == said
@@ -258,7 +260,7 @@ async def test_file_when_no_live_session_holds_the_handle_then_refused_and_nothi
         assert not Path(one.home.inbox_lock_path("h")).exists()
 
 
-async def test_file_when_the_registry_cannot_be_read_then_unverified_and_nothing_filed(one: Daemon) -> None:
+async def test_file_when_the_registry_cannot_be_read_then_unverified_and_nothing_filed(one: InProcessDaemon) -> None:
     """Without a readable registry the receiver cannot be checked, so the daemon refuses and logs it."""
     Path(one.home.registry_path).write_text("{")
     said = {"error": "the registry could not be read, so @h is unverified; nothing was filed", "code": "file_failed"}
@@ -274,11 +276,11 @@ async def test_file_when_the_inbox_is_held_then_refused_in_two_seconds_words_and
     home = home_at(comm_home, h=live(), other=live())
     held = inbox_lock.acquire_inbox_lock(home, "h", LockMode.WRITER, "none@m1", 0)
     assert isinstance(held, HeldInboxLock)
-    async with daemon(home) as one, Caller(one.path) as caller:
-        await caller.greet()
+    async with daemon(home) as one, ControlClient(one.path) as caller:
+        await caller.send_hello()
         for number in range(20):
-            caller.say(request("comm.file", MAIL, number))
-        assert (await burst(one.path, "comm.file", {**MAIL, "to": "other"})) == {"ok": True}
+            caller.send(request("comm.file", MAIL, number))
+        assert (await request_like_script(one.path, "comm.file", {**MAIL, "to": "other"})) == {"ok": True}
         assert await caller.ask("ping", {}) == {"ok": True}
         assert len(caller.lines) == 2, "one of the held ones was answered first"
         said = {"error": "the inbox lock for @h was held for 0.2s — nothing was appended", "code": "file_failed"}
@@ -337,7 +339,7 @@ async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemo
     home = home_at(comm_home)
     if guest:
         boxes(TWO_BOXES)
-        home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
+        home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
         (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     home = home._replace(clock=JumpingClock(SystemClock().now()))
     asked: list[DeliveryRequest] = []
@@ -355,10 +357,10 @@ async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemo
         said = await filer.deliver_message(DeliveryRequest("a", "h" if guest else "far", "x"))
     assert said == InboxDeliveryFailure("file_failed", "this daemon was busy for 1s — nothing was appended")
     assert not asked
-    assert not hub.asked
+    assert not hub.requests
 
 
-async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(one: Daemon) -> None:
+async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(one: InProcessDaemon) -> None:
     """RT1-04: a torn last line is removed, and the log says how many bytes were cut from which file."""
     inbox = Path(one.home.inbox_path("h"))
     inbox.write_bytes(b'{"to":"h"}\n{"to":')
@@ -367,7 +369,7 @@ async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(o
     assert one.log == [(f"cut 6 bytes of an unterminated line a dead writer left in {inbox}", True)]
 
 
-async def test_file_when_the_append_fails_then_the_system_s_own_reason(one: Daemon) -> None:
+async def test_file_when_the_append_fails_then_the_system_s_own_reason(one: InProcessDaemon) -> None:
     """RES-02: the refusal is `the append failed: <os error>`."""
     Path(one.home.inbox_path("h")).mkdir()
     said = await file(one)
@@ -379,7 +381,7 @@ async def test_file_when_the_append_fails_then_the_system_s_own_reason(one: Daem
 
 async def test_file_when_the_hub_has_no_machine_id_then_it_says_how_to_give_it_one(comm_home: Path) -> None:
     """RT1-22: a daemon without a machine id refuses to file and explains how to get one."""
-    home = home_at(comm_home, procs=NAMELESS, h=live())
+    home = home_at(comm_home, procs=MACHINE_WITHOUT_ID, h=live())
     record = comm_home / "inbox-lock-manager"
     for text in ("", "none\n", "none@m1\n"):
         record.write_text(text)
@@ -422,7 +424,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
     monkeypatch.setattr("sot_tui.wire.topology.default_runtime_dir", lambda: str(comm_home.parent))
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0")
     boxes(TWO_BOXES)
-    home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
+    home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     path = comm_home.parent / "sot-relay.sock"
     async with daemon(home) as one:
@@ -431,7 +433,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
         assert unheard["error"] == f"the hub did not answer at unix:{path}: {path}: {NOT_LISTENING}"
         with ScriptedDaemon(path, {"comm.file": {"ok": True}}) as hub:
             assert await file(one) == {"ok": True}
-            assert hub.asked == [("comm.file", {**MAIL, "forwarded": True})]
+            assert hub.requests == [("comm.file", {**MAIL, "forwarded": True})]
             for said in (
                 {"error": "no live session holds @h", "code": "no_live_session"},
                 {"error": "no box knows that handle: h", "code": "not_here"},
@@ -440,12 +442,12 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
                 assert await file(one) == said
             hub.answers["comm.file"] = {"ok": 1}
             assert (await file(one))["error"] == 'the hub answered neither ok nor a refusal: {"ok":1}'
-            asked = len(hub.asked)
+            asked = len(hub.requests)
             assert await file(one, forwarded=True) == {
                 "error": "a forwarded frame reached a daemon that is not its folder's hub (atlas)",
                 "code": "file_failed",
             }
-            assert len(hub.asked) == asked
+            assert len(hub.requests) == asked
     assert not Path(home.inbox_path("h")).exists()
 
 
@@ -475,7 +477,7 @@ async def test_file_when_an_nfs_3_hub_recorded_itself_then_it_serves_other_boxes
     assert mounts.write_lock_manager_file_if_hub(home, named_hub=True).error == ""
     assert record.read_text() == "none@m1\nm1\n"
     async with daemon(home) as one:
-        assert await burst(one.path, "comm.file", {**MAIL, "forwarded": True}, host="hub") == {"ok": True}
+        assert await request_like_script(one.path, "comm.file", {**MAIL, "forwarded": True}, host="hub") == {"ok": True}
     assert len(Path(home.inbox_path("h")).read_bytes().splitlines()) == 1
 
 
@@ -486,7 +488,7 @@ async def test_file_when_the_hub_takes_its_time_then_a_guest_waits_for_the_lock_
     """RES-08: a guest waits for the hub one second longer than the lock wait."""
     monkeypatch.setattr("sot_tui.wire.topology.default_runtime_dir", lambda: str(comm_home.parent))
     boxes(TWO_BOXES)
-    home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
+    home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     path = comm_home.parent / "sot-relay.sock"
     async with daemon(home._replace(clock=Late(at))) as one:
@@ -500,7 +502,7 @@ async def test_file_when_the_hub_takes_its_time_then_a_guest_waits_for_the_lock_
 async def test_file_when_the_list_of_boxes_cannot_be_read_then_it_names_no_hub(comm_home: Path) -> None:
     """RT1-13: if `hosts.toml` cannot be read, it makes nobody the hub."""
     boxes("hub = 3\n")
-    home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
+    home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     async with daemon(home) as one:
         said = await file(one)
@@ -513,11 +515,13 @@ async def test_file_when_the_list_of_boxes_cannot_be_read_then_it_names_no_hub(c
 # -- agent.send -------------------------------------------------------------------------------------------------------
 
 
-async def test_agent_send_when_it_names_nobody_then_published_to_all_and_says_who_is_connected(one: Daemon) -> None:
+async def test_agent_send_when_it_names_nobody_then_published_to_all_and_says_who_is_connected(
+    one: InProcessDaemon,
+) -> None:
     """RES-10: an `agent.send` addressed to nobody reaches all clients as an `agent.message` event."""
-    async with Caller(one.path) as front, Caller(one.path) as sender:
-        await front.greet(role="fe", name="fe@desk")
-        await sender.greet(name="web-atlas")
+    async with ControlClient(one.path) as front, ControlClient(one.path) as sender:
+        await front.send_hello(role="fe", name="fe@desk")
+        await sender.send_hello(name="web-atlas")
         said = await sender.ask("agent.send", {"from": "web-atlas", "to": "", "text": "hi", "id": "n1"})
         assert said == {"ok": True, "receivers": ["fe@desk"], "id": "n1"}
         event = await front.event("agent.message")
@@ -526,11 +530,11 @@ async def test_agent_send_when_it_names_nobody_then_published_to_all_and_says_wh
         assert any(b"agent.message" in line for line in sender.lines), "the sender's connection is told, too"
 
 
-async def test_agent_send_when_it_names_a_handle_then_refused_and_nothing_is_published(one: Daemon) -> None:
+async def test_agent_send_when_it_names_a_handle_then_refused_and_nothing_is_published(one: InProcessDaemon) -> None:
     """RES-10: an `agent.send` addressed to a handle gets `mail_requires_comm_file` and causes no event."""
-    async with Caller(one.path) as front:
-        await front.greet(role="fe", name="fe@desk")
-        said = await burst(one.path, "agent.send", {"from": "a", "to": "h", "text": "hi"})
+    async with ControlClient(one.path) as front:
+        await front.send_hello(role="fe", name="fe@desk")
+        said = await request_like_script(one.path, "agent.send", {"from": "a", "to": "h", "text": "hi"})
         assert said["code"] == "mail_requires_comm_file"
         assert "error" in said
         assert await front.ask("ping", {}) == {"ok": True}
@@ -541,46 +545,46 @@ async def test_agent_send_when_it_names_a_handle_then_refused_and_nothing_is_pub
 # -- rows -------------------------------------------------------------------------------------------------------------
 
 
-async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are_told(one: Daemon) -> None:
+async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are_told(one: InProcessDaemon) -> None:
     """DEL-06: a handle belongs to whichever row declared it last."""
     old, new = one.rows.add("old", agent_handle="web"), one.rows.add("new")
-    async with Caller(one.path) as caller:
-        await caller.greet(role="agent", name="web")
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello(role="agent", name="web")
         assert await caller.ask("agent.join", {"workspace_id": new.id, "handle": "web"}) == {"ok": True}
         assert caller.lines[1].count(b'"action":"agent_joined"') == 1
     assert (one.rows.rows[old.id].agent_handle, one.rows.rows[new.id].agent_handle) == ("", "web")
-    said = await burst(one.path, "agent.join", {"workspace_id": "ws-x", "handle": "web"})
+    said = await request_like_script(one.path, "agent.join", {"workspace_id": "ws-x", "handle": "web"})
     assert said == {"error": 'unknown workspace: "ws-x"', "code": "unknown_workspace"}
-    said = await burst(one.path, "agent.join", {"workspace_id": new.id, "handle": "a b"})
+    said = await request_like_script(one.path, "agent.join", {"workspace_id": new.id, "handle": "a b"})
     assert said == {"error": 'invalid handle: "a b"', "code": "bad_handle"}
-    one.rows.refuses = TerminalRequestRefused("persist_failed", "No space left on device")
-    said = await burst(one.path, "agent.join", {"workspace_id": new.id, "handle": "web"})
+    one.rows.refusal = TerminalRequestRefused("persist_failed", "No space left on device")
+    said = await request_like_script(one.path, "agent.join", {"workspace_id": new.id, "handle": "web"})
     assert said == {"error": "No space left on device", "code": "persist_failed"}
 
 
 @pytest.mark.parametrize("phase", list(TerminalPhase))
 async def test_clearance_when_a_row_has_the_handle_then_held_unless_it_was_seen_to_end(
-    one: Daemon, phase: TerminalPhase
+    one: InProcessDaemon, phase: TerminalPhase
 ) -> None:
     """HLD-09: a row keeps its handle in every phase until the daemon has seen it end. Asking changes nothing."""
     row = one.rows.add("web", agent_handle="web-atlas", phase=phase)
-    said = await burst(one.path, "agent.join", {"workspace_id": "", "handle": "web-atlas"})
+    said = await request_like_script(one.path, "agent.join", {"workspace_id": "", "handle": "web-atlas"})
     held = {"error": "@web-atlas is held by a row", "code": "held_by_row", "held_by_row": row.id, "row": row.id}
     assert said == ({"ok": True} if phase in {TerminalPhase.TERMINAL, TerminalPhase.ENDED} else held)
-    assert await burst(one.path, "agent.join", {"workspace_id": "", "handle": "free"}) == {"ok": True}
-    said = await burst(one.path, "agent.join", {"workspace_id": "", "handle": "../x"})
+    assert await request_like_script(one.path, "agent.join", {"workspace_id": "", "handle": "free"}) == {"ok": True}
+    said = await request_like_script(one.path, "agent.join", {"workspace_id": "", "handle": "../x"})
     assert said == {"error": 'invalid handle: "../x"', "code": "bad_handle"}
     assert one.rows.rows == {row.id: row}
 
 
-async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_handle(one: Daemon) -> None:
+async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_handle(one: InProcessDaemon) -> None:
     """LIV-09, WRK-19: `workspace.list` reports each row's work state from the registry entry of its handle."""
     said = {"state": "working", "summary": "at it", "status_at": "2026-01-01T00:00:00Z"}
     agents = {"web": live(**said, host="ATLAS"), "far": live(**said, host="desk")}
     Path(one.home.registry_path).write_text(json.dumps({"agents": agents}))
     row = one.rows.add("web", agent_name="stored", agent_handle="web", agent="claude", task="build")
     one.rows.add("b", agent_name="far", phase=TerminalPhase.TERMINAL, activation_error="claude not found")
-    answer = await burst(one.path, "workspace.list", {})
+    answer = await request_like_script(one.path, "workspace.list", {})
     first, second = answer["workspaces"]
     assert first["slug"] == "b"
     assert (first["agent_state"], first["agent_summary"], first["agent_status_at"]) == ("", "", "")
@@ -609,7 +613,9 @@ async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_
     }
 
 
-async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told(one: Daemon, tmp_path: Path) -> None:
+async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told(
+    one: InProcessDaemon, tmp_path: Path
+) -> None:
     """`workspace.create` returns the new row's id and slug as top-level keys and announces the change."""
     wanted = {
         "label": "My.Repo",
@@ -620,9 +626,9 @@ async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told
         "task": "",
         "boot": True,
     }
-    async with Caller(one.path) as caller:
-        await caller.greet()
-        caller.say(request("workspace.create", wanted, 5))
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
+        caller.send(request("workspace.create", wanted, 5))
         found = await caller.frame("workspace.create")
         assert found["rev"] == 1
         assert found["payload"] == {
@@ -636,44 +642,44 @@ async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told
     assert one.rows.list_rows()[0].agent == "claude"
 
 
-async def test_create_when_refused_then_no_id_at_the_top(one: Daemon) -> None:
+async def test_create_when_refused_then_no_id_at_the_top(one: InProcessDaemon) -> None:
     """Clients take a top-level `workspace_id` for success, so a refusal must not have one."""
     wanted = {"label": "a", "project_root": "/nowhere", "autostart_claude": False, "agent": "none"}
-    said = await burst(one.path, "workspace.create", wanted)
+    said = await request_like_script(one.path, "workspace.create", wanted)
     assert said == {"error": "project_root does not exist: /nowhere", "code": "no_such_path"}
     existing = {"workspace_id": "ws-a-1", "slug": "a", "label": "a"}
-    one.rows.refuses = TerminalRequestRefused(
+    one.rows.refusal = TerminalRequestRefused(
         "duplicate_root", "project_root is already registered", (("existing", existing),)
     )
-    said = await burst(one.path, "workspace.create", wanted)
+    said = await request_like_script(one.path, "workspace.create", wanted)
     assert said == {"error": "project_root is already registered", "code": "duplicate_root", "existing": existing}
 
 
 @pytest.mark.parametrize("key", ["ws-web-1", "web"])
-async def test_destroy_when_done_then_its_id_and_what_was_removed(one: Daemon, key: str) -> None:
+async def test_destroy_when_done_then_its_id_and_what_was_removed(one: InProcessDaemon, key: str) -> None:
     """`workspace.destroy` reports what it removed; a second call finds no such row."""
     one.rows.add("web")
-    assert await burst(one.path, "workspace.destroy", {"workspace_id": key}) == {
+    assert await request_like_script(one.path, "workspace.destroy", {"workspace_id": key}) == {
         "workspace_id": "ws-web-1",
         "slug": "web",
         "label": "web",
         "tmux_killed": False,
         "toml_removed": True,
     }
-    said = await burst(one.path, "workspace.destroy", {"workspace_id": key})
+    said = await request_like_script(one.path, "workspace.destroy", {"workspace_id": key})
     assert said == {"error": f"unknown workspace: {key}", "code": "unknown_workspace"}
 
 
-async def test_destroy_when_the_run_is_not_proved_ended_then_the_row_stays(one: Daemon) -> None:
+async def test_destroy_when_the_run_is_not_proved_ended_then_the_row_stays(one: InProcessDaemon) -> None:
     words = "capsule workspace could not be safely deleted: its capsule is there, and does not end"
     one.rows.add("web")
-    one.rows.refuses = TerminalRequestRefused("capsule_end_not_reached", words)
-    said = await burst(one.path, "workspace.destroy", {"workspace_id": "web"})
+    one.rows.refusal = TerminalRequestRefused("capsule_end_not_reached", words)
+    said = await request_like_script(one.path, "workspace.destroy", {"workspace_id": "web"})
     assert said == {"error": words, "code": "capsule_end_not_reached"}
     assert one.rows.find_terminal("web")
 
 
-async def test_activate_when_a_person_moves_there_then_viewed_and_else_not(one: Daemon) -> None:
+async def test_activate_when_a_person_moves_there_then_viewed_and_else_not(one: InProcessDaemon) -> None:
     """WRK-18: a row counts as viewed only when it is activated with `read:true`."""
     row = one.rows.add("web")
     for asked, answer in (
@@ -682,9 +688,9 @@ async def test_activate_when_a_person_moves_there_then_viewed_and_else_not(one: 
         ({"workspace_id": None, "read": True}, {}),
         ({"workspace_id": "other", "read": True}, {}),
     ):
-        assert await burst(one.path, "workspace.activate", asked) == answer
+        assert await request_like_script(one.path, "workspace.activate", asked) == answer
     assert not one.rows.seen
-    assert await burst(one.path, "workspace.activate", {"workspace_id": "web", "read": True}) == {
+    assert await request_like_script(one.path, "workspace.activate", {"workspace_id": "web", "read": True}) == {
         "workspace_id": row.id
     }
     assert one.rows.seen == [row.id]
@@ -694,23 +700,23 @@ def typing(key: str, text: bytes, **more: object) -> dict[str, object]:
     return {"workspace_id": key, "data_b64": base64.b64encode(text).decode(), **more}
 
 
-async def test_input_when_typed_then_its_bytes_and_what_became_of_enter(one: Daemon) -> None:
+async def test_input_when_typed_then_its_bytes_and_what_became_of_enter(one: InProcessDaemon) -> None:
     """`pty.input` reports how many bytes it typed and whether Enter followed."""
     row = one.rows.add("web")
-    said = await burst(one.path, "pty.input", typing("web", b"echo \xff", enter=True, origin="probe"))
+    said = await request_like_script(one.path, "pty.input", typing("web", b"echo \xff", enter=True, origin="probe"))
     assert said == {"ok": True, "runtime": "capsule", "bytes": 6, "enter": "sent"}
-    said = await burst(one.path, "pty.input", typing(row.id, b"ls"))
+    said = await request_like_script(one.path, "pty.input", typing(row.id, b"ls"))
     assert said == {"ok": True, "runtime": "capsule", "bytes": 2, "enter": "not_sent"}
     assert one.rows.typed == [(row.id, b"echo \xff", False), (row.id, b"\r", True), (row.id, b"ls", False)]
 
 
-async def test_input_when_two_texts_are_for_one_row_then_never_into_each_other(one: Daemon) -> None:
+async def test_input_when_two_texts_are_for_one_row_then_never_into_each_other(one: InProcessDaemon) -> None:
     row = one.rows.add("web")
     one.rows.hold = asyncio.Event()
-    async with Caller(one.path) as first, Caller(one.path) as second:
+    async with ControlClient(one.path) as first, ControlClient(one.path) as second:
         for caller, text in ((first, b"one"), (second, b"two")):
-            await caller.greet()
-            caller.say(request("pty.input", typing(row.id, text, enter=True)))
+            await caller.send_hello()
+            caller.send(request("pty.input", typing(row.id, text, enter=True)))
             await caller.ask("ping", {})
         one.rows.hold.set()
         for caller in (first, second):
@@ -718,77 +724,81 @@ async def test_input_when_two_texts_are_for_one_row_then_never_into_each_other(o
     assert [data for _, data, _ in one.rows.typed] == [b"one", b"\r", b"two", b"\r"]
 
 
-async def test_input_when_refused_then_each_reason_has_its_code(one: Daemon) -> None:
+async def test_input_when_refused_then_each_reason_has_its_code(one: InProcessDaemon) -> None:
     """`pty.input` tells apart an unknown row, bad base64, a bad origin and a row that is not ready."""
     row = one.rows.add("web", phase=TerminalPhase.ENDING)
-    said = await burst(one.path, "pty.input", typing("other", b"x"))
+    said = await request_like_script(one.path, "pty.input", typing("other", b"x"))
     assert said == {"error": "unknown workspace: other", "code": "unknown_workspace"}
     for bad in ("a", "a b=", "é", "YQ==\n"):
-        said = await burst(one.path, "pty.input", {"workspace_id": "web", "data_b64": bad})
+        said = await request_like_script(one.path, "pty.input", {"workspace_id": "web", "data_b64": bad})
         assert said["code"] == "bad_request"
-    assert (await burst(one.path, "pty.input", typing("web", b"x", origin="é" * 65)))["code"] == "bad_origin"
-    said = await burst(one.path, "pty.input", typing(row.id, b"x", origin="o" * 128))
+    assert (await request_like_script(one.path, "pty.input", typing("web", b"x", origin="é" * 65)))[
+        "code"
+    ] == "bad_origin"
+    said = await request_like_script(one.path, "pty.input", typing(row.id, b"x", origin="o" * 128))
     assert said == {
         "error": "capsule row not ready (phase: ending)",
         "code": "capsule_not_ready",
         "phase": "ending",
     }
-    said = await burst(one.path, "pty.input", typing("web", b""))
+    said = await request_like_script(one.path, "pty.input", typing("web", b""))
     assert said == {"ok": True, "runtime": "capsule", "bytes": 0, "enter": "not_sent"}
 
 
 @pytest.mark.parametrize("phase", [TerminalPhase.STOPPED, TerminalPhase.ENDED, TerminalPhase.TERMINAL])
 async def test_input_when_the_row_does_not_run_then_a_stopped_one_is_started_and_an_ended_one_is_not(
-    one: Daemon, phase: TerminalPhase
+    one: InProcessDaemon, phase: TerminalPhase
 ) -> None:
     """Input resumes a row that has lost its capsule, but does not revive one that has ended."""
     one.rows.add("web", phase=phase)
-    said = await burst(one.path, "pty.input", typing("web", b"x"))
+    said = await request_like_script(one.path, "pty.input", typing("web", b"x"))
     assert said.get("ok", False) is (phase is TerminalPhase.STOPPED)
     assert said.get("code", "capsule_not_ready") == "capsule_not_ready"
 
 
-async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_nothing_is_started(one: Daemon) -> None:
+async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_nothing_is_started(
+    one: InProcessDaemon,
+) -> None:
     """A daemon that has just started reports `stopped` even for a row whose capsule is alive."""
     row = one.rows.add("web", phase=TerminalPhase.STOPPED)
-    one.rows.has_finished_startup_checks, one.rows.refuses = (
+    one.rows.has_finished_startup_checks, one.rows.refusal = (
         False,
         TerminalRequestRefused("capsule_not_ready", "its capsule lives"),
     )
-    async with Caller(one.path) as caller:
-        await caller.greet()
-        caller.say(request("pty.input", typing("web", b"x"), 2))
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
+        caller.send(request("pty.input", typing("web", b"x"), 2))
         assert await caller.ask("ping", {}, 3) == {"ok": True}
         one.rows.rows[row.id] = replace(row, phase=TerminalPhase.READY)
         one.rows.has_finished_startup_checks = True
         assert (await caller.frame("pty.input"))["payload"]["ok"] is True
 
 
-async def test_screen_when_read_then_its_rows_without_the_blanks_at_their_ends(one: Daemon) -> None:
+async def test_screen_when_read_then_its_rows_without_the_blanks_at_their_ends(one: InProcessDaemon) -> None:
     """`pty.screen` returns the size, the cursor and the lines, stripped of trailing blanks."""
     one.rows.add("web")
-    assert await burst(one.path, "pty.screen", {"workspace_id": "web"}) == {
+    assert await request_like_script(one.path, "pty.screen", {"workspace_id": "web"}) == {
         "runtime": "capsule",
         "cols": 6,
         "rows": 2,
         "lines": ["❯ hi", "日"],
         "cursor": {"row": 1, "col": 2},
     }
-    said = await burst(one.path, "pty.screen", {"workspace_id": "other"})
+    said = await request_like_script(one.path, "pty.screen", {"workspace_id": "other"})
     assert said == {"error": "unknown workspace: other", "code": "unknown_workspace"}
 
 
 # -- about the daemon, and the frontends ------------------------------------------------------------------------------
 
 
-async def test_version_when_asked_then_the_daemon_and_who_is_connected(one: Daemon) -> None:
+async def test_version_when_asked_then_the_daemon_and_who_is_connected(one: InProcessDaemon) -> None:
     """`version.query` describes the daemon and its clients."""
-    async with Caller(one.path) as front:
-        await front.greet(role="fe", name="fe@desk", instance="i1", client_id="fe-1")
+    async with ControlClient(one.path) as front:
+        await front.send_hello(role="fe", name="fe@desk", instance="i1", client_id="fe-1")
         one_session = {"handle": "h", "state": "working", "summary": "s", "status_at": ""}
         assert await front.ask("fe.sessions", {"sessions": [{**one_session, "more": 1}]}) == {"ok": True}
         assert await front.ask("fe.presence", {}) == {"ok": True}
-        said = await burst(one.path, "version.query", {})
+        said = await request_like_script(one.path, "version.query", {})
     assert {**said["daemon"], "uptime_s": 0} == {
         "app_version": "9.9",
         "protocol": 3,
@@ -816,18 +826,18 @@ async def test_version_when_asked_then_the_daemon_and_who_is_connected(one: Daem
 
 
 @pytest.mark.parametrize("sessions", [None, {}, [1], [{"handle": 1}], [{}] * 1001])
-async def test_sessions_when_they_are_none_then_a_handler_error(one: Daemon, sessions: object) -> None:
-    assert (await burst(one.path, "fe.sessions", {"sessions": sessions}))["code"] == "handler_error"
+async def test_sessions_when_they_are_none_then_a_handler_error(one: InProcessDaemon, sessions: object) -> None:
+    assert (await request_like_script(one.path, "fe.sessions", {"sessions": sessions}))["code"] == "handler_error"
 
 
-async def test_accounts_when_listed_then_the_default_first_and_who_is_logged_in(one: Daemon) -> None:
+async def test_accounts_when_listed_then_the_default_first_and_who_is_logged_in(one: InProcessDaemon) -> None:
     """`accounts.list` starts with the default account and skips folders with invalid names."""
     home = Path(os.environ["HOME"])
     for folder, logged_in in ((".claude", False), (".claude-auth/work", True), (".claude-auth/b c", True)):
         (home / folder).mkdir(parents=True)
         if logged_in:
             (home / folder / ".credentials.json").write_text("{}")
-    assert await burst(one.path, "accounts.list", {}) == {
+    assert await request_like_script(one.path, "accounts.list", {}) == {
         "accounts": [
             {"name": "default", "kinds": ["claude"], "logged_in": {"claude": False}},
             {"name": "work", "kinds": ["claude"], "logged_in": {"claude": True}},
@@ -835,26 +845,26 @@ async def test_accounts_when_listed_then_the_default_first_and_who_is_logged_in(
     }
 
 
-async def test_command_when_for_the_frontends_then_published_and_counted(one: Daemon) -> None:
+async def test_command_when_for_the_frontends_then_published_and_counted(one: InProcessDaemon) -> None:
     """`fe.command.send` publishes an `fe.command` event and counts the frontends it was meant for."""
     asked = {"cmd": "open-url", "args": {"url": "x"}}
-    assert await burst(one.path, "fe.command.send", asked) == {"ok": True, "delivered_to": 0}
-    async with Caller(one.path) as front, Caller(one.path) as other:
-        await front.greet(role="fe", name="fe@desk")
-        await other.greet(role="fe", name="fe@lap")
-        assert await burst(one.path, "fe.command.send", asked) == {"ok": True, "delivered_to": 2}
+    assert await request_like_script(one.path, "fe.command.send", asked) == {"ok": True, "delivered_to": 0}
+    async with ControlClient(one.path) as front, ControlClient(one.path) as other:
+        await front.send_hello(role="fe", name="fe@desk")
+        await other.send_hello(role="fe", name="fe@lap")
+        assert await request_like_script(one.path, "fe.command.send", asked) == {"ok": True, "delivered_to": 2}
         assert await front.event("fe.command") == {"v": 1, **asked}
-        said = await burst(one.path, "fe.command.send", {**asked, "target": "fe@lap"})
+        said = await request_like_script(one.path, "fe.command.send", {**asked, "target": "fe@lap"})
         assert said == {"ok": True, "resolved_target": "fe@lap", "delivered_to": 1}
         assert await front.event("fe.command") == {"v": 1, **asked, "target": "fe@lap"}
-        said = await burst(one.path, "fe.command.send", {**asked, "target": "fe@gone"})
+        said = await request_like_script(one.path, "fe.command.send", {**asked, "target": "fe@gone"})
         assert said == {"ok": True, "delivered_to": 0}
 
 
-async def test_list_of_boxes_when_it_changes_then_all_are_told(one: Daemon) -> None:
+async def test_list_of_boxes_when_it_changes_then_all_are_told(one: InProcessDaemon) -> None:
     """`topology.changed` carries the same hash of `hosts.toml` as `version.query`."""
-    async with Caller(one.path) as caller:
-        await caller.greet()
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
         boxes(TWO_BOXES)
         said = await caller.event("topology.changed")
         assert (await caller.ask("version.query", {}))["daemon"]["hosts_toml_hash"] == said["hash"] != ""
@@ -864,7 +874,9 @@ async def test_list_of_boxes_when_it_changes_then_all_are_told(one: Daemon) -> N
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
-async def test_another_account_when_it_tries_then_it_can_connect_to_read_and_write_nothing(one: Daemon) -> None:
+async def test_another_account_when_it_tries_then_it_can_connect_to_read_and_write_nothing(
+    one: InProcessDaemon,
+) -> None:
     """The daemon closes a connection from another account without reading from it (docs/reference/socket.md)."""
     for folder in (Path(one.path).parent, Path(one.path).parent.parent, Path(os.environ["XDG_RUNTIME_DIR"])):
         # Opened for the other account, so that the kernel's word on the peer is what turns it away.

@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.hooks import hook_events
 from sot_tui.session import entry_updates, start as session_start
-from tests.fake_session import Session
+from tests.fake_session import FakeSession
 from tests.joined_session import KEY, MAIL, JoinedSession
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ def test_turn_when_directed_mail_waits_then_it_may_not_finish(session: JoinedSes
     The wording comes from the golden cases `hook-stop-mail` and `hook-stop-marker-mail`.
     """
     session.mail("peer")
-    assert session.held() == MAIL
+    assert session.assert_turn_continues() == MAIL
 
 
 @pytest.mark.parametrize(
@@ -46,7 +46,7 @@ def test_turn_when_a_line_is_not_directed_to_the_handle_then_it_holds_nothing(
     The golden cases `hook-stop-broadcast` and `hook-stop-other-handle` come from a client that predates this rule.
     """
     session.mail(sender, to=to)
-    assert session.ended() == ()
+    assert session.assert_turn_ends() == ()
     assert session.scratch(f"mail-{KEY}.tick") is None
 
 
@@ -55,12 +55,12 @@ def test_mark_when_the_hook_runs_then_it_is_stamped_first_and_its_stop_deletes_i
 
     The client behind the golden case `hook-stop-plain` leaves it in place.
     """
-    session.facts(floor="user")
+    session.register(floor="user")
     session.mail("peer")
-    session.held()
-    assert session.h["stop_at"] == session.ago(0)
-    session.ended(held_before=True)
-    assert "stop_at" not in session.h
+    session.assert_turn_continues()
+    assert session.own_entry["stop_at"] == session.ago(0)
+    session.assert_turn_ends(held_before=True)
+    assert "stop_at" not in session.own_entry
 
 
 def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_the_turn(
@@ -74,16 +74,16 @@ def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_
     session.mail("peer")
     with Path(session.home.inbox_lock_path("h")).open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        notes = session.ended()
+        notes = session.assert_turn_ends()
     assert notes == (
         "comm-status-idle: the inbox for @h is being written; it will be checked again at the next turn end",
     )
-    assert session.held() == MAIL
+    assert session.assert_turn_continues() == MAIL
 
 
 def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hold_it(session: JoinedSession) -> None:
     """HLD-05: a session outside the owning row has no handle, so that row's mail cannot hold its turn."""
-    session.book({"h": session.entry(workspace_id="ws-9")})
+    session.write_registry({"h": session.entry(workspace_id="ws-9")})
     session.mail("peer")
     here = session.who_am_i()
     assert entry_updates.get_own_registry_entry(here) is None
@@ -95,25 +95,29 @@ def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hol
 
 def test_wake_line_when_it_comes_in_then_a_machine_started_the_turn(session: JoinedSession) -> None:
     """WAK-04, REG-14, WRK-06: the wake line sets `floor` to `machine` and leaves `question` and `done` alone."""
-    session.facts(question="q", done=True)
+    session.register(question="q", done=True)
     session.prompt("[sot-comm] you have mail: run comm-poll.sh")
-    assert (session.h["floor"], session.h["question"], session.h["done"]) == ("machine", "q", True)
+    assert (session.own_entry["floor"], session.own_entry["question"], session.own_entry["done"]) == (
+        "machine",
+        "q",
+        True,
+    )
     session.prompt("and now?")
-    assert session.h["floor"] == "user"
-    assert not {"question", "done"} & set(session.h)
+    assert session.own_entry["floor"] == "user"
+    assert not {"question", "done"} & set(session.own_entry)
 
 
 def test_question_when_asked_by_the_agents_own_tool_then_it_is_blocked_with_its_text(session: JoinedSession) -> None:
     """WRK-14: a call to AskUserQuestion marks the session as blocked."""
     asked = session.event(tool_input={"questions": [{"question": "Which branch?"}]})
     hook_events.record_question(session.home, session.who_am_i(), asked)
-    assert (session.h["state"], session.h["question"]) == ("blocked", "Which branch?")
+    assert (session.own_entry["state"], session.own_entry["question"]) == ("blocked", "Which branch?")
 
 
 # -- the start of a session -------------------------------------------------------------------------------------------
 
 
-def start(session: Session) -> SessionStartResult:
+def start(session: FakeSession) -> SessionStartResult:
     return session_start.start_session(session.home, session.environ, str(session.cwd))
 
 
@@ -125,8 +129,8 @@ def test_start_when_it_joins_then_its_last_line_says_as_whom(session: JoinedSess
 
 def test_row_when_it_was_displaced_then_its_start_says_so_and_rejoins(comm_home: Path) -> None:
     """HLD-18: a row that lost its handle reports `@<h> moved to row <id>` at session start and takes it back."""
-    session = Session(comm_home.parent).in_row("ws-1").claims("h\nrepo=alpha\nroot={root}\n")
-    session.book({"h": session.entry(workspace_id="ws-2")})
+    session = FakeSession(comm_home.parent).in_row("ws-1").write_self_file("h\nrepo=alpha\nroot={root}\n")
+    session.write_registry({"h": session.entry(workspace_id="ws-2")})
     started = start(session)
     assert started.lines[0].startswith("@h moved to row ws-2")
     assert started.lines[-1] == "BOOTSTRAP-ARM handle=h identity=ok WAKE: daemon"
@@ -135,8 +139,8 @@ def test_row_when_it_was_displaced_then_its_start_says_so_and_rejoins(comm_home:
 
 def test_start_outside_any_row_when_a_tier_is_held_then_there_is_no_mismatch(comm_home: Path) -> None:
     """HLD-12: falling back to the next derived name prints a single note and no warnings."""
-    session = Session(comm_home.parent)
-    session.book({"alpha-Box-A": session.entry(workspace_id="ws-1")})
+    session = FakeSession(comm_home.parent)
+    session.write_registry({"alpha-Box-A": session.entry(workspace_id="ws-1")})
     started = start(session)
     assert started.lines[0] == (
         "comm: @alpha-Box-A is held by a row; a session outside any row joins as @alpha-work-Box-A"
@@ -146,8 +150,8 @@ def test_start_outside_any_row_when_a_tier_is_held_then_there_is_no_mismatch(com
 
 def test_start_outside_any_row_when_its_self_file_names_a_rows_handle_then_it_steps_past_it(comm_home: Path) -> None:
     """HLD-11: a name remembered in the self file is given up if a row holds it."""
-    session = Session(comm_home.parent).claims("h\nrepo=alpha\nroot={root}\n")
-    session.book({"h": session.entry(workspace_id="ws-1")})
+    session = FakeSession(comm_home.parent).write_self_file("h\nrepo=alpha\nroot={root}\n")
+    session.write_registry({"h": session.entry(workspace_id="ws-1")})
     started = start(session)
     assert started.lines[0].startswith("comm: @h (named by this session's self file) is held by a row; ")
     assert started.lines[-1] == "BOOTSTRAP-ARM handle=alpha-Box-A identity=ok WAKE: daemon"
@@ -156,8 +160,8 @@ def test_start_outside_any_row_when_its_self_file_names_a_rows_handle_then_it_st
 
 def test_start_when_pinned_to_a_rows_handle_then_it_is_refused_and_starts_all_the_same(comm_home: Path) -> None:
     """HLD-10: a row's handle cannot be claimed through `--name` or `$SOT_COMM_NAME`."""
-    session = Session(comm_home.parent)
-    session.book({"h": session.entry(workspace_id="ws-1")})
+    session = FakeSession(comm_home.parent)
+    session.write_registry({"h": session.entry(workspace_id="ws-1")})
     session.environ["SOT_COMM_NAME"] = "h"
     assert start(session).lines == (
         "comm-join.sh: REFUSING to join: @h is held by a row (row ws-1); a session outside any row cannot join as it",
@@ -169,25 +173,25 @@ def test_start_when_the_slot_names_another_project_then_it_is_refused_unless_a_n
     comm_home: Path,
 ) -> None:
     """As the golden case `start-slot-taken` has it, word for word."""
-    session = Session(comm_home.parent).claims("x\nrepo=other\nroot=/elsewhere\n").book({})
+    session = FakeSession(comm_home.parent).write_self_file("x\nrepo=other\nroot=/elsewhere\n").write_registry({})
     started = start(session)
     assert started.lines == ("BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a",)
-    assert started.notes[1].startswith(f"REFUSED: {session.slot} already names a different, validated identity")
+    assert started.notes[1].startswith(f"REFUSED: {session.self_file} already names a different, validated identity")
     assert session.agents() == {}
     session.environ["SOT_COMM_NAME"] = "pinned"
     assert start(session).lines[-1] == "BOOTSTRAP-ARM handle=pinned identity=ok WAKE: daemon"
 
 
 def test_start_when_a_live_handle_of_another_root_is_stepped_past_then_it_is_a_mismatch(comm_home: Path) -> None:
-    session = Session(comm_home.parent)
-    session.book({"alpha-Box-A": session.entry(root="/elsewhere")})
+    session = FakeSession(comm_home.parent)
+    session.write_registry({"alpha-Box-A": session.entry(root="/elsewhere")})
     started = start(session)
     assert started.lines[-1] == "BOOTSTRAP-ARM handle=alpha-work-Box-A identity=MISMATCH WAKE: daemon"
     assert "comm-join.sh --name alpha-Box-A" in started.lines[1]
 
 
 def test_start_of_a_refused_process_then_nothing_is_written_and_it_starts(comm_home: Path) -> None:
-    session = Session(comm_home.parent).under(["codex", "exec"], ["claude"])
+    session = FakeSession(comm_home.parent).with_ancestors(["codex", "exec"], ["claude"])
     started = start(session)
     assert started.lines == ("BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a",)
     assert "this process runs under codex, started inside claude's session" in started.notes[0]
@@ -196,7 +200,7 @@ def test_start_of_a_refused_process_then_nothing_is_written_and_it_starts(comm_h
 
 @pytest.mark.parametrize("text", ["", "broken", '{"agents":[]}'])
 def test_start_when_the_registry_is_unreadable_then_it_says_so_and_starts(comm_home: Path, text: str) -> None:
-    session = Session(comm_home.parent).registry(text)
+    session = FakeSession(comm_home.parent).registry(text)
     assert start(session).lines == (
         "comm: the registry could not be read, so no handle was derived; nothing was written",
         "BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a",
@@ -204,7 +208,7 @@ def test_start_when_the_registry_is_unreadable_then_it_says_so_and_starts(comm_h
 
 
 def test_start_when_a_variable_makes_no_sense_then_it_says_so_and_starts(comm_home: Path) -> None:
-    session = Session(comm_home.parent)
+    session = FakeSession(comm_home.parent)
     session.environ["SOT_WORKSPACE_ID"] = "a/b"
     started = start(session)
     assert started.lines == ("BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a",)
@@ -213,7 +217,7 @@ def test_start_when_a_variable_makes_no_sense_then_it_says_so_and_starts(comm_ho
 
 def test_feedback_when_a_turn_is_held_then_it_stands_as_one_json_text_on_a_line(session: JoinedSession) -> None:
     """LAY-16: the Stop hook's `mail-<key>.tick` and `stop-feedback-<key>.jsonl` live in `state/`."""
-    session.says()
+    session.write_transcript()
     session.mail("peer")
-    session.held()
+    session.assert_turn_continues()
     assert session.scratch(f"stop-feedback-{KEY}.jsonl") == json.dumps(MAIL, ensure_ascii=False) + "\n"

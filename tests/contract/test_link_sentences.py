@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from tests.contract.test_daemon_sentences import MAIL, boxes, home_at, live
-from tests.control_client import Caller, burst, request
-from tests.in_process_daemon import Daemon, daemon
+from tests.control_client import ControlClient, request, request_like_script
+from tests.in_process_daemon import InProcessDaemon, daemon
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -41,7 +41,7 @@ OK = {"ok": True}
 MAY_BE = {"error": "the daemon on lab did not answer within 1.2s; @far may still be filed", "code": "file_failed"}
 
 
-class Linked(Caller):
+class Linked(ControlClient):
     """A box that holds a link: it says what the test has it say."""
 
     async def offer(self) -> tuple[int, Any]:
@@ -51,22 +51,22 @@ class Linked(Caller):
 
     def answer(self, number: int, payload: object, op: str = "comm.file") -> None:
         body = json.dumps(payload, ensure_ascii=False, separators=(",", ":"))
-        self.say(f'{{"v":1,"id":{number},"kind":"res","op":"{op}","payload":{body}}}\n'.encode())
+        self.send(f'{{"v":1,"id":{number},"kind":"res","op":"{op}","payload":{body}}}\n'.encode())
 
 
 @asynccontextmanager
-async def linked(one: Daemon, *hosts: str) -> AsyncIterator[list[Linked]]:
+async def linked(one: InProcessDaemon, *hosts: str) -> AsyncIterator[list[Linked]]:
     async with AsyncExitStack() as stack:
         found = []
         for host in hosts:
             link = await stack.enter_async_context(Linked(one.path))
-            await link.greet(role="link", name=f"sotd-{host}", host=host)
+            await link.send_hello(role="link", name=f"sotd-{host}", host=host)
             found.append(link)
         yield found
 
 
-def sending(one: Daemon, **more: object) -> asyncio.Task[Any]:
-    return asyncio.create_task(burst(one.path, "comm.file", {**MAIL, "to": "far", **more}))
+def sending(one: InProcessDaemon, **more: object) -> asyncio.Task[Any]:
+    return asyncio.create_task(request_like_script(one.path, "comm.file", {**MAIL, "to": "far", **more}))
 
 
 async def until(fact: Callable[[], object]) -> None:
@@ -76,14 +76,14 @@ async def until(fact: Callable[[], object]) -> None:
 
 
 @pytest.fixture
-async def one(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Daemon]:
+async def one(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[InProcessDaemon]:
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "600")  # who waits for that, waits too long for the test
     async with daemon(home_at(comm_home, h=live())) as found:
         yield found
 
 
 @pytest.fixture
-async def brief(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Daemon]:
+async def brief(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[InProcessDaemon]:
     """A hub that waits for an offer for 1.2 s."""
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "0.2")
     async with daemon(home_at(comm_home, h=live())) as found:
@@ -94,7 +94,7 @@ async def brief(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterat
 
 
 async def test_offer_when_the_hub_does_not_list_the_handle_then_each_link_gets_the_same_request_marked_forwarded(
-    one: Daemon,
+    one: InProcessDaemon,
 ) -> None:
     """RT2-03: mail for an unknown handle goes to all links in parallel, as a `comm.file` with `forwarded` set."""
     async with linked(one, "lab", "desk") as links:
@@ -109,10 +109,12 @@ async def test_offer_when_the_hub_does_not_list_the_handle_then_each_link_gets_t
         assert not [line for link in links for line in link.lines[2:]]
 
 
-async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nobody_is_asked(one: Daemon) -> None:
+async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nobody_is_asked(
+    one: InProcessDaemon,
+) -> None:
     """RT2-02, RT2-08: links hear neither of the hub's own handles nor of forwarded requests."""
     async with linked(one, "lab") as (lab,):
-        assert await burst(one.path, "comm.file", MAIL) == OK
+        assert await request_like_script(one.path, "comm.file", MAIL) == OK
         assert await sending(one, forwarded=True) == NOT_HERE
         assert await lab.ask("ping", {}) == OK
         assert len(lab.lines) == 2, "an offer came"
@@ -123,7 +125,7 @@ async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nob
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
 async def test_answers_when_one_is_ok_then_filed_in_whatever_order_they_come(
-    one: Daemon, order: tuple[int, ...]
+    one: InProcessDaemon, order: tuple[int, ...]
 ) -> None:
     """RT2-03: the earliest `ok` wins."""
     async with linked(one, "lab", "desk", "moon") as links:
@@ -134,7 +136,7 @@ async def test_answers_when_one_is_ok_then_filed_in_whatever_order_they_come(
         assert await said == OK
 
 
-async def test_answers_when_one_says_ok_then_nobody_else_is_waited_for(one: Daemon) -> None:
+async def test_answers_when_one_says_ok_then_nobody_else_is_waited_for(one: InProcessDaemon) -> None:
     async with linked(one, "lab", "desk") as (lab, desk):
         said = sending(one)
         await lab.offer()
@@ -144,7 +146,7 @@ async def test_answers_when_one_says_ok_then_nobody_else_is_waited_for(one: Daem
 
 @pytest.mark.parametrize(("first", "second"), [(STALE, HELD), (HELD, STALE), ({"error": "unknown op: x"}, STALE)])
 async def test_answers_when_none_is_ok_then_the_first_refusal_that_is_not_not_here_in_its_own_words(
-    one: Daemon, first: dict[str, str], second: dict[str, str]
+    one: InProcessDaemon, first: dict[str, str], second: dict[str, str]
 ) -> None:
     """RT2-03: without an `ok`, the earliest refusal other than `not_here` is relayed unchanged."""
     async with linked(one, "lab", "desk", "moon") as (lab, desk, moon):
@@ -157,7 +159,7 @@ async def test_answers_when_none_is_ok_then_the_first_refusal_that_is_not_not_he
         assert await said == {"code": "file_failed", **first}
 
 
-async def test_answers_when_a_link_gives_none_in_time_then_it_may_still_be_filed(brief: Daemon) -> None:
+async def test_answers_when_a_link_gives_none_in_time_then_it_may_still_be_filed(brief: InProcessDaemon) -> None:
     """RT2-04, RES-08: a link times out one second after the lock wait; the sender learns the mail may yet arrive."""
     async with linked(brief, "desk", "lab") as (desk, lab):
         said = sending(brief)
@@ -167,7 +169,7 @@ async def test_answers_when_a_link_gives_none_in_time_then_it_may_still_be_filed
         assert (f"mail to @far was not filed: {MAY_BE['error']}", False) in brief.log
 
 
-async def test_answers_when_a_refusal_came_and_a_link_gives_none_then_the_refusal(brief: Daemon) -> None:
+async def test_answers_when_a_refusal_came_and_a_link_gives_none_then_the_refusal(brief: InProcessDaemon) -> None:
     async with linked(brief, "desk", "lab") as (desk, lab):
         said = sending(brief)
         desk.answer((await desk.offer())[0], STALE)
@@ -175,7 +177,7 @@ async def test_answers_when_a_refusal_came_and_a_link_gives_none_then_the_refusa
         assert await said == STALE
 
 
-async def test_answers_when_no_box_knows_the_handle_then_so_or_who_is_not_linked(one: Daemon) -> None:
+async def test_answers_when_no_box_knows_the_handle_then_so_or_who_is_not_linked(one: InProcessDaemon) -> None:
     """RT2-05: when nobody knows the handle, the refusal lists any boxes that should be linked but are not."""
     assert await sending(one) == NOT_HERE
     boxes(WITH_A_LAB)
@@ -194,7 +196,7 @@ async def test_answers_when_no_box_knows_the_handle_then_so_or_who_is_not_linked
     assert await sending(one) == NOT_HERE
 
 
-async def test_answers_when_twenty_boxes_are_linked_then_the_one_that_has_it_files(one: Daemon) -> None:
+async def test_answers_when_twenty_boxes_are_linked_then_the_one_that_has_it_files(one: InProcessDaemon) -> None:
     async with linked(one, *(f"box{number}" for number in range(20))) as links:
         said = sending(one)
         numbers = [(await link.offer())[0] for link in links]
@@ -208,7 +210,7 @@ async def test_answers_when_twenty_boxes_are_linked_then_the_one_that_has_it_fil
         assert await said == NOT_HERE
 
 
-async def test_answers_when_two_messages_go_to_one_handle_then_each_has_its_own(one: Daemon) -> None:
+async def test_answers_when_two_messages_go_to_one_handle_then_each_has_its_own(one: InProcessDaemon) -> None:
     async with linked(one, "lab") as (lab,):
         said = {text: sending(one, text=text) for text in ("first", "second")}
         offers = {payload["text"]: number for number, payload in (await lab.offer(), await lab.offer())}
@@ -224,14 +226,16 @@ async def test_answers_when_two_messages_go_to_one_handle_then_each_has_its_own(
 
 
 @pytest.mark.parametrize("garbage", ["yes", None, [], {}, {"ok": 1}, {"ok": "true"}, {"filed": True}, {"ok": False}])
-async def test_answer_when_it_says_neither_then_it_is_none_and_never_filed(brief: Daemon, garbage: object) -> None:
+async def test_answer_when_it_says_neither_then_it_is_none_and_never_filed(
+    brief: InProcessDaemon, garbage: object
+) -> None:
     async with linked(brief, "lab") as (lab,):
         said = sending(brief)
         lab.answer((await lab.offer())[0], garbage)
         assert await said == MAY_BE
 
 
-async def test_answer_when_it_is_of_another_op_or_number_or_link_then_passed_over(one: Daemon) -> None:
+async def test_answer_when_it_is_of_another_op_or_number_or_link_then_passed_over(one: InProcessDaemon) -> None:
     async with linked(one, "lab", "desk") as (lab, desk):
         said = sending(one)
         numbers = [(await link.offer())[0] for link in (lab, desk)]
@@ -239,9 +243,9 @@ async def test_answer_when_it_is_of_another_op_or_number_or_link_then_passed_ove
         lab.answer(numbers[1], OK)
         lab.answer(10_000, OK)
         desk.answer(numbers[0], OK)
-        async with Caller(one.path) as other:
-            await other.greet()
-            other.say(f'{{"v":1,"id":{numbers[0]},"kind":"res","op":"comm.file","payload":{{"ok":true}}}}\n'.encode())
+        async with ControlClient(one.path) as other:
+            await other.send_hello()
+            other.send(f'{{"v":1,"id":{numbers[0]},"kind":"res","op":"comm.file","payload":{{"ok":true}}}}\n'.encode())
             assert await other.ask("ping", {}) == OK
         for link in (lab, desk):
             assert await link.ask("ping", {}) == OK  # what it said before was heard
@@ -253,7 +257,9 @@ async def test_answer_when_it_is_of_another_op_or_number_or_link_then_passed_ove
         assert await said == NOT_HERE
 
 
-async def test_answer_when_it_is_late_then_nobody_hears_it_and_the_next_offer_is_its_own(brief: Daemon) -> None:
+async def test_answer_when_it_is_late_then_nobody_hears_it_and_the_next_offer_is_its_own(
+    brief: InProcessDaemon,
+) -> None:
     async with linked(brief, "lab") as (lab,):
         said = sending(brief)
         late, _ = await lab.offer()
@@ -267,7 +273,7 @@ async def test_answer_when_it_is_late_then_nobody_hears_it_and_the_next_offer_is
         assert await said == STALE
 
 
-async def test_link_when_it_goes_away_with_an_offer_then_at_once_it_may_still_be_filed(one: Daemon) -> None:
+async def test_link_when_it_goes_away_with_an_offer_then_at_once_it_may_still_be_filed(one: InProcessDaemon) -> None:
     async with linked(one, "lab", "desk") as (lab, desk):
         said = sending(one)
         await lab.offer()
@@ -281,15 +287,19 @@ async def test_link_when_it_goes_away_with_an_offer_then_at_once_it_may_still_be
         assert await said == NOT_HERE
 
 
-async def test_link_when_it_says_what_is_no_frame_with_an_offer_then_at_once_it_may_still_be_filed(one: Daemon) -> None:
+async def test_link_when_it_says_what_is_no_frame_with_an_offer_then_at_once_it_may_still_be_filed(
+    one: InProcessDaemon,
+) -> None:
     async with linked(one, "lab") as (lab,):
         said = sending(one)
         await lab.offer()
-        lab.say(b"what?\n")
+        lab.send(b"what?\n")
         assert (await said)["error"].endswith("; @far may still be filed")
 
 
-async def test_link_when_it_goes_away_before_any_of_an_offer_was_sent_then_it_was_not_linked(one: Daemon) -> None:
+async def test_link_when_it_goes_away_before_any_of_an_offer_was_sent_then_it_was_not_linked(
+    one: InProcessDaemon,
+) -> None:
     """What never left this box is filed nowhere, and its sender is not told that it may be."""
     boxes(WITH_A_LAB.replace("[host.desk]\nfrontend = true\n", ""))
     async with linked(one, "lab") as (lab,):
@@ -306,14 +316,14 @@ async def test_link_when_it_goes_away_before_any_of_an_offer_was_sent_then_it_wa
         ]
 
 
-async def test_link_when_a_newer_one_of_its_box_comes_then_that_alone_is_asked(one: Daemon) -> None:
+async def test_link_when_a_newer_one_of_its_box_comes_then_that_alone_is_asked(one: InProcessDaemon) -> None:
     async with linked(one, "lab", "desk") as (older, desk):
         said = sending(one)
         await older.offer()
         desk.answer((await desk.offer())[0], NOT_HERE)
         async with linked(one, "LAB") as (newer,):
             assert (await said)["error"].endswith("; @far may still be filed")
-            assert await older.ends() == b""
+            assert await older.read_to_eof() == b""
             said = sending(one)
             newer.answer((await newer.offer())[0], OK)
             assert await said == OK
@@ -321,7 +331,7 @@ async def test_link_when_a_newer_one_of_its_box_comes_then_that_alone_is_asked(o
             assert ("the box lab is not linked any more", False) not in one.log
 
 
-async def test_offer_when_it_would_be_no_frame_any_more_then_refused_and_not_sent(one: Daemon) -> None:
+async def test_offer_when_it_would_be_no_frame_any_more_then_refused_and_not_sent(one: InProcessDaemon) -> None:
     empty = len(request("comm.file", {**MAIL, "to": "far", "text": ""})) - 1
     text = "x" * ((1 << 20) - empty)
     async with linked(one, "lab") as (lab,):
@@ -335,9 +345,9 @@ async def test_offer_when_it_would_be_no_frame_any_more_then_refused_and_not_sen
 # -- how the links stand ----------------------------------------------------------------------------------------------
 
 
-async def test_links_when_asked_for_then_who_is_linked_and_who_should_be(one: Daemon) -> None:
+async def test_links_when_asked_for_then_who_is_linked_and_who_should_be(one: InProcessDaemon) -> None:
     boxes(WITH_A_LAB)
-    assert (await burst(one.path, "version.query", {}))["links"] == {
+    assert (await request_like_script(one.path, "version.query", {}))["links"] == {
         "hub": "",
         "up": False,
         "since_s": 0,
@@ -347,18 +357,18 @@ async def test_links_when_asked_for_then_who_is_linked_and_who_should_be(one: Da
         "missing": ["lab", "desk"],
     }
     async with linked(one, "lab", "moon\x1b"):
-        said = (await burst(one.path, "version.query", {}))["links"]
+        said = (await request_like_script(one.path, "version.query", {}))["links"]
         assert (said["linked"], said["missing"]) == (["lab", "moon␛"], ["desk"])
         assert ("the box lab is linked", True) in one.log
 
 
 async def test_link_when_it_pings_and_then_is_silent_then_it_is_linked_no_more(
-    one: Daemon, monkeypatch: pytest.MonkeyPatch
+    one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only a link that has pinged is dropped for silence (docs/reference/socket.md)."""
     monkeypatch.setattr("sot_tui.engine.control.server.SILENCE_SECS", 0.3)
     async with linked(one, "quiet", "lab") as (quiet, lab):
         assert await lab.ask("ping", {}) == OK
-        assert await lab.ends() == b""
+        assert await lab.read_to_eof() == b""
         await until(lambda: one.server._hub.list_connected_host_names() == ("quiet",))
         assert await quiet.ask("accounts.list", {})

@@ -27,7 +27,7 @@ from sot_tui.comm.registry_lock import (
     clear_stale_lock,
     release_registry_lock,
 )
-from tests.fake_system import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process
+from tests.fake_system import STALE_MOUNT, FakeMachine, FakeProcess, JumpingClock, MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -43,7 +43,7 @@ class Here(CommHome):
 
     @property
     def me(self) -> ProcessRecord:
-        assert isinstance(self.procs, Process)
+        assert isinstance(self.procs, FakeProcess)
         return self.procs.record()
 
     def held_by(self, content: ProcessRecord | bytes | None, path: str = "") -> None:
@@ -73,7 +73,7 @@ class Here(CommHome):
 
 @pytest.fixture
 def here(tmp_path: Path) -> Iterator[Here]:
-    home = Here(str(tmp_path / "comm"), MountedDisk(), JumpingClock(), Machine().start())
+    home = Here(str(tmp_path / "comm"), MountedDisk(), JumpingClock(), FakeMachine().start())
     ensure_comm_home(home)
     home.procs.machine.running[500] = "77"  # type: ignore[attr-defined]  # the holder runs
     yield home
@@ -81,7 +81,7 @@ def here(tmp_path: Path) -> Iterator[Here]:
 
 
 def end_holder(here: Here) -> None:
-    assert isinstance(here.procs, Process)
+    assert isinstance(here.procs, FakeProcess)
     here.procs.machine.end(500)
 
 

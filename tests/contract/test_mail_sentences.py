@@ -15,7 +15,7 @@ from sot_tui.comm import cursor, frames, inbox, inbox_lock, mounts
 from sot_tui.comm.inbox import AppendFailed, InboxBusy, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.session import routes
 from tests.fake_system import JumpingClock
-from tests.mailbox import TS, Machine, mail_home
+from tests.mailbox import TS, MachineWithId, mail_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -218,7 +218,7 @@ def test_filing_when_another_machine_wrote_the_record_then_the_hub_says_how_to_g
 
 def test_filing_when_the_hub_has_no_machine_id_then_it_says_what_to_give(home: CommHome) -> None:
     """RT1-16: without a machine id the hub writes no record, files nothing, and explains the fix."""
-    nameless = home._replace(procs=Machine("-"))
+    nameless = home._replace(procs=MachineWithId("-"))
     os.unlink(home.lock_manager_file_path)
     assert mounts.write_lock_manager_file_if_hub(nameless, named_hub=True).error.endswith(
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon"

@@ -14,42 +14,42 @@ import pytest
 from sot_tui.comm import names
 from sot_tui.session import identity, joining, start as session_start
 from tests.contract.test_row_sentences import FREE, HELD, NO_RULING
-from tests.fake_session import Session
+from tests.fake_session import FakeSession
 from tests.scripted_daemon import TWO_ACCOUNTS, ScriptedDaemon
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    Act = Callable[[Session], list[str]]
+    Act = Callable[[FakeSession], list[str]]
 
 ROW = "ws-9"
 SELF_FILE = "h\nrepo=alpha\nroot={root}\n"
 
 
 @pytest.fixture
-def session(_away_from_home: Path) -> Session:
-    return Session(_away_from_home / "s")
+def session(_away_from_home: Path) -> FakeSession:
+    return FakeSession(_away_from_home / "s")
 
 
 @pytest.fixture
-def daemon(session: Session) -> Iterator[ScriptedDaemon]:
+def daemon(session: FakeSession) -> Iterator[ScriptedDaemon]:
     """Let a daemon of this box answer, and rule that every handle is free."""
     with ScriptedDaemon(session.folder / "d.sock", {"agent.join": FREE}) as found:
         session.environ.update(SOT_SOCKET=str(found.path), SOT_SEND_TIMEOUT="10")
         yield found
 
 
-def join(session: Session) -> list[str]:
+def join(session: FakeSession) -> list[str]:
     return list(session.join("h").notes)
 
 
-def leave(session: Session) -> list[str]:
+def leave(session: FakeSession) -> list[str]:
     outcome = joining.remove_other_sessions_entry(session.home, session.who_am_i(), "h", session.environ)
     return [outcome.message] if isinstance(outcome, joining.LeaveFailure) else []
 
 
-def start(session: Session) -> list[str]:
+def start(session: FakeSession) -> list[str]:
     """Start with a handle that is asked for, and return what it was told; its last line says whether it joined."""
     session.environ["SOT_COMM_NAME"] = "h"
     started = session_start.start_session(session.home, session.environ, str(session.cwd))
@@ -71,19 +71,19 @@ def refusal(act: Act, row: str) -> list[str]:
     ]
 
 
-def bound(session: Session, row: str = ROW, **more: object) -> dict[str, Any]:
+def bound(session: FakeSession, row: str = ROW, **more: object) -> dict[str, Any]:
     return session.entry(workspace_id=row, **more)
 
 
-def refused(session: Session, act: Act, row: str) -> None:
+def refused(session: FakeSession, act: Act, row: str) -> None:
     """Act, which must be refused for that row and change nothing."""
     before = session.agents()
     assert act(session) == refusal(act, row)
     assert session.agents() == before
-    assert not session.slot.exists()
+    assert not session.self_file.exists()
 
 
-def done(session: Session, act: Act) -> None:
+def done(session: FakeSession, act: Act) -> None:
     """Act, which must take the handle or remove its entry."""
     assert act(session) == []
     assert session.agents().get("h", {}).get("workspace_id") == (None if act is leave else "")
@@ -94,62 +94,62 @@ def done(session: Session, act: Act) -> None:
 
 @each_verb
 def test_verb_when_the_daemon_s_row_holds_a_bound_handle_then_refused(
-    session: Session, daemon: ScriptedDaemon, act: Act
+    session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-09: `held_by_row` from the daemon stops a join and a leave alike."""
     daemon.answers["agent.join"] = HELD
-    session.book({"h": bound(session)})
+    session.write_registry({"h": bound(session)})
     refused(session, act, "ws-5")
-    assert daemon.asked == [("agent.join", {"workspace_id": "", "handle": "h"})]
+    assert daemon.requests == [("agent.join", {"workspace_id": "", "handle": "h"})]
 
 
 @taking_verb
 @pytest.mark.parametrize("known", ["absent", "unbound"])
 def test_verb_when_only_the_daemon_knows_that_a_row_holds_it_then_refused(
-    session: Session, daemon: ScriptedDaemon, act: Act, known: str
+    session: FakeSession, daemon: ScriptedDaemon, act: Act, known: str
 ) -> None:
     """HLD-09: a reachable daemon is always consulted, regardless of the registry."""
     daemon.answers["agent.join"] = HELD
-    session.book({} if known == "absent" else {"h": None})
+    session.write_registry({} if known == "absent" else {"h": None})
     refused(session, act, "ws-5")
 
 
 @each_verb
 def test_verb_when_the_daemon_has_seen_the_row_end_then_its_handle_is_free(
-    session: Session, daemon: ScriptedDaemon, act: Act
+    session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-09: once its row has ended or been destroyed, a handle can be taken or removed."""
-    session.book({"h": bound(session)})
+    session.write_registry({"h": bound(session)})
     done(session, act)
-    assert [said["handle"] for _, said in daemon.asked] == ["h"]
+    assert [said["handle"] for _, said in daemon.requests] == ["h"]
 
 
 @each_verb
 def test_verb_when_a_row_binds_it_between_the_answer_and_the_write_then_refused_and_never_overwritten(
-    session: Session, daemon: ScriptedDaemon, act: Act
+    session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-13: if a row claims the handle just after the daemon cleared it, the row keeps it."""
     later = bound(session, "ws-2")
 
     def clears_and_binds(said: dict[str, str]) -> object:
-        session.book({said["handle"]: later})
+        session.write_registry({said["handle"]: later})
         return FREE
 
     daemon.answers["agent.join"] = clears_and_binds
-    session.book({"h": bound(session)})
+    session.write_registry({"h": bound(session)})
     assert act(session) == refusal(act, "ws-2")
     assert session.agents() == {"h": later}
-    assert not session.slot.exists()
+    assert not session.self_file.exists()
 
 
 @each_verb
 def test_verb_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_frees_it(
-    session: Session, daemon: ScriptedDaemon, act: Act
+    session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-14: this box's daemon cannot clear a binding made on a different host."""
-    session.book({"h": bound(session, host="far")})
+    session.write_registry({"h": bound(session, host="far")})
     refused(session, act, ROW)
-    assert daemon.asked
+    assert daemon.requests
 
 
 # -- no ruling --------------------------------------------------------------------------------------------------------
@@ -158,21 +158,21 @@ def test_verb_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_fr
 @each_verb
 @pytest.mark.parametrize("answer", NO_RULING.values(), ids=NO_RULING)
 def test_verb_when_the_daemon_gives_no_ruling_then_a_bound_entry_is_held(
-    session: Session, daemon: ScriptedDaemon, act: Act, answer: object
+    session: FakeSession, daemon: ScriptedDaemon, act: Act, answer: object
 ) -> None:
     """HLD-15: if the daemon is absent, too old or failing, a binding in the registry is enough to refuse."""
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers["agent.join"] = answer
-    session.book({"h": bound(session)})
+    session.write_registry({"h": bound(session)})
     refused(session, act, ROW)
 
 
 @each_verb
 def test_verb_when_the_daemon_refuses_the_hello_or_is_gone_then_a_bound_entry_is_held(
-    session: Session, daemon: ScriptedDaemon, act: Act
+    session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     daemon.hello = TWO_ACCOUNTS
-    session.book({"h": bound(session)})
+    session.write_registry({"h": bound(session)})
     refused(session, act, ROW)
     session.environ["SOT_SOCKET"] = str(session.folder / "gone.sock")
     refused(session, act, ROW)
@@ -183,10 +183,10 @@ def test_verb_when_the_daemon_refuses_the_hello_or_is_gone_then_a_bound_entry_is
 @each_verb
 @pytest.mark.parametrize("entry", ["unbound", "absent"])
 def test_verb_when_no_daemon_answers_and_no_row_is_named_then_it_is_free(
-    session: Session, act: Act, entry: str
+    session: FakeSession, act: Act, entry: str
 ) -> None:
     """HLD-17: a known limit. Without a daemon or a binding, nothing protects the handle."""
-    session.book({"h": None} if entry == "unbound" else {})
+    session.write_registry({"h": None} if entry == "unbound" else {})
     done(session, act)
 
 
@@ -194,7 +194,7 @@ def test_verb_when_no_daemon_answers_and_no_row_is_named_then_it_is_free(
 @pytest.mark.parametrize("ruled", [True, False], ids=["the daemon says ok", "no daemon"])
 @pytest.mark.parametrize("text", ["", "broken", '{"agents":[]}'])
 def test_verb_when_the_registry_is_unreadable_then_refused_whatever_the_daemon_says(
-    session: Session, daemon: ScriptedDaemon, act: Act, ruled: bool, text: str
+    session: FakeSession, daemon: ScriptedDaemon, act: Act, ruled: bool, text: str
 ) -> None:
     """HLD-15: with no ruling and no readable registry, every verb fails."""
     if not ruled:
@@ -205,18 +205,18 @@ def test_verb_when_the_registry_is_unreadable_then_refused_whatever_the_daemon_s
     assert act(session)[-1] == (removed if act is leave else written)
     with open(session.home.registry_path, encoding="utf-8") as file:
         assert file.read() == text
-    assert not session.slot.exists()
+    assert not session.self_file.exists()
 
 
 # -- a handle that nobody asked for by name ---------------------------------------------------------------------------
 
 
-def derived_join(session: Session) -> tuple[str, list[str]]:
+def derived_join(session: FakeSession) -> tuple[str, list[str]]:
     outcome = session.join()
     return (outcome.handle if isinstance(outcome, joining.JoinSuccess) else ""), list(outcome.notes)
 
 
-def derived_start(session: Session) -> tuple[str, list[str]]:
+def derived_start(session: FakeSession) -> tuple[str, list[str]]:
     started = session_start.start_session(session.home, session.environ, str(session.cwd))
     assert "MISMATCH" not in started.lines[-1]
     assert "WARNING" not in "".join(started.lines)
@@ -227,7 +227,7 @@ def derived_start(session: Session) -> tuple[str, list[str]]:
 derived_verb = pytest.mark.parametrize("act", [derived_join, derived_start], ids=["join", "session-start"])
 
 
-def tiers(session: Session) -> list[str]:
+def tiers(session: FakeSession) -> list[str]:
     return [names.derive_handle(str(session.cwd), "Box-A", tier) for tier in names.TIERS]
 
 
@@ -238,14 +238,14 @@ def ruled(daemon: ScriptedDaemon, held: set[str]) -> None:
 @derived_verb
 @pytest.mark.parametrize("count", [1, 2, 3])
 def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_line(
-    session: Session, daemon: ScriptedDaemon, act: Any, count: int
+    session: FakeSession, daemon: ScriptedDaemon, act: Any, count: int
 ) -> None:
     """HLD-12: all three derived names are checked before locking, and held ones are skipped with a single note."""
     mine = tiers(session)
     ruled(daemon, set(mine[:count]))
-    session.book({mine[0]: None})
+    session.write_registry({mine[0]: None})
     handle, said = act(session)
-    assert [one["handle"] for _, one in daemon.asked] == mine
+    assert [one["handle"] for _, one in daemon.requests] == mine
     if count == 3:
         assert (handle, said[-1]) == ("", refusal(join, "ws-5")[0].replace("@h", f"@{mine[2]}"))
         assert session.agents() == {mine[0]: session.entry()}
@@ -257,14 +257,14 @@ def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_li
 @derived_verb
 @pytest.mark.parametrize("how", ["another computer", "no ruling", "no daemon"])
 def test_derived_when_only_the_registry_s_binding_speaks_then_stepped_past(
-    session: Session, daemon: ScriptedDaemon, act: Any, how: str
+    session: FakeSession, daemon: ScriptedDaemon, act: Any, how: str
 ) -> None:
     mine = tiers(session)
     daemon.answers["agent.join"] = FREE if how == "another computer" else {"error": "unknown op: agent.join"}
     if how == "no daemon":
         del session.environ["SOT_SOCKET"]
     held = bound(session, host="far" if how == "another computer" else "box-a")
-    session.book({mine[0]: held})
+    session.write_registry({mine[0]: held})
     handle, said = act(session)
     assert handle == mine[1]
     assert said == [f"comm: @{mine[0]} is held by a row; a session outside any row joins as @{mine[1]}"]
@@ -273,18 +273,18 @@ def test_derived_when_only_the_registry_s_binding_speaks_then_stepped_past(
 
 @derived_verb
 def test_derived_when_a_row_binds_the_tier_after_the_answer_then_stepped_past_and_never_overwritten(
-    session: Session, daemon: ScriptedDaemon, act: Any
+    session: FakeSession, daemon: ScriptedDaemon, act: Any
 ) -> None:
     mine = tiers(session)
     later = bound(session, "ws-2")
 
     def clears_and_binds(said: dict[str, str]) -> object:
         if said["handle"] == mine[2]:  # the last of the questions
-            session.book({mine[0]: later})
+            session.write_registry({mine[0]: later})
         return FREE
 
     daemon.answers["agent.join"] = clears_and_binds
-    session.book({})
+    session.write_registry({})
     assert act(session)[0] == mine[1]
     assert session.agents()[mine[0]] == later
 
@@ -292,21 +292,21 @@ def test_derived_when_a_row_binds_the_tier_after_the_answer_then_stepped_past_an
 @derived_verb
 @pytest.mark.parametrize("known", ["the daemon", "the registry"])
 def test_derived_when_the_self_file_names_a_held_handle_then_stepped_past_and_the_self_file_names_the_new_one(
-    session: Session, daemon: ScriptedDaemon, act: Any, known: str
+    session: FakeSession, daemon: ScriptedDaemon, act: Any, known: str
 ) -> None:
     """HLD-11: the self file switches to the newly derived name, so the session stops reading the row's inbox."""
     if known == "the daemon":
         ruled(daemon, {"h"})
     else:
         del session.environ["SOT_SOCKET"]
-    session.claims(SELF_FILE).book({"h": None if known == "the daemon" else bound(session)})
+    session.write_self_file(SELF_FILE).write_registry({"h": None if known == "the daemon" else bound(session)})
     handle, said = act(session)
     assert handle == tiers(session)[0]
     line = (
         f"comm: @h (named by this session's self file) is held by a row; a session outside any row joins as @{handle}"
     )
     assert line in said
-    assert session.slot.read_text().startswith(f"{handle}\n")
+    assert session.self_file.read_text().startswith(f"{handle}\n")
     assert session.who_am_i().name == handle
 
 
@@ -315,10 +315,10 @@ def test_derived_when_the_self_file_names_a_held_handle_then_stepped_past_and_th
 
 @pytest.mark.parametrize("act", [join, start, derived_start], ids=["join --name", "session-start", "its self file"])
 def test_row_when_another_row_took_its_handle_then_it_takes_it_back_and_asks_nobody(
-    session: Session, daemon: ScriptedDaemon, act: Any
+    session: FakeSession, daemon: ScriptedDaemon, act: Any
 ) -> None:
     """HLD-18: a respawned or displaced row gets its handle back, and session start says where it had gone."""
-    session.in_row("ws-1").claims(SELF_FILE).book({"h": bound(session, "ws-2", host="far")})
+    session.in_row("ws-1").write_self_file(SELF_FILE).write_registry({"h": bound(session, "ws-2", host="far")})
     if act is derived_start:
         started = session_start.start_session(session.home, session.environ, str(session.cwd))
         assert started.lines[0] == "@h moved to row ws-2; joining again"
@@ -326,40 +326,40 @@ def test_row_when_another_row_took_its_handle_then_it_takes_it_back_and_asks_nob
     else:
         assert act(session) == []
     assert session.agents()["h"]["workspace_id"] == "ws-1"
-    assert [said["workspace_id"] for _, said in daemon.asked] == ["ws-1"]
+    assert [said["workspace_id"] for _, said in daemon.requests] == ["ws-1"]
 
 
 @pytest.mark.parametrize("inside", [True, False], ids=["in its row", "outside any row"])
-def test_context_when_asked_to_rebind_then_honoured_only_with_a_row_id(session: Session, inside: bool) -> None:
+def test_context_when_asked_to_rebind_then_honoured_only_with_a_row_id(session: FakeSession, inside: bool) -> None:
     """HLD-18: only a join rebinds a handle, and only from inside a row."""
     if inside:
         session.in_row("ws-1")
-    session.claims(SELF_FILE).book({"h": bound(session, "ws-2")})
+    session.write_self_file(SELF_FILE).write_registry({"h": bound(session, "ws-2")})
     assert session.who_am_i().name == ""
     here = identity.resolve_identity(session.home, session.environ, str(session.cwd), rebind=True)
     assert (here.name, here.held_by_row, len(here.notes)) == (("h", "", 0) if inside else ("", "ws-2", 1))
 
 
 def test_row_when_it_removes_another_rows_handle_then_it_is_asked_and_held_to_the_same_clearance(
-    session: Session, daemon: ScriptedDaemon
+    session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     """HLD-16: even a row needs the daemon's clearance to remove another row's entry."""
-    session.in_row("ws-1").book({"h": bound(session, "ws-2")})
+    session.in_row("ws-1").write_registry({"h": bound(session, "ws-2")})
     daemon.answers["agent.join"] = HELD
     assert leave(session) == refusal(leave, "ws-5")
     daemon.answers["agent.join"] = FREE
     assert leave(session) == []
-    assert all(said == {"workspace_id": "", "handle": "h"} for _, said in daemon.asked)
+    assert all(said == {"workspace_id": "", "handle": "h"} for _, said in daemon.requests)
 
 
 @pytest.mark.parametrize("act", [join, start], ids=["join --name", "session-start"])
 def test_verb_when_its_row_is_forged_then_refused_before_anybody_is_asked(
-    session: Session, daemon: ScriptedDaemon, act: Act
+    session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-21: exporting a row's id gains nothing. It is refused, or ignored if a private self file is pinned."""
-    session.book({"h": bound(session, "ws-1")})
+    session.write_registry({"h": bound(session, "ws-1")})
     before = json.dumps(session.agents())
-    session.under(["bash"]).environ["SOT_WORKSPACE_ID"] = "ws-1"
+    session.with_ancestors(["bash"]).environ["SOT_WORKSPACE_ID"] = "ws-1"
     assert "is not shown to run inside that row's capsule" in act(session)[-1]
     session.environ["SOT_COMM_SELF_FILE"] = str(session.folder / "private.txt")
     daemon.answers["agent.join"] = HELD

@@ -17,7 +17,7 @@ from sot_tui.base.errors import UsageError
 from sot_tui.session import spawning
 from sot_tui.session.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
 from sot_tui.session.terminal_control import despawning, probing
-from tests.fake_session import NOW, Session
+from tests.fake_session import NOW, FakeSession
 from tests.fake_system import JumpingClock
 from tests.scripted_daemon import ScriptedDaemon
 
@@ -49,7 +49,7 @@ class Daemon(ScriptedDaemon):
         return row
 
     def asks(self, op: str) -> list[Any]:
-        return [said for asked, said in self.asked if asked == op]
+        return [said for asked, said in self.requests if asked == op]
 
     def _list(self, said: object) -> object:
         del said
@@ -67,22 +67,22 @@ class Daemon(ScriptedDaemon):
 
 
 @pytest.fixture
-def session(_away_from_home: Path) -> Session:
+def session(_away_from_home: Path) -> FakeSession:
     """Have a session that is joined as @me."""
-    found = Session(_away_from_home / "s").claims("me\nrepo=alpha\nroot={root}\n")
+    found = FakeSession(_away_from_home / "s").write_self_file("me\nrepo=alpha\nroot={root}\n")
     found.home = found.home._replace(clock=JumpingClock(NOW))
-    return found.book({"me": None})
+    return found.write_registry({"me": None})
 
 
 @pytest.fixture
-def daemon(session: Session) -> Iterator[Daemon]:
+def daemon(session: FakeSession) -> Iterator[Daemon]:
     with Daemon(session.folder / "d.sock") as found:
         session.environ["SOT_SOCKET"] = str(found.path)
         yield found
 
 
 @pytest.fixture
-def docs(session: Session) -> Path:
+def docs(session: FakeSession) -> Path:
     """Have another project, to make rows for."""
     folder = session.folder / "src" / "Docs"
     (folder / ".git").mkdir(parents=True)
@@ -90,15 +90,15 @@ def docs(session: Session) -> Path:
     return folder
 
 
-def spawn(session: Session, folder: Path, **wish: Any) -> TerminalCommandSuccess | TerminalCommandFailure:
+def spawn(session: FakeSession, folder: Path, **wish: Any) -> TerminalCommandSuccess | TerminalCommandFailure:
     return spawning.spawn_agent(session.home, session.environ, session.who_am_i(), SpawnRequest(str(folder), **wish))
 
 
-def despawn(session: Session, target: str) -> TerminalCommandSuccess | TerminalCommandFailure:
+def despawn(session: FakeSession, target: str) -> TerminalCommandSuccess | TerminalCommandFailure:
     return despawning.despawn_agent(session.home, session.environ, session.who_am_i(), target)
 
 
-def probe(session: Session, name: str, line: str = "") -> TerminalCommandSuccess | TerminalCommandFailure:
+def probe(session: FakeSession, name: str, line: str = "") -> TerminalCommandSuccess | TerminalCommandFailure:
     return probing.run_in_probe_shell(session.home, session.environ, session.who_am_i(), name, line)
 
 
@@ -106,7 +106,7 @@ def probe(session: Session, name: str, line: str = "") -> TerminalCommandSuccess
 
 
 def test_spawn_when_the_daemon_would_ignore_the_arguments_then_nothing_is_started(
-    session: Session, daemon: Daemon, docs: Path
+    session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     outcome = spawn(session, docs, arguments=("--permission-mode", "plan"))
     assert "too old to pass arguments" in outcome.message
@@ -114,7 +114,7 @@ def test_spawn_when_the_daemon_would_ignore_the_arguments_then_nothing_is_starte
 
 
 def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down(
-    session: Session, daemon: Daemon, docs: Path
+    session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     """REG-08, SUB-13, NAM-13: a new row is labelled after its repository; `status` is `spawning` or `idle`."""
     outcome = spawn(session, docs, account="work")
@@ -144,26 +144,26 @@ def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down
     assert session.home.clock.slept == [1.0]
 
 
-def held_by_another_box(session: Session) -> None:
+def held_by_another_box(session: FakeSession) -> None:
     """Let a process that nobody here can prove dead hold the registry lock."""
     Path(session.home.registry_lock_path).write_text("far:m2:b2:1:77:88\n")
 
 
-def waited(session: Session) -> float:
+def waited(session: FakeSession) -> float:
     assert isinstance(session.home.clock, JumpingClock)
     return sum(session.home.clock.slept)
 
 
-def test_spawn_when_it_is_done_then_the_spawner_is_seen(session: Session, daemon: Daemon, docs: Path) -> None:
+def test_spawn_when_it_is_done_then_the_spawner_is_seen(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     """The best-effort last_seen touch of a spawn."""
-    session.book({"me": session.entry(last_seen="2020-01-01T00:00:00Z")})
+    session.write_registry({"me": session.entry(last_seen="2020-01-01T00:00:00Z")})
     daemon.phases = ["ready"]
     assert isinstance(spawn(session, docs), TerminalCommandSuccess)
     assert session.agents()["me"]["last_seen"] == "2026-01-02T03:04:05Z"
 
 
 def test_rows_when_the_registry_lock_is_held_then_ten_seconds_and_one_for_the_touch(
-    session: Session, daemon: Daemon, docs: Path
+    session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     """BND-03: spawn and despawn wait 10 s for the registry lock, but only about 1 s to refresh `last_seen`."""
     daemon.phases = ["ready"]
@@ -182,7 +182,7 @@ def test_rows_when_the_registry_lock_is_held_then_ten_seconds_and_one_for_the_to
 
 
 def test_spawn_when_in_a_folder_below_then_the_row_is_the_project_s(
-    session: Session, daemon: Daemon, docs: Path
+    session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     (docs / "deep").mkdir()
     assert isinstance(spawn(session, docs / "deep", agent="codex", label="docs"), TerminalCommandSuccess)
@@ -194,7 +194,7 @@ def test_spawn_when_in_a_folder_below_then_the_row_is_the_project_s(
 
 @pytest.mark.parametrize("label", ["fix-login", "Docs-fix-login", "docs2", "-"])
 def test_spawn_when_the_label_is_a_task_s_then_refused(
-    session: Session, daemon: Daemon, docs: Path, label: str
+    session: FakeSession, daemon: Daemon, docs: Path, label: str
 ) -> None:
     """NAM-02: a row cannot be labelled after its task."""
     assert spawn(session, docs, label=label) == TerminalCommandFailure(
@@ -202,12 +202,12 @@ def test_spawn_when_the_label_is_a_task_s_then_refused(
         "after its repository ('Docs'), never after its "
         "task; say the task with --task"
     )
-    assert not daemon.asked
+    assert not daemon.requests
 
 
 @pytest.mark.parametrize("link", [False, True])
 def test_spawn_when_the_root_has_a_workspace_then_refused(
-    session: Session, daemon: Daemon, docs: Path, link: bool
+    session: FakeSession, daemon: Daemon, docs: Path, link: bool
 ) -> None:
     """NAM-15: a project root gets one row; a second session belongs in a worktree."""
     other = session.folder / "link"
@@ -222,10 +222,10 @@ def test_spawn_when_the_root_has_a_workspace_then_refused(
 
 
 def test_spawn_when_the_handle_has_a_registry_row_then_it_is_never_reused(
-    session: Session, daemon: Daemon, docs: Path
+    session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     """NAM-17: a registered handle stays taken, however old its entry is."""
-    session.book({"me": None, "Docs-Box-A": session.entry(root=str(docs), last_seen="")})
+    session.write_registry({"me": None, "Docs-Box-A": session.entry(root=str(docs), last_seen="")})
     for name, wanted in (("Docs-Box-A", ""), ("me", "me")):
         assert spawn(session, docs, name=wanted) == TerminalCommandFailure(
             f"comm-spawn.sh: REFUSING: @{name} has a registry entry, and its owner may be alive; nothing was spawned. "
@@ -235,30 +235,34 @@ def test_spawn_when_the_handle_has_a_registry_row_then_it_is_never_reused(
 
 
 def test_spawn_when_another_project_has_the_first_tier_then_the_second(
-    session: Session, daemon: Daemon, docs: Path
+    session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
-    session.book({"me": None, "Docs-Box-A": session.entry(root="/elsewhere/Docs")})
+    session.write_registry({"me": None, "Docs-Box-A": session.entry(root="/elsewhere/Docs")})
     assert isinstance(spawn(session, docs), TerminalCommandSuccess)
     assert daemon.asks("workspace.create")[0]["agent_name"] == "Docs-src-Box-A"
 
 
 def test_spawn_when_the_daemon_runs_on_another_box_then_the_handle_and_the_entry_name_that_one(
-    session: Session, daemon: Daemon, docs: Path
+    session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     daemon.answers["version.query"] = {"daemon": {"host": "atlas"}}
     assert isinstance(spawn(session, docs), TerminalCommandSuccess)
     assert session.agents()["Docs-atlas"]["host"] == "atlas"
 
 
-def test_spawn_when_no_agent_runs_in_it_then_no_entry_is_written(session: Session, daemon: Daemon, docs: Path) -> None:
+def test_spawn_when_no_agent_runs_in_it_then_no_entry_is_written(
+    session: FakeSession, daemon: Daemon, docs: Path
+) -> None:
     assert isinstance(spawn(session, docs, agent="none"), TerminalCommandSuccess)
     assert set(session.agents()) == {"me"}
     assert daemon.asks("workspace.create")[0]["agent"] == "none"
 
 
-def test_spawn_when_the_row_joined_meanwhile_then_its_entry_stays(session: Session, daemon: Daemon, docs: Path) -> None:
+def test_spawn_when_the_row_joined_meanwhile_then_its_entry_stays(
+    session: FakeSession, daemon: Daemon, docs: Path
+) -> None:
     def create(said: Any) -> object:
-        session.book({"me": None, "Docs-Box-A": session.entry(workspace_id="ws-a-1", status="idle")})
+        session.write_registry({"me": None, "Docs-Box-A": session.entry(workspace_id="ws-a-1", status="idle")})
         return daemon._create(said)
 
     daemon.answers["workspace.create"] = create
@@ -268,7 +272,7 @@ def test_spawn_when_the_row_joined_meanwhile_then_its_entry_stays(session: Sessi
 
 @pytest.mark.parametrize("verb", ["spawn", "despawn", "probe"])
 def test_rows_when_the_process_has_no_identity_then_none_is_touched(
-    session: Session, daemon: Daemon, docs: Path, verb: str
+    session: FakeSession, daemon: Daemon, docs: Path, verb: str
 ) -> None:
     """SUB-12: a process that fails the ancestry check cannot create or remove rows."""
     acts = {
@@ -285,22 +289,22 @@ def test_rows_when_the_process_has_no_identity_then_none_is_touched(
     refused = session.who_am_i().refusal
     assert refused
     assert acts[verb]() == TerminalCommandFailure(f"comm-{verb}.sh: {refused}")
-    assert not daemon.asked
+    assert not daemon.requests
     assert session.agents() == before
 
 
 @pytest.mark.parametrize("verb", ["spawn", "despawn"])
 def test_rows_when_the_registry_is_unreadable_then_nothing_is_asked(
-    session: Session, daemon: Daemon, docs: Path, verb: str
+    session: FakeSession, daemon: Daemon, docs: Path, verb: str
 ) -> None:
     """WRI-19: with an unreadable registry, spawn and despawn fail and say that they did nothing."""
     session.registry("{}")
     outcome = spawn(session, docs) if verb == "spawn" else despawn(session, "@x")
     assert outcome == TerminalCommandFailure(f"{GONE}{verb}ed")
-    assert not daemon.asked
+    assert not daemon.requests
 
 
-def test_rows_when_there_is_no_daemon_then_nothing_is_done(session: Session, docs: Path) -> None:
+def test_rows_when_there_is_no_daemon_then_nothing_is_done(session: FakeSession, docs: Path) -> None:
     none = "FAILED: no sotd daemon found (`sotd run` is one, and so is an open dashboard)"
     assert spawn(session, docs) == TerminalCommandFailure(f"{none}; nothing was spawned")
     assert despawn(session, "@x") == TerminalCommandFailure(f"{none}; nothing was despawned")
@@ -311,7 +315,7 @@ def test_rows_when_there_is_no_daemon_then_nothing_is_done(session: Session, doc
 
 @pytest.mark.parametrize("op", ["version.query", "workspace.list", "workspace.create"])
 def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
-    session: Session, daemon: Daemon, docs: Path, op: str
+    session: FakeSession, daemon: Daemon, docs: Path, op: str
 ) -> None:
     daemon.answers[op] = {"error": "workspace 'Docs' (slug 'docs') is in use", "code": "label_in_use"}
     assert spawn(session, docs) == TerminalCommandFailure(
@@ -341,7 +345,7 @@ def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
     ],
 )
 def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
-    session: Session, daemon: Daemon, docs: Path, phases: list[str], why: str
+    session: FakeSession, daemon: Daemon, docs: Path, phases: list[str], why: str
 ) -> None:
     session.environ["SOT_COMM_SPAWN_CAPSULE_WAIT"] = "5"
     daemon.phases = phases
@@ -353,16 +357,18 @@ def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
     assert not daemon.asks("workspace.destroy")
 
 
-def test_spawn_when_the_wait_makes_no_sense_then_nothing_is_asked(session: Session, daemon: Daemon, docs: Path) -> None:
+def test_spawn_when_the_wait_makes_no_sense_then_nothing_is_asked(
+    session: FakeSession, daemon: Daemon, docs: Path
+) -> None:
     session.environ["SOT_COMM_SPAWN_CAPSULE_WAIT"] = "long"
     with pytest.raises(UsageError):
         spawn(session, docs)
-    assert not daemon.asked
+    assert not daemon.requests
 
 
-def test_spawn_when_the_folder_is_none_then_nothing_is_asked(session: Session, daemon: Daemon, docs: Path) -> None:
+def test_spawn_when_the_folder_is_none_then_nothing_is_asked(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     assert spawn(session, docs / "no").message.endswith("is not a folder; nothing was spawned")
-    assert not daemon.asked
+    assert not daemon.requests
 
 
 # -- despawn ----------------------------------------------------------------------------------------------------------
@@ -370,25 +376,27 @@ def test_spawn_when_the_folder_is_none_then_nothing_is_asked(session: Session, d
 
 @pytest.mark.parametrize("target", ["@h", "h", "ws-a-1", "a", "A"])
 def test_despawn_when_a_row_is_named_then_it_ends_and_its_entries_go(
-    session: Session, daemon: Daemon, target: str
+    session: FakeSession, daemon: Daemon, target: str
 ) -> None:
     daemon.has("/x", agent_handle="h", agent_name="old")
     daemon.has("/y", workspace_id="ws-b-2", slug="b", label="B", agent_name="other")
     kept = {"me": None, "other": session.entry(workspace_id="ws-b-2")}
-    session.book({**kept, "h": session.entry(), "old": session.entry(workspace_id="ws-a-1")})
+    session.write_registry({**kept, "h": session.entry(), "old": session.entry(workspace_id="ws-a-1")})
     assert despawn(session, target) == TerminalCommandSuccess("Despawned @h (terminal ws-a-1).")
     assert daemon.asks("workspace.destroy") == [{"workspace_id": "ws-a-1"}]
     assert set(session.agents()) == set(kept)
 
 
-def test_despawn_when_the_handle_came_to_another_row_then_that_entry_stays(session: Session, daemon: Daemon) -> None:
+def test_despawn_when_the_handle_came_to_another_row_then_that_entry_stays(
+    session: FakeSession, daemon: Daemon
+) -> None:
     daemon.has("/x", agent_handle="h")
-    session.book({"me": None, "h": session.entry(workspace_id="ws-9")})
+    session.write_registry({"me": None, "h": session.entry(workspace_id="ws-9")})
     assert isinstance(despawn(session, "@h"), TerminalCommandSuccess)
     assert "h" in session.agents()
 
 
-def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session: Session, daemon: Daemon) -> None:
+def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session: FakeSession, daemon: Daemon) -> None:
     daemon.has("/x", slug="x", label="same")
     daemon.has("/y", slug="y", label="same", workspace_id="ws-b-2")
     assert despawn(session, "@same") == TerminalCommandFailure(
@@ -405,13 +413,13 @@ def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session
 
 
 def test_despawn_when_the_agent_takes_its_time_to_end_then_its_end_is_waited_for(
-    session: Session, daemon: Daemon
+    session: FakeSession, daemon: Daemon
 ) -> None:
     """An agent that hears no signal is killed after ten seconds, which is as long as other answers are waited for."""
 
     def late(said: Any) -> object:
         assert isinstance(session.home.clock, JumpingClock)
-        session.home.clock.pass_(25.0)
+        session.home.clock.advance(25.0)
         return {"workspace_id": said["workspace_id"], "more": "." * (1 << 19)}  # several reads, each looks at the clock
 
     daemon.has("/x", agent_handle="h")
@@ -419,15 +427,17 @@ def test_despawn_when_the_agent_takes_its_time_to_end_then_its_end_is_waited_for
     assert despawn(session, "@h") == TerminalCommandSuccess("Despawned @h (terminal ws-a-1).")
 
 
-def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(session: Session, daemon: Daemon) -> None:
-    session.book({"me": None, "h": session.entry(workspace_id="ws-a-1")})
+def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(
+    session: FakeSession, daemon: Daemon
+) -> None:
+    session.write_registry({"me": None, "h": session.entry(workspace_id="ws-a-1")})
     daemon.has("/x", agent_handle="h")
     sentence = "capsule workspace could not be safely deleted: busy"
     daemon.answers["workspace.destroy"] = {"error": sentence, "code": "capsule_end_not_reached"}
     assert despawn(session, "@h") == TerminalCommandFailure(f"FAILED: {sentence}; nothing was despawned")
 
     def gone(_: Any) -> object:
-        daemon.keeps = 0
+        daemon.reply_byte_limit = 0
         return {}
 
     daemon.answers["workspace.destroy"] = gone
@@ -440,7 +450,7 @@ def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(sessi
 
 
 def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the_comm_home(
-    session: Session, daemon: Daemon
+    session: FakeSession, daemon: Daemon
 ) -> None:
     """LAY-17: a probe row runs in `probe/<handle>/` under the comm home."""
     folder = Path(session.home.path, "probe", "probe-net-Box-A")
@@ -460,7 +470,7 @@ def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the
     ]
 
 
-def test_probe_when_it_is_there_then_it_is_used_again(session: Session, daemon: Daemon) -> None:
+def test_probe_when_it_is_there_then_it_is_used_again(session: FakeSession, daemon: Daemon) -> None:
     assert isinstance(probe(session, "net"), TerminalCommandSuccess)
     daemon.answers["pty.input"] = {"ok": True, "enter": "not_sent"}
     again = probe(session, "net", "x")
@@ -473,9 +483,9 @@ def test_probe_when_it_is_there_then_it_is_used_again(session: Session, daemon: 
 
 
 @pytest.mark.parametrize("name", ["a/b", "x" * 64, "é"])
-def test_probe_when_its_name_makes_no_handle_then_refused(session: Session, daemon: Daemon, name: str) -> None:
+def test_probe_when_its_name_makes_no_handle_then_refused(session: FakeSession, daemon: Daemon, name: str) -> None:
     assert probe(session, name).message.startswith("comm-probe.sh: not a handle: ")
-    assert not daemon.asked
+    assert not daemon.requests
 
 
 # -- the commands -----------------------------------------------------------------------------------------------------
@@ -558,7 +568,7 @@ def test_notice_when_sent_to_all_then_it_is_published_with_an_empty_to(
     capfd.readouterr()
     assert cli.main(["relay", "send", "--all", "the", "build"]) == 0
     assert capfd.readouterr() == ("sent -> fe@desk, sotd-lab\n", "")
-    assert hub.asked == [("agent.send", {"from": "me", "to": "", "text": "the build"})]
+    assert hub.requests == [("agent.send", {"from": "me", "to": "", "text": "the build"})]
 
 
 @pytest.mark.parametrize(
@@ -586,4 +596,4 @@ def test_relay_when_a_daemon_is_there_and_the_words_are_odd_then_the_usage(
     capfd.readouterr()
     assert cli.main(["relay", *words]) == 1
     assert capfd.readouterr() == ("", f'usage: comm-relay.sh send @to "msg" | --all "msg"{why}\n')
-    assert not hub.asked
+    assert not hub.requests

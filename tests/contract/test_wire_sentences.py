@@ -14,7 +14,7 @@ from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.session import routes
 from sot_tui.session.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
 from sot_tui.wire.client import NOT_LISTENING
-from tests.mailbox import NAMELESS, mail_home
+from tests.mailbox import MACHINE_WITHOUT_ID, mail_home
 from tests.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ def own(comm_home: Path) -> Iterator[ScriptedDaemon]:
 
 def home_with(path: Path, *, appends: bool = True, **agents: object) -> CommHome:
     """Return a comm home with these entries, whose lock manager is this box's own if it `appends`."""
-    home = mail_home(path, procs=None if appends else NAMELESS)
+    home = mail_home(path, procs=None if appends else MACHINE_WITHOUT_ID)
     (path / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
     return home
 
@@ -86,8 +86,8 @@ def test_send_when_the_folder_does_not_list_the_handle_then_one_request_to_the_h
     hub."""
     home = home_with(comm_home)
     assert send(home) == SendSuccess("filed -> @h", by_daemon=True)
-    assert hub.asked == [("comm.file", {"from": "me", "to": "h", "text": "hi", "broadcast": False})]
-    assert not own.asked
+    assert hub.requests == [("comm.file", {"from": "me", "to": "h", "text": "hi", "broadcast": False})]
+    assert not own.requests
     assert not list(Path(home.inbox_folder).iterdir())
 
 
@@ -98,7 +98,7 @@ def test_send_when_the_folder_lists_the_handle_and_may_append_then_no_daemon_is_
     home = home_with(comm_home, h=live())
     assert send(home) == SendSuccess("filed -> @h")
     assert Path(home.inbox_path("h")).exists()
-    assert not hub.asked + own.asked
+    assert not hub.requests + own.requests
 
 
 def test_send_when_the_lock_manager_is_another_then_the_own_daemon_is_handed_the_line(
@@ -107,8 +107,8 @@ def test_send_when_the_lock_manager_is_another_then_the_own_daemon_is_handed_the
     """RT1-20: a sender that may not append asks the local daemon, or the hub if there is none."""
     home = home_with(comm_home, appends=False, h=live())
     assert send(home, broadcast=True) == SendSuccess("filed -> @h", by_daemon=True)
-    assert own.asked == [("comm.file", {"from": "me", "to": "h", "text": "hi", "broadcast": True})]
-    assert not hub.asked
+    assert own.requests == [("comm.file", {"from": "me", "to": "h", "text": "hi", "broadcast": True})]
+    assert not hub.requests
     assert not Path(home.inbox_path("h")).exists()
 
 
@@ -129,7 +129,7 @@ def test_send_when_the_own_daemon_does_not_file_then_no_second_route_is_tried(
     home = home_with(comm_home, appends=False, h=live())._replace(clock=SystemClock() if answer else Late(2.9))
     why = "unknown op: comm.file" if answer else f"the daemon did not answer at {own.endpoint}"
     assert told(own, home, answer) == f"FAILED -> @h: {why}"
-    assert not hub.asked
+    assert not hub.requests
     assert not Path(home.inbox_path("h")).exists()
 
 
@@ -139,7 +139,7 @@ def test_send_when_the_receiver_is_not_live_then_no_daemon_is_asked_either(
     """LVC-01: a stale receiver is refused before any daemon is contacted."""
     home = home_with(comm_home, appends=False, h={"host": "box", "last_seen": "2020-01-01T00:00:00Z"})
     assert send(home) == SendFailure("FAILED -> @h: no live session holds @h")
-    assert not hub.asked + own.asked
+    assert not hub.requests + own.requests
 
 
 def test_send_when_nobody_can_be_asked_then_each_route_says_so(comm_home: Path) -> None:
@@ -157,7 +157,7 @@ def test_send_when_the_given_endpoint_cannot_be_dialled_then_none_is_in_its_plac
     home = home_with(comm_home, appends=False, h=live())
     note = "comm-lib: discarding an endpoint this version cannot dial: tcp:1:2"
     assert send(home) == SendFailure(f"FAILED -> @h: {NO_LOCK_HERE}", note)
-    assert not own.asked
+    assert not own.requests
 
 
 # -- the one result ---------------------------------------------------------------------------------------------------
@@ -266,12 +266,12 @@ def test_result_when_the_answer_takes_its_time_then_five_seconds_are_the_bound(
 
 
 def test_result_when_events_come_before_the_answer_then_it_is_found(comm_home: Path, hub: ScriptedDaemon) -> None:
-    hub.between = line("evt", "workspace.changed", EVENT, number=0) * 50
+    hub.between_replies = line("evt", "workspace.changed", EVENT, number=0) * 50
     assert send(home_with(comm_home)) == SendSuccess("filed -> @h", by_daemon=True)
 
 
 def test_result_when_half_an_answer_comes_then_it_is_none(comm_home: Path, hub: ScriptedDaemon) -> None:
-    hub.keeps = 40
+    hub.reply_byte_limit = 40
     assert send(home_with(comm_home)) == SendFailure(f"FAILED -> @h: the daemon did not answer at {hub.endpoint}")
 
 
@@ -281,7 +281,7 @@ def test_result_when_the_message_is_longer_than_a_frame_then_it_never_leaves(
     found = send(home_with(comm_home), msg="x" * (1 << 20))
     assert found.message.startswith("FAILED -> @h: frame envelope is ")
     assert found.message.endswith(" bytes; cap is 1048576")
-    assert not hub.burst
+    assert not hub.received_bytes
 
 
 # -- the verbs --------------------------------------------------------------------------------------------------------
@@ -306,14 +306,14 @@ def test_verb_when_either_is_used_then_both_reach_the_hub_and_say_the_one_result
     capfd.readouterr()
     assert cli.main([*verb, "@far", "numbers", "please"]) == 0
     assert capfd.readouterr() == ("filed -> @far\n", "")
-    assert hub.asked[-1][1]["text"] == "numbers please"
+    assert hub.requests[-1][1]["text"] == "numbers please"
     hub.answers["comm.file"] = {"error": "no box knows that handle: far", "code": "not_here"}
     assert cli.main([*verb, "@far", "x"]) == 1
     assert capfd.readouterr() == ("", "FAILED -> @far: no box knows that handle: far\n")
 
 
 def hello_of(peer: ScriptedDaemon) -> dict[str, Any]:
-    found: dict[str, Any] = json.loads(peer.burst[-1].splitlines()[0])["payload"]
+    found: dict[str, Any] = json.loads(peer.received_bytes[-1].splitlines()[0])["payload"]
     return found
 
 

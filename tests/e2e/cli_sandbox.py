@@ -20,7 +20,7 @@ from tests.e2e import forks
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 
 
-class Box:
+class CliSandbox:
     """A comm home with two sessions, alpha and beta, and the commands that alpha's runs."""
 
     def __init__(self, folder: Path) -> None:
@@ -29,30 +29,30 @@ class Box:
         self.work.mkdir(parents=True)
         self.env = {**os.environ, "SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box", "PWD": str(self.work)}
 
-    def start(self, *words: str | bytes, **more: Any) -> subprocess.Popen[bytes]:
+    def start(self, *args: str | bytes, **options: Any) -> subprocess.Popen[bytes]:
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-        return subprocess.Popen([COMMAND, *words], **{"cwd": self.work, "env": self.env, **pipes, **more})
+        return subprocess.Popen([COMMAND, *args], **{"cwd": self.work, "env": self.env, **pipes, **options})
 
     def run(
-        self, *words: str | bytes, body: bytes | None = None, real: bool = False, **more: Any
+        self, *args: str | bytes, body: bytes | None = None, real: bool = False, **options: Any
     ) -> tuple[int, bytes, bytes]:
         """Run a command in a fork of the loaded one; started anew if `real`, or if given what only Popen takes."""
-        if real or more.keys() - {"cwd", "env", "streams"}:
-            process = self.start(*words, **({"stdin": subprocess.PIPE} if body is not None else {}), **more)
+        if real or options.keys() - {"cwd", "env", "streams"}:
+            process = self.start(*args, **({"stdin": subprocess.PIPE} if body is not None else {}), **options)
             out, err = process.communicate(body, timeout=60)
             code = process.returncode
         else:
-            code, out, err = forks.run([COMMAND, *words], body, **{"cwd": self.work, "env": self.env, **more})
+            code, out, err = forks.run([COMMAND, *args], body, **{"cwd": self.work, "env": self.env, **options})
         for stream in (out, err):
             assert b"Traceback" not in (stream or b""), stream
         return code, out, err
 
-    def on_terminal(self, *words: str) -> tuple[int, bytes]:
+    def run_on_terminal(self, *args: str) -> tuple[int, bytes]:
         """Run with a terminal for stdout and stderr, and return what it was sent."""
         ours, theirs = pty.openpty()
-        process = self.start(*words, stdout=theirs, stderr=theirs)
+        process = self.start(*args, stdout=theirs, stderr=theirs)
         os.close(theirs)
-        seen = b""
+        output = b""
         while select.select([ours], [], [], 60)[0]:
             try:
                 part = os.read(ours, 65536)
@@ -60,24 +60,24 @@ class Box:
                 break
             if not part:
                 break
-            seen += part
+            output += part
         os.close(ours)
-        return process.wait(timeout=60), seen
+        return process.wait(timeout=60), output
 
     def join(self) -> None:
         assert self.run("join")[0] == 0
-        book = self.book()
+        registry = self.read_registry()
         now = format_timestamp(time.time())
-        book["agents"]["beta-box"] = {**book["agents"]["alpha-box"], "root": "/elsewhere", "last_seen": now}
-        self.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
+        registry["agents"]["beta-box"] = {**registry["agents"]["alpha-box"], "root": "/elsewhere", "last_seen": now}
+        self.comm.joinpath("registry.json").write_text(json.dumps(registry), encoding="utf-8")
         home = CommHome(str(self.comm))
         record = f"{identify_file_locking_system(home)}\n{home.procs.machine_id()}\n"
         self.comm.joinpath("inbox-lock-manager").write_text(record, encoding="ascii")
         self.comm.joinpath("inbox-lock-manager").chmod(0o600)
 
-    def book(self) -> dict[str, Any]:
-        found: dict[str, Any] = json.loads(self.comm.joinpath("registry.json").read_text(encoding="utf-8"))
-        return found
+    def read_registry(self) -> dict[str, Any]:
+        registry: dict[str, Any] = json.loads(self.comm.joinpath("registry.json").read_text(encoding="utf-8"))
+        return registry
 
     def mail(self, data: bytes) -> None:
         self.comm.joinpath("inbox", "alpha-box.jsonl").write_bytes(data)

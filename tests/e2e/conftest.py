@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.cli_sandbox import Box
+from tests.e2e.cli_sandbox import CliSandbox
 from tests.e2e.terminal import Terminal
 from tests.machine import machine
 
@@ -27,7 +27,7 @@ def open_dashboard(comm_home: Path, request: pytest.FixtureRequest) -> Iterator[
     def start(*size: int) -> Terminal:
         terminal = Terminal(comm_home.parent, *size, name=f"window{len(opened)}", fork=fork)
         opened.append(terminal)
-        terminal.until_joined()
+        terminal.wait_until_joined()
         return terminal
 
     yield start
@@ -36,13 +36,13 @@ def open_dashboard(comm_home: Path, request: pytest.FixtureRequest) -> Iterator[
 
 
 @pytest.fixture
-def box(comm_home: Path) -> Box:
+def box(comm_home: Path) -> CliSandbox:
     """Return a box with nothing on it yet."""
-    return Box(comm_home.parent)
+    return CliSandbox(comm_home.parent)
 
 
 @pytest.fixture
-def joined(box: Box) -> Box:
+def joined(box: CliSandbox) -> CliSandbox:
     """Return a box with alpha and beta on it."""
     box.join()
     return box

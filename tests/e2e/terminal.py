@@ -31,13 +31,13 @@ if TYPE_CHECKING:
 
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long a fact is waited for; it comes in a fraction of that."""
-LOOK_SECS = 0.05
-LONGEST_LOOK_SECS = 0.4
+POLL_INTERVAL_SECS = 0.05
+MAX_POLL_INTERVAL_SECS = 0.4
 """A look at the terminal starts a process, so the pause between two grows to this."""
-APART_SECS = 1.0
+CLICK_GAP_SECS = 1.0
 """Between two clicks that are no double click."""
-LONG_FORM = (pytest.mark.torture, pytest.mark.walks)
-WAYS = pytest.mark.parametrize("way", [pytest.param("keys", marks=LONG_FORM), "mouse"])
+TORTURE_MARKS = (pytest.mark.torture, pytest.mark.walks)
+KEYS_AND_MOUSE = pytest.mark.parametrize("way", [pytest.param("keys", marks=TORTURE_MARKS), "mouse"])
 """`tests/screens` does each task both ways; what only a real terminal can tell is whether its clicks arrive."""
 _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
 """What some shells export, and what is not the terminal's size for long."""
@@ -73,69 +73,73 @@ class Terminal:
             command = f"{inside} {f'env {env} ' if env else ''}{sys.executable} {program}; echo ended with $?; cat"
             self.tmux(*new_session, command)
 
-    def tmux(self, *words: str) -> str:
+    def tmux(self, *args: str) -> str:
         """Run one tmux command."""
         environ = {**os.environ, "TERM": "xterm-256color", "LC_ALL": "C.UTF-8", "SOT_SELF_HOST": "box", **_WRONG_SIZE}
-        done = subprocess.run(
-            [self._tmux, "-S", self._socket, *words], capture_output=True, text=True, check=True, env=environ
+        result = subprocess.run(
+            [self._tmux, "-S", self._socket, *args], capture_output=True, text=True, check=True, env=environ
         )
-        return done.stdout
+        return result.stdout
 
     def text(self) -> str:
         """Return what the terminal shows."""
         return self.tmux("capture-pane", "-p")
 
-    def colours(self) -> set[str]:
+    def sgr_parameters(self) -> set[str]:
         """Return every SGR parameter that the terminal shows something with."""
         return set(re.findall(r"\x1b\[([\d;:]+)m", self.tmux("capture-pane", "-p", "-e")))
 
-    def says(self, words: str) -> bool:
+    def has_text(self, text: str) -> bool:
         """Tell whether the terminal shows these words, wherever its lines are broken."""
         flat = self.text().translate(dict.fromkeys(map(ord, "│┃█╭╮╰╯"), " "))
-        return " ".join(words.split()) in " ".join(flat.split())
+        return " ".join(text.split()) in " ".join(flat.split())
 
     def press(self, *keys: str) -> None:
         """Press keys, by the names that tmux has for them."""
         self.tmux("send-keys", *keys)
 
-    def click(self, words: str, *, beside: str = "", times: int = 1) -> None:
+    def click(self, text: str, *, beside: str = "", times: int = 1) -> None:
         """Click where these words stand, as a terminal reports it: SGR bytes for the press and for the release.
 
         With `beside` they are those in whose row that stands too.
         """
-        assert (self.flag("mouse_any_flag"), self.flag("mouse_sgr_flag")) == ("1", "1"), "it was not asked for clicks"
-        found: list[tuple[int, str]] = []
+        assert (self.tmux_variable("mouse_any_flag"), self.tmux_variable("mouse_sgr_flag")) == ("1", "1"), (
+            "it was not asked for clicks"
+        )
+        matches: list[tuple[int, str]] = []
 
-        def stands() -> bool:
-            found.extend((at, row) for at, row in enumerate(self.text().split("\n")) if words in row and beside in row)
-            return bool(found)
+        def is_visible() -> bool:
+            matches.extend(
+                (index, row) for index, row in enumerate(self.text().split("\n")) if text in row and beside in row
+            )
+            return bool(matches)
 
-        self.until(stands, words)
-        y, row = found[0]
-        x = cell_len(row[: row.index(words)]) + cell_len(words) // 2
+        self.until(is_visible, text)
+        y, row = matches[0]
+        x = cell_len(row[: row.index(text)]) + cell_len(text) // 2
         report = "".join(f"\x1b[<0;{x + 1};{y + 1}{end}" for end in "Mm")
         self.send(report * times)
 
-    def click_line(self, words: str, then: str = "") -> None:
+    def click_line(self, text: str, then: str = "") -> None:
         """Click a line of a list, and again until `then` is shown: one that has just moved takes no click."""
 
-        def is_taken() -> bool:
-            if self.says(words):
-                self.click(words)
-            time.sleep(APART_SECS)
-            return self.says(then)
+        def click_and_check() -> bool:
+            if self.has_text(text):
+                self.click(text)
+            time.sleep(CLICK_GAP_SECS)
+            return self.has_text(then)
 
-        self.shows(words)
+        self.wait_for_text(text)
         time.sleep(CLICK_GRACE_SECS)
-        self.until(is_taken, then)
+        self.until(click_and_check, then)
 
-    def answer(self, words: str, key: str, *, mouse: bool = False, confirm: bool = False) -> None:
+    def answer(self, text: str, key: str, *, mouse: bool = False, confirm: bool = False) -> None:
         """Answer the question with these words, after the time that the dashboard allows for reading it."""
-        self.until(lambda: self.says(words) and re.search(r"^ (\d )+answer", self.text(), re.MULTILINE), words)
+        self.until(lambda: self.has_text(text) and re.search(r"^ (\d )+answer", self.text(), re.MULTILINE), text)
         time.sleep(READ_SECS)
         self.click(f" {key} ", beside="answer  ") if mouse else self.press(key)
         if confirm:
-            self.shows("esc cancel")
+            self.wait_for_text("esc cancel")
             self.press("Right")
             self.press("Enter")
 
@@ -143,79 +147,79 @@ class Terminal:
         """Send bytes in one piece, as a slow link does."""
         self.tmux("send-keys", "-H", *(f"{byte:x}" for byte in data.encode()))
 
-    def type(self, words: str) -> None:
+    def type(self, text: str) -> None:
         """Type words, letter by letter."""
-        self.tmux("send-keys", "-l", words)
+        self.tmux("send-keys", "-l", text)
 
-    def flag(self, name: str) -> str:
+    def tmux_variable(self, name: str) -> str:
         """Return a fact that tmux knows of the terminal."""
         return self.tmux("display-message", "-p", f"#{{{name}}}").strip()
 
-    def dashboard(self) -> int:
+    def dashboard_pid(self) -> int:
         """Return the dashboard's process id."""
-        shell = self._forked_parent or self.flag("pane_pid")
+        shell = self._forked_parent or self.tmux_variable("pane_pid")
         return int(subprocess.run(["pgrep", "-P", shell], capture_output=True, text=True, check=True).stdout.split()[0])
 
     def is_open(self) -> bool:
         """Tell whether the dashboard in it still runs."""
-        return bool(self._dashboards())
+        return bool(self._dashboard_pids())
 
-    def until(self, fact: Callable[[], object], what: str, secs: float = DEADLINE_SECS) -> None:
+    def until(self, condition: Callable[[], object], description: str, secs: float = DEADLINE_SECS) -> None:
         """Wait until a fact holds; print the terminal when it never does."""
         deadline = time.monotonic() + secs
-        pause = LOOK_SECS
-        while not fact():
+        pause = POLL_INTERVAL_SECS
+        while not condition():
             if time.monotonic() > deadline:
-                raise AssertionError(f"it never came within {secs:g} s: {what}\n{self.text()}")
+                raise AssertionError(f"it never came within {secs:g} s: {description}\n{self.text()}")
             time.sleep(pause)
-            pause = min(pause * 1.5, LONGEST_LOOK_SECS)
+            pause = min(pause * 1.5, MAX_POLL_INTERVAL_SECS)
 
-    def shows(self, words: str) -> None:
+    def wait_for_text(self, text: str) -> None:
         """Wait until the terminal shows these words."""
-        self.until(lambda: self.says(words), words)
+        self.until(lambda: self.has_text(text), text)
 
-    def hides(self, words: str) -> None:
+    def wait_for_text_gone(self, text: str) -> None:
         """Wait until the terminal no longer shows these words."""
-        self.until(lambda: not self.says(words), f"the end of {words!r}")
+        self.until(lambda: not self.has_text(text), f"the end of {text!r}")
 
-    def until_joined(self) -> None:
+    def wait_until_joined(self) -> None:
         """Wait until the person has their own line in the list."""
         self.until(lambda: re.search(r"^.\S You ", self.text(), re.MULTILINE), "the person's own line")
 
-    def until_gone(self, pid: int, secs: float = DEADLINE_SECS) -> None:
+    def wait_for_process_exit(self, pid: int, secs: float = DEADLINE_SECS) -> None:
         """Wait until a process has ended."""
         deadline = time.monotonic() + secs
         while SystemProcessInfo().read_process_start_time(pid) is not None:
             assert time.monotonic() < deadline, f"pid {pid} goes on"
-            time.sleep(LOOK_SECS)
+            time.sleep(POLL_INTERVAL_SECS)
 
     def close(self) -> None:
         """End the server, and everything in it; also a daemon that a dashboard leaves behind while rows run."""
-        dashboards = self._dashboards()
+        dashboards = self._dashboard_pids()
         subprocess.run([self._tmux, "-S", self._socket, "kill-server"], capture_output=True, check=False)
         for pid in dashboards:
-            self._wait_for(pid)
-        left = daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
-        if left.process_kind == "daemon" and SystemProcessInfo().read_process_start_time(int(left.pid)) is not None:
+            self._wait_for_exit_or_timeout(pid)
+        holder = daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
+        if holder.process_kind == "daemon" and SystemProcessInfo().read_process_start_time(int(holder.pid)) is not None:
             # A daemon that the test has started is a child of this process or of its fork server.
-            is_tests_own = os.getpid() in islice(processes.iter_ancestors(int(left.pid)), 2)
+            is_tests_own = os.getpid() in islice(processes.iter_ancestors(int(holder.pid)), 2)
             if not is_tests_own:
                 with suppress(ProcessLookupError):
-                    os.kill(int(left.pid), signal.SIGTERM)
+                    os.kill(int(holder.pid), signal.SIGTERM)
 
-    def _dashboards(self) -> list[int]:
+    def _dashboard_pids(self) -> list[int]:
         """Return the processes in the terminal that are no shell's; none when it is gone already."""
-        listed = [self._tmux, "-S", self._socket, "list-panes", "-F", "#{pane_pid}"]
-        shell = subprocess.run(listed, capture_output=True, text=True, check=False).stdout.strip()
+        list_panes = [self._tmux, "-S", self._socket, "list-panes", "-F", "#{pane_pid}"]
+        shell = subprocess.run(list_panes, capture_output=True, text=True, check=False).stdout.strip()
         if not shell:
             return []
-        found = subprocess.run(
+        result = subprocess.run(
             ["pgrep", "-P", self._forked_parent or shell, "python"], capture_output=True, text=True, check=False
         )
-        return [int(pid) for pid in found.stdout.split()]
+        return [int(pid) for pid in result.stdout.split()]
 
     @staticmethod
-    def _wait_for(pid: int) -> None:
+    def _wait_for_exit_or_timeout(pid: int) -> None:
         deadline = time.monotonic() + DEADLINE_SECS
         while SystemProcessInfo().read_process_start_time(pid) is not None and time.monotonic() < deadline:
-            time.sleep(LOOK_SECS)
+            time.sleep(POLL_INTERVAL_SECS)

@@ -16,7 +16,7 @@ import pexpect
 import pytest
 
 from tests.oracles import screen_text
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -79,7 +79,7 @@ def watched(monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], Watched
 
 def begun(comm_home: Path) -> CommHome:
     """Put one session that needs the person already, and one that works."""
-    return put(
+    return put_entries(
         comm_home, old={"state": "blocked", "summary": "since before"}, anna={"state": "working", "summary": "n"}
     )
 
@@ -95,9 +95,9 @@ def test_need_when_it_is_new_then_the_terminal_is_told_once_and_rung_once(
     time.sleep(2.5)  # a tick and more: what stood there at the start is told of never
     assert starts not in one.said
     assert b"\x07" not in one.said
-    put(comm_home, anna=ASKS)
+    put_entries(comm_home, anna=ASKS)
     said = one.until(lambda said: starts in said and b"\x07" in said, "the notice")
-    put(comm_home, anna=ASKS | {"status_at": "2026-05-28T20:26:40Z"})
+    put_entries(comm_home, anna=ASKS | {"status_at": "2026-05-28T20:26:40Z"})
     time.sleep(2.5)  # the same need, seen again by several looks
     said = one.quit()
     assert said.count(starts) == 1
@@ -113,7 +113,7 @@ def test_need_when_nothing_is_asked_then_the_terminal_is_told_nothing(
     begun(comm_home)
     one = watched("")
     one.until_shown("since before", "No new messages")
-    put(comm_home, anna=ASKS)
+    put_entries(comm_home, anna=ASKS)
     one.until_shown("Bash?")
     said = one.quit()
     assert b"\x1b]9;" not in said
@@ -144,9 +144,9 @@ def test_need_when_the_dashboard_is_a_page_then_nothing_of_a_terminals_notice_is
     try:
         until(b"since before")
         until(b"No new messages")
-        put(comm_home, anna=ASKS)
+        put_entries(comm_home, anna=ASKS)
         until(b"Bash?")
-        put(comm_home, anna={"state": "working", "summary": "it goes on"})
+        put_entries(comm_home, anna={"state": "working", "summary": "it goes on"})
         until(b"it goes on")  # several frames later: a notice would have been said by now
     finally:
         page.terminate()

@@ -26,7 +26,7 @@ from tests import preloaded
 from tests.control_client import hello, request
 from tests.e2e import forks
 from tests.e2e.test_sotd import SOTD, asked, heard, until
-from tests.ssh_hosts.virtual_network import until_filed
+from tests.ssh_hosts.virtual_network import send_until_filed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -278,7 +278,7 @@ def test_send_when_the_linked_daemon_stands_still_then_it_may_still_be_filed_and
     assert not boxes.lab.inbox("api-lab")
     assert boxes.lab.send("api-hub", "still") == "filed -> @api-hub", "what goes to the hub needs no link"
     boxes.lab.daemon.send_signal(signal.SIGCONT)
-    until_filed(lambda words: boxes.hub.send("api-lab", words), lambda: boxes.lab.inbox("api-lab"))
+    send_until_filed(lambda words: boxes.hub.send("api-lab", words), lambda: boxes.lab.inbox("api-lab"))
     assert boxes.lab.inbox("api-lab").count("late") <= 1
 
 

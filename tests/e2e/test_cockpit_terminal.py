@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.e2e.terminal import LONG_FORM
+from tests.e2e.terminal import TORTURE_MARKS
 from tests.machine import AgentInRow, until
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.e2e
 
@@ -48,7 +48,7 @@ def walks():
     """Return each size by keys and by mouse. `make test` takes each size once, and the two ways by turns."""
     for at, size in enumerate(PANES):
         for mouse in (False, True):
-            marks = () if mouse == bool(at % 2) else LONG_FORM
+            marks = () if mouse == bool(at % 2) else TORTURE_MARKS
             yield pytest.param(size, mouse, marks=marks, id=f"{size[0]}x{size[1]}-{'mouse' if mouse else 'keys'}")
 
 
@@ -58,66 +58,66 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
         terminal.click(words) if mouse and size[0] >= from_width else terminal.press(key)
 
     def api_is(state, summary, **more):
-        put(comm_home, Api_box={"workspace_id": api.id, "state": state, "summary": summary, **more})
+        put_entries(comm_home, Api_box={"workspace_id": api.id, "state": state, "summary": summary, **more})
 
     terminal, script, has_pane = window(*size), machine.write("agent", AGENT), size[0] >= 60
     api = started(machine, "sh", str(script))
-    api.shows("began at")
+    api.wait_for_text("began at")
     own_size = api.text().split("began at ")[1].partition(".")[0]
     api_is("working", "building")
-    terminal.shows("● Api building")
+    terminal.wait_for_text("● Api building")
 
     # A new terminal begins at the pane's size. The form is opened and filled in one burst.
     (web := machine.folder / "web").mkdir()
     terminal.send(f"n\x1b[Z{web}\r\t\x1b[D\rsh {script}\x13")
     terminal.until(lambda: any(one[:1] == "▌" and " web " in one for one in terminal.text().split("\n")), "its line")
     do("Enter", "began at" if has_pane else "enter type")
-    terminal.shows(TYPING)
-    terminal.shows(f"began at {PANES[size]}.")
+    terminal.wait_for_text(TYPING)
+    terminal.wait_for_text(f"began at {PANES[size]}.")
 
     # A need is seen from inside another terminal, and answered.
     api.type("ask\r")
-    api.shows("2. No")
+    api.wait_for_text("2. No")
     api_is("blocked", "Allow Bash?", dialog="Allow Bash?")
-    terminal.shows("1 needs you F9 go")
+    terminal.wait_for_text("1 needs you F9 go")
     do("F9", "F9 go")
     if not has_pane:
-        terminal.shows("1 show question")
+        terminal.wait_for_text("1 show question")
         terminal.click(" 1 ", beside="show question") if mouse else terminal.press("1")
     terminal.answer("rm -r build", "2", mouse=mouse)
-    api.shows("chose 2")
+    api.wait_for_text("chose 2")
     api_is("working", "cleaning")
-    terminal.shows("Nobody needs you")
-    terminal.hides("who needs you")
+    terminal.wait_for_text("Nobody needs you")
+    terminal.wait_for_text_gone("who needs you")
 
     # Pane and wall live, and change no size; typing does.
     if has_pane:
-        terminal.shows("chose 2")
+        terminal.wait_for_text("chose 2")
     do("w", "w grid view", from_width=80)
-    terminal.shows(f"began at {PANES[size]}.")
+    terminal.wait_for_text(f"began at {PANES[size]}.")
     api.type("size watched\r")
-    terminal.shows(f"watched at {own_size}.")
+    terminal.wait_for_text(f"watched at {own_size}.")
     do("Enter", "watched at")
-    terminal.shows("back to the grid")
+    terminal.wait_for_text("back to the grid")
     terminal.send("size typed\r")
-    terminal.shows(f"typed at {PANES[size]}.")
+    terminal.wait_for_text(f"typed at {PANES[size]}.")
     do("F12", "back to the grid")
     do("w", "esc back")
 
     # A shell opens in the agent's folder, and its exit leads back.
     do("!", "! shell", from_width=200)
-    terminal.shows(TYPING)
+    terminal.wait_for_text(TYPING)
     terminal.send('echo "in $PWD $(stty size)"\r')
-    terminal.shows(f"in {machine.project} {PANES[size]}")
+    terminal.wait_for_text(f"in {machine.project} {PANES[size]}")
     terminal.send("exit\r")
-    terminal.shows("▌● Api")
-    terminal.shows("1 inactive")
+    terminal.wait_for_text("▌● Api")
+    terminal.wait_for_text("1 inactive")
 
 
 def listening(machine, terminal):
     """Start a row that keeps all it reads; return what waits until that is exactly so."""
     started(machine, "sh", "-c", "stty raw -echo; : > got; echo listening; exec cat >> got")
-    terminal.shows("listening")
+    terminal.wait_for_text("listening")
     got = (machine.project / "got").read_bytes
     return lambda text: until(lambda: got() == text.encode(), lambda: f"{got()}\n{terminal.text()}")
 
@@ -126,8 +126,8 @@ def test_keys_when_they_come_in_one_burst_then_each_goes_where_the_ones_before_i
     terminal = window(120, 40)
     has_got = listening(machine, terminal)
     terminal.send(f"\rquit\x1b\rrm\x1bf\x1dp\r next{F12}!echo $((6 * 7)) in the shell\r")
-    terminal.shows("42 in the shell")
-    terminal.shows("Api *")
+    terminal.wait_for_text("42 in the shell")
+    terminal.wait_for_text("Api *")
     has_got("quit\x1b\rrm\x1bf next")  # to Textual, Alt+Enter is Enter and Alt+F is Ctrl+Right
 
 
@@ -137,9 +137,9 @@ def test_leave_key_when_pressed_on_any_layout_then_leaves_and_when_doubled_then_
     has_got = listening(machine, terminal)
     for key in (F12, "\x1d", "\x1b[93;5u", "\x1b[57;5u", "\x1b[53;5u"):
         terminal.press("Enter")
-        terminal.shows(TYPING)
+        terminal.wait_for_text(TYPING)
         terminal.send(key)
-        terminal.shows("enter type")
+        terminal.wait_for_text("enter type")
     terminal.send(f"\r\x1d\x1da{F12}{F12}b")
     has_got(f"\x1da{F12}b")
 
@@ -149,16 +149,18 @@ def test_own_keys_when_the_settings_name_others_then_the_usual_ones_go_to_the_ag
     has_got = listening(machine, terminal)
     terminal.press("Enter", "C-]", "F12", "F9")
     has_got(f"\x1d{F12}\x1b[20~")
-    terminal.shows(f"^g {TYPING}")
+    terminal.wait_for_text(f"^g {TYPING}")
     terminal.press("C-g")
-    terminal.shows("enter type")
+    terminal.wait_for_text("enter type")
 
 
 def test_cursor_when_the_agent_hides_it_then_an_input_method_still_composes_at_its_input(machine, window):
     terminal = window(120, 40)
     started(machine, "sh", "-c", r"printf '\033[?25l\033[5;15Hinput>'; read x")
-    terminal.shows("input>")
+    terminal.wait_for_text("input>")
     for keys, place in ((["Enter"], "60,6"), (["F12", "Z"], "20,6")):
         terminal.press(*keys)
-        terminal.until(lambda at=place: f"{terminal.flag('cursor_x')},{terminal.flag('cursor_y')}" == at, place)
-        assert terminal.flag("cursor_flag") == "0"
+        terminal.until(
+            lambda at=place: f"{terminal.tmux_variable('cursor_x')},{terminal.tmux_variable('cursor_y')}" == at, place
+        )
+        assert terminal.tmux_variable("cursor_flag") == "0"

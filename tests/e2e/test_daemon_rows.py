@@ -22,7 +22,7 @@ from tests.e2e.test_sotd import Daemons, asked, until
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.e2e.cli_sandbox import Box
+    from tests.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 
@@ -40,7 +40,7 @@ done
 
 
 @pytest.fixture
-def daemons(joined: Box) -> Iterator[Daemons]:
+def daemons(joined: CliSandbox) -> Iterator[Daemons]:
     """Return the daemons of a box on which `claude` is a program that starts a session."""
     bin_folder = joined.comm.parent / "home" / ".local" / "bin"
     bin_folder.mkdir(parents=True)
@@ -96,7 +96,7 @@ def test_session_when_its_row_is_spawned_then_it_alone_has_its_handle_until_it_i
     daemons.serve()
     box = daemons.box
     row = spawned(daemons, "docs")
-    assert box.book()["agents"]["docs-box"]["workspace_id"] == row
+    assert box.read_registry()["agents"]["docs-box"]["workspace_id"] == row
     # From outside it can be written to, and neither taken nor removed.
     assert box.run("send", "@docs-box", "hi") == (0, b"  filed -> @docs-box\n", b"")
     code, _, err = box.run("join", "--name", "docs-box")
@@ -115,7 +115,7 @@ def test_session_when_its_row_is_spawned_then_it_alone_has_its_handle_until_it_i
     assert isinstance(lines, list)
     assert "ready" in lines
     assert box.run("despawn", "docs")[0] == 0
-    assert "docs-box" not in box.book()["agents"]
+    assert "docs-box" not in box.read_registry()["agents"]
     assert rows(daemons) == []
 
 
@@ -154,13 +154,13 @@ def test_done_when_a_person_views_the_row_then_it_is_cleared_and_a_mere_look_lea
     box = daemons.box
     row = spawned(daemons, "docs")
     types(daemons, row, f"{COMMAND} status done 'all built'")
-    until(lambda: box.book()["agents"]["docs-box"].get("done"), "it is done")
+    until(lambda: box.read_registry()["agents"]["docs-box"].get("done"), "it is done")
     (listed,) = rows(daemons)
     assert (listed["agent_state"], listed["agent_summary"]) == ("done", "all built")
     assert asked(daemons.socket, "workspace.activate", {"workspace_id": "docs"}) == {"workspace_id": row}
-    assert box.book()["agents"]["docs-box"]["done"] is True
+    assert box.read_registry()["agents"]["docs-box"]["done"] is True
     assert asked(daemons.socket, "workspace.activate", {"workspace_id": "docs", "read": True}) == {"workspace_id": row}
-    entry = box.book()["agents"]["docs-box"]
+    entry = box.read_registry()["agents"]["docs-box"]
     assert ("done" in entry, entry["state"], entry["summary"]) == (False, "idle", "all built")
 
 

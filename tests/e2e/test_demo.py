@@ -163,7 +163,7 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
     terminal = Terminal(comm_home.parent, 140, 40, f"{DEMO} --lock-after {NEVER}", env=theirs)
 
     def see(*texts):
-        terminal.until(lambda: all(map(terminal.says, texts)), str(texts), DEADLINE_SECS)
+        terminal.until(lambda: all(map(terminal.has_text, texts)), str(texts), DEADLINE_SECS)
 
     def select(name):
         terminal.press("/", "C-e", "C-u", *name, "Enter")
@@ -173,11 +173,11 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
         see("shop · Coupon expiry", "Running pytest -q")  # only the transcripts have these
         select("limiter")
         see("Each key gets 600 calls a minute", "Claude Code in the background")
-        (folder,) = folders_of(terminal.dashboard())
+        (folder,) = folders_of(terminal.dashboard_pid())
         select("infra")
         see("infra · Clean build Asking", "1 2 3 answer")
         # A question that has only just appeared takes no key.
-        terminal.until(lambda: terminal.says("Not run, as you asked") or terminal.press("3"), "it is answered")
+        terminal.until(lambda: terminal.has_text("Not run, as you asked") or terminal.press("3"), "it is answered")
         select("mobile")
         see("Press r to write your answer")
         terminal.press("r", *"next", "C-s")
@@ -188,7 +188,7 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
             see(f"> one {name}")
         terminal.press("H", "Right", "Enter")
         until((folder / "home/.claude/settings.json").exists, "the hooks are the demo's own")
-        terminal.until(lambda: terminal.says("Notifications are turned off") or terminal.press("P"), "no pushes")
+        terminal.until(lambda: terminal.has_text("Notifications are turned off") or terminal.press("P"), "no pushes")
         terminal.press("q")
         see(OVER, "ended with 0")
         assert not folder.exists()

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
-from tests.e2e.terminal import DEADLINE_SECS, LOOK_SECS
+from tests.e2e.terminal import DEADLINE_SECS, POLL_INTERVAL_SECS
 from tests.screens.mail_fixtures import IDLE, ME, mail_to
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -62,15 +62,15 @@ def sheets(comm_home: Path) -> list[Path]:
 def test_editor_when_a_message_is_opened_then_gets_it_whole_and_private_and_its_file_is_gone_afterwards(
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
-    home = put(comm_home, anna=IDLE)
+    home = put_entries(comm_home, anna=IDLE)
     mail_to(home, ME, "long " * 30_000 + "\x1b]2;pwned\x07 end")
     terminal = open_dashboard()
-    terminal.shows("1 message")
+    terminal.wait_for_text("1 message")
     terminal.press("Space", "m")
-    terminal.until(lambda: terminal.says("your inbox"), "the mail")
-    terminal.until(lambda: terminal.says("long long"), "the message")
+    terminal.until(lambda: terminal.has_text("your inbox"), "the mail")
+    terminal.until(lambda: terminal.has_text("long long"), "the message")
     terminal.press("o")
-    terminal.until(lambda: terminal.says("an editor is here"), "the editor")
+    terminal.until(lambda: terminal.has_text("an editor is here"), "the editor")
     words = seen(editor)
     assert words[:3] == [str(editor), "--word", "two words"], "split into words as a shell does, and run without one"
     (sheet,) = sheets(comm_home)
@@ -79,31 +79,31 @@ def test_editor_when_a_message_is_opened_then_gets_it_whole_and_private_and_its_
     assert words[5:8] == ["from:  anna (r)", "to:    operator-box", f"sent:  {words[7][7:]}"]
     assert words[-2] == "long " * 30_000 + "␛]2;pwned␇ end"
     (editor / "go").touch()
-    terminal.until(lambda: terminal.says("your inbox"), "the dashboard is back")
+    terminal.until(lambda: terminal.has_text("your inbox"), "the dashboard is back")
     terminal.until(lambda: not sheets(comm_home), "the file is gone")
     assert not (comm_home.parent / "pwned").exists()
     terminal.press("q")
-    terminal.until(lambda: terminal.says("ended with 0"), "it still quits")
+    terminal.until(lambda: terminal.has_text("ended with 0"), "it still quits")
 
 
 def test_editor_when_a_draft_is_written_in_it_then_the_draft_comes_back_and_can_be_sent(
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
-    put(comm_home, anna=IDLE)
+    put_entries(comm_home, anna=IDLE)
     (editor / "text").write_text("written\n\toutside \x1b[2J\n")
     terminal = open_dashboard()
     terminal.press("c")
-    terminal.until(lambda: terminal.says("Press tab to accept"), "the receiver's field")
+    terminal.until(lambda: terminal.has_text("Press tab to accept"), "the receiver's field")
     terminal.press("a", "n", "Tab", "Tab", "b", "e", "g", "u", "n")
-    terminal.until(lambda: terminal.says("begun"), "the text")
+    terminal.until(lambda: terminal.has_text("begun"), "the text")
     terminal.press("C-o")
-    terminal.until(lambda: terminal.says("an editor is here"), "the editor")
+    terminal.until(lambda: terminal.has_text("an editor is here"), "the editor")
     assert seen(editor)[-1] == "begun"
     (editor / "go").touch()
-    terminal.until(lambda: terminal.says("written"), "the draft")
+    terminal.until(lambda: terminal.has_text("written"), "the draft")
     terminal.until(lambda: not sheets(comm_home), "the file is gone")
     terminal.press("C-s")
-    terminal.until(lambda: terminal.says("Delivered to @anna"), "the result")
+    terminal.until(lambda: terminal.has_text("Delivered to @anna"), "the result")
     (line,) = (comm_home / "inbox" / "anna.jsonl").read_text().splitlines()
     assert json.loads(line)["msg"] == "written\n\toutside ␛[2J"
 
@@ -112,17 +112,19 @@ def test_editor_when_it_is_open_for_long_then_the_engine_goes_on_and_ctrl_z_stop
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     """Whatever changes meanwhile waits to be painted; nothing of it may fill a queue that nobody empties."""
-    home = put(comm_home, anna=IDLE)
+    home = put_entries(comm_home, anna=IDLE)
     terminal = open_dashboard()
     terminal.press("c")
-    terminal.until(lambda: terminal.says("Press tab to accept"), "the receiver's field")
+    terminal.until(lambda: terminal.has_text("Press tab to accept"), "the receiver's field")
     terminal.press("C-o")
-    terminal.until(lambda: terminal.says("an editor is here"), "the editor")
-    dashboard = terminal.dashboard()
+    terminal.until(lambda: terminal.has_text("an editor is here"), "the editor")
+    dashboard = terminal.dashboard_pid()
     terminal.press("C-z")
     cursor = comm_home / "inbox" / f"{ME}.jsonl"
     for at in range(60):
-        put(comm_home, anna={"state": ("idle", "blocked")[at % 2], "summary": f"{at}"}, bob=None if at % 2 else IDLE)
+        put_entries(
+            comm_home, anna={"state": ("idle", "blocked")[at % 2], "summary": f"{at}"}, bob=None if at % 2 else IDLE
+        )
         mail_to(home, ME, f"number {at}")
     assert cursor.exists()
     with open(f"/proc/{dashboard}/stat", encoding="utf-8") as file:
@@ -130,24 +132,24 @@ def test_editor_when_it_is_open_for_long_then_the_engine_goes_on_and_ctrl_z_stop
     assert "an editor is here" in terminal.text()
     assert "number" not in terminal.text(), "nothing is painted over the editor"
     (editor / "go").touch()
-    terminal.until(lambda: terminal.says("New message"), "the dashboard is back")
+    terminal.until(lambda: terminal.has_text("New message"), "the dashboard is back")
     terminal.press("Escape")
-    terminal.until(lambda: terminal.says("60 messages"), "it has counted meanwhile, and paints again")
-    assert terminal.flag("mouse_any_flag") == "1"
+    terminal.until(lambda: terminal.has_text("60 messages"), "it has counted meanwhile, and paints again")
+    assert terminal.tmux_variable("mouse_any_flag") == "1"
 
 
 def test_editor_when_the_dashboard_is_told_to_end_then_it_ends_with_it(
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
-    put(comm_home, anna=IDLE)
+    put_entries(comm_home, anna=IDLE)
     terminal = open_dashboard()
     terminal.press("c")
-    terminal.until(lambda: terminal.says("Press tab to accept"), "the receiver's field")
+    terminal.until(lambda: terminal.has_text("Press tab to accept"), "the receiver's field")
     terminal.press("C-o")
-    terminal.until(lambda: terminal.says("an editor is here"), "the editor")
+    terminal.until(lambda: terminal.has_text("an editor is here"), "the editor")
     pid = int((editor / "pid").read_text())
-    os.kill(terminal.dashboard(), 15)
-    terminal.until(lambda: terminal.says("ended with 0"), "a clean end")
+    os.kill(terminal.dashboard_pid(), 15)
+    terminal.until(lambda: terminal.has_text("ended with 0"), "a clean end")
     terminal.press("x")
     terminal.until(lambda: "x" in terminal.text(), "the terminal takes keys")
     terminal.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None, "the editor is gone too")
@@ -157,20 +159,20 @@ def test_editor_when_the_terminal_is_lost_while_it_is_open_then_the_dashboard_en
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     """The signal goes to whom the terminal was lent to."""
-    put(comm_home, anna=IDLE)
+    put_entries(comm_home, anna=IDLE)
     terminal = open_dashboard()
     terminal.press("c")
-    terminal.until(lambda: terminal.says("Press tab to accept"), "the receiver's field")
+    terminal.until(lambda: terminal.has_text("Press tab to accept"), "the receiver's field")
     terminal.press("a", "n", "Tab", "Tab", "t", "e", "x", "t")
-    terminal.shows("text")
+    terminal.wait_for_text("text")
     terminal.press("C-o")
-    terminal.until(lambda: terminal.says("an editor is here"), "the editor")
-    pids = (terminal.dashboard(), int((editor / "pid").read_text()))
+    terminal.until(lambda: terminal.has_text("an editor is here"), "the editor")
+    pids = (terminal.dashboard_pid(), int((editor / "pid").read_text()))
     terminal.close()
     deadline = time.monotonic() + DEADLINE_SECS
     while any(SystemProcessInfo().read_process_start_time(pid) is not None for pid in pids):
         assert time.monotonic() < deadline, "it goes on without a terminal"
-        time.sleep(LOOK_SECS)
+        time.sleep(POLL_INTERVAL_SECS)
     (draft,) = (comm_home.parent / "state").rglob("drafts/*.json")
     assert json.loads(draft.read_text())["text"] == "text"
 
@@ -191,15 +193,15 @@ def test_editor_when_it_does_not_work_then_says_so_and_the_draft_is_as_it_was(
     said: str,
 ) -> None:
     monkeypatch.setenv("VISUAL", command)
-    put(comm_home, anna=IDLE)
+    put_entries(comm_home, anna=IDLE)
     terminal = open_dashboard()
     terminal.press("c")
-    terminal.until(lambda: terminal.says("Press tab to accept"), "the receiver's field")
+    terminal.until(lambda: terminal.has_text("Press tab to accept"), "the receiver's field")
     terminal.press("a", "n", "Tab", "Tab", "b", "e", "g", "u", "n")
-    terminal.until(lambda: terminal.says("begun"), "the text")
+    terminal.until(lambda: terminal.has_text("begun"), "the text")
     terminal.press("C-o")
-    terminal.until(lambda: terminal.says(said), "what went wrong")
-    terminal.shows("begun")
+    terminal.until(lambda: terminal.has_text(said), "what went wrong")
+    terminal.wait_for_text("begun")
     terminal.until(lambda: not sheets(comm_home), "the file is gone")
 
 
@@ -208,12 +210,12 @@ def test_editor_when_a_quit_key_comes_before_it_has_the_terminal_or_after_then_t
 ) -> None:
     """For a moment the terminal makes a signal of it, and the dashboard is who gets that; it died, its terminal raw."""
     monkeypatch.setenv("VISUAL", "sh -c 'kill -QUIT $PPID; exit 3'")
-    put(comm_home, anna=IDLE)
+    put_entries(comm_home, anna=IDLE)
     terminal = open_dashboard()
     terminal.press("c")
-    terminal.until(lambda: terminal.says("Press tab to accept"), "the receiver's field")
+    terminal.until(lambda: terminal.has_text("Press tab to accept"), "the receiver's field")
     terminal.press("a", "n", "Tab", "Tab", "b", "e", "g", "u", "n")
-    terminal.until(lambda: terminal.says("begun"), "the text")
+    terminal.until(lambda: terminal.has_text("begun"), "the text")
     terminal.press("C-o")
-    terminal.until(lambda: terminal.says("sh ended with 3"), "what went wrong")
-    terminal.shows("begun")
+    terminal.until(lambda: terminal.has_text("sh ended with 3"), "what went wrong")
+    terminal.wait_for_text("begun")

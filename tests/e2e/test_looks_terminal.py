@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.screens import themes
 from tests.e2e.terminal import Terminal
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -32,15 +32,15 @@ def terminal_with(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
     opened: list[Terminal] = []
 
     def start(env: str = "", settings: str = "", first: str = "") -> Terminal:
-        put(comm_home, **FLEET)
+        put_entries(comm_home, **FLEET)
         if settings:
             folder = comm_home.parent / "config" / "sot"
             folder.mkdir(exist_ok=True)
             (folder / "tui.toml").write_text(settings)
         terminal = Terminal(comm_home.parent, 110, name=f"tmux{len(opened)}", env=env)
         opened.append(terminal)
-        terminal.shows(first)
-        terminal.until_joined()
+        terminal.wait_for_text(first)
+        terminal.wait_until_joined()
         return terminal
 
     yield start
@@ -54,10 +54,10 @@ def tour(terminal: Terminal, *keys: str) -> Iterator[None]:
     yield
     for key in keys:
         terminal.press(key)
-        terminal.shows(words[key])
+        terminal.wait_for_text(words[key])
         yield
         terminal.press("Escape")
-        terminal.until(lambda key=key: not terminal.says(words[key]), "the nav")  # type: ignore[misc]
+        terminal.until(lambda key=key: not terminal.has_text(words[key]), "the nav")  # type: ignore[misc]
 
 
 def test_no_color_when_it_is_asked_then_not_one_colour_is_sent_and_all_can_be_told(
@@ -66,14 +66,14 @@ def test_no_color_when_it_is_asked_then_not_one_colour_is_sent_and_all_can_be_to
     """no-color.org; shapes, words, bold and reverse say the same."""
     terminal = terminal_with("NO_COLOR=1")
     for _ in tour(terminal, "?", "l", "c", "C-p"):
-        assert [parameter for parameter in terminal.colours() if _COLOUR.search(parameter)] == []
-    terminal.shows("◆ asks")
-    assert any("7" in parameter.split(";") for parameter in terminal.colours()), "the selected line is reversed"
+        assert [parameter for parameter in terminal.sgr_parameters() if _COLOUR.search(parameter)] == []
+    terminal.wait_for_text("◆ asks")
+    assert any("7" in parameter.split(";") for parameter in terminal.sgr_parameters()), "the selected line is reversed"
 
 
 def test_colours_when_the_terminal_has_sixteen_then_only_those_are_sent(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("-u COLORTERM TERM=xterm-16color")
-    parameters = ";".join(terminal.colours())
+    parameters = ";".join(terminal.sgr_parameters())
     assert "38;" not in parameters
     assert "48;" not in parameters
     assert re.search(r"(?:^|;)3[1-6](?:;|$)", parameters)
@@ -81,18 +81,20 @@ def test_colours_when_the_terminal_has_sixteen_then_only_those_are_sent(terminal
 
 def test_colours_when_the_person_has_chosen_then_count(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("-u COLORTERM TERM=xterm-16color", 'theme = "sot-mono"\n')
-    assert [parameter for parameter in terminal.colours() if _COLOUR.search(parameter)] == []
+    assert [parameter for parameter in terminal.sgr_parameters() if _COLOUR.search(parameter)] == []
 
 
 def test_theme_when_set_chosen_or_unknown_then_the_dashboard_opens_in_the_right_one(terminal_with):
     """A theme that was not one of our own ended the dashboard at every start."""
 
     def has_ground(colour):
-        terminal.until(lambda: any(f"48;2;{colour}" in one for one in terminal.colours()), f"the ground {colour}")
+        terminal.until(
+            lambda: any(f"48;2;{colour}" in one for one in terminal.sgr_parameters()), f"the ground {colour}"
+        )
 
     def close():
         terminal.press("q")
-        terminal.shows("ended with 0")
+        terminal.wait_for_text("ended with 0")
 
     dracula, flexoki = "40;42;54", "16;15;15"
     terminal = terminal_with("COLORTERM=truecolor", 'theme = "dracula"\n')
@@ -106,21 +108,21 @@ def test_theme_when_set_chosen_or_unknown_then_the_dashboard_opens_in_the_right_
     close()
     terminal = terminal_with(settings='theme = "draclua"\n', first="There is no theme 'draclua'")
     terminal.press("T")
-    terminal.shows(f"▌ {themes.DEFAULT}")
+    terminal.wait_for_text(f"▌ {themes.DEFAULT}")
 
 
 def test_signs_when_the_locale_is_not_utf8_then_are_ascii_alone(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("LC_ALL=C")
     for _ in tour(terminal, "?", "l", "e", "C-p"):
         assert terminal.text().isascii(), terminal.text()
-    terminal.until(lambda: terminal.says("! asks"), "its own shape")
-    terminal.shows("built caf? ??")
+    terminal.until(lambda: terminal.has_text("! asks"), "its own shape")
+    terminal.wait_for_text("built caf? ??")
 
 
 def test_signs_when_ascii_is_asked_then_foreign_text_stays(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with(settings="ascii = true\n")
-    terminal.until(lambda: terminal.says("! asks"), "its own shape")
-    terminal.shows("built café 漢")
+    terminal.until(lambda: terminal.has_text("! asks"), "its own shape")
+    terminal.wait_for_text("built café 漢")
     assert not set("◆✓●─▌·") & set(terminal.text())
 
 
@@ -128,7 +130,7 @@ def test_signs_when_the_person_wants_them_then_come_whatever_the_locale(
     terminal_with: Callable[..., Terminal],
 ) -> None:
     terminal = terminal_with("LC_ALL=C", "ascii = false\n")
-    terminal.shows("◆ asks")
+    terminal.wait_for_text("◆ asks")
 
 
 def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_end(
@@ -136,24 +138,24 @@ def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_en
 ) -> None:
     """With nothing asked, the colours are the theme's and the window title carries the counts."""
     terminal = terminal_with()
-    assert any(parameter.startswith("38") or ";38" in parameter for parameter in terminal.colours())
-    terminal.until(lambda: terminal.flag("pane_title") == "sot box: 2 need you, 1 working", "the counts")
-    put(comm_home, asks=None)
-    terminal.until(lambda: terminal.flag("pane_title") == "sot box: 1 needs you, 1 working", "the new counts")
+    assert any(parameter.startswith("38") or ";38" in parameter for parameter in terminal.sgr_parameters())
+    terminal.until(lambda: terminal.tmux_variable("pane_title") == "sot box: 2 need you, 1 working", "the counts")
+    put_entries(comm_home, asks=None)
+    terminal.until(lambda: terminal.tmux_variable("pane_title") == "sot box: 1 needs you, 1 working", "the new counts")
     terminal.press("q")
-    terminal.until(lambda: terminal.says("ended with 0"), "the end")
-    terminal.until(lambda: "sot box" not in terminal.flag("pane_title"), "the old title")
-    assert terminal.flag("pane_title")
+    terminal.until(lambda: terminal.has_text("ended with 0"), "the end")
+    terminal.until(lambda: "sot box" not in terminal.tmux_variable("pane_title"), "the old title")
+    assert terminal.tmux_variable("pane_title")
 
 
 def test_copy_when_asked_then_the_terminal_is_told_to_by_osc_52(terminal_with: Callable[..., Terminal]) -> None:
     """With the mouse switched off, which then stays the terminal's: the keys do everything."""
     terminal = terminal_with(settings="mouse = false\n")
-    assert terminal.flag("mouse_any_flag") == "0"
+    assert terminal.tmux_variable("mouse_any_flag") == "0"
     terminal.tmux("set-option", "-g", "set-clipboard", "on")
     terminal.press("/")
     terminal.press("-l", "busy")
     terminal.press("Enter", "y")
-    terminal.until(lambda: terminal.says("Copied busy"), "the answer")
+    terminal.until(lambda: terminal.has_text("Copied busy"), "the answer")
     terminal.until(lambda: terminal.tmux("list-buffers").strip(), "the terminal took it")
     assert terminal.tmux("show-buffer") == "busy"

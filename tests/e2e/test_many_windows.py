@@ -32,8 +32,8 @@ from sot_tui.wire import daemon_lock
 from tests import preloaded
 from tests.control_client import hello, request
 from tests.e2e.terminal import Terminal
-from tests.rows.real_rows import end_below, scripted
-from tests.screens.real_engine import entry, put
+from tests.rows.real_rows import install_scripted_agents, kill_capsules_under
+from tests.screens.real_engine import entry, put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -97,7 +97,7 @@ class Windows:
         """Open a dashboard, and wait until it shows the person as joined."""
         one = Terminal(self.comm.parent, 110, name=f"tmux{len(self.terminals)}", fork=True)
         self.terminals.append(one)
-        one.until_joined()
+        one.wait_until_joined()
         return one
 
     def daemon(self, **more: str) -> subprocess.Popen[bytes]:
@@ -114,7 +114,7 @@ class Windows:
         return int(holder().pid)
 
     def window_of(self, pid: int) -> Terminal:
-        return next(one for one in self.terminals if one.is_open() and one.dashboard() == pid)
+        return next(one for one in self.terminals if one.is_open() and one.dashboard_pid() == pid)
 
     def close(self) -> None:
         asked(self.socket, "workspace.destroy", {"workspace_id": "web"})
@@ -127,7 +127,7 @@ class Windows:
         said = holder()
         if said.process_kind == "daemon" and SystemProcessInfo().read_process_start_time(int(said.pid)) is not None:
             os.kill(int(said.pid), signal.SIGKILL)
-        end_below(f"{self.comm.parent}/state/sot/workspaces/")
+        kill_capsules_under(f"{self.comm.parent}/state/sot/workspaces/")
 
     def wait_for(self, heir: str, host: int) -> None:
         """Have two windows open; or one `sotd run` that waits for the end of the host, and no window but the host's."""
@@ -136,7 +136,7 @@ class Windows:
                 self.open()
             return
         for one in self.terminals:
-            if one.is_open() and one.dashboard() != host:
+            if one.is_open() and one.dashboard_pid() != host:
                 one.press("q")
                 until(lambda one=one: not one.is_open(), "it is closed")  # type: ignore[misc]
         waits = self.daemon().pid
@@ -157,7 +157,7 @@ def is_at_rest(pid: int) -> bool:
 
 @pytest.fixture
 def windows(comm_home: Path) -> Iterator[Windows]:
-    put(comm_home, ready=DONE)
+    put_entries(comm_home, ready=DONE)
     found = Windows(comm_home)
     yield found
     found.close()
@@ -217,9 +217,9 @@ def test_window_when_its_engine_is_stopped_then_says_how_to_resume_it(windows: W
     windows.served_by(0)
     window = windows.open()
     os.kill(daemon.pid, signal.SIGSTOP)
-    window.until(lambda: window.says(f"kill -CONT {daemon.pid}"), "it is said")
+    window.until(lambda: window.has_text(f"kill -CONT {daemon.pid}"), "it is said")
     os.kill(daemon.pid, signal.SIGCONT)
-    window.until(lambda: not window.says("kill -CONT"), "it answers again")
+    window.until(lambda: not window.has_text("kill -CONT"), "it answers again")
 
 
 def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_none_is_done_twice(
@@ -263,13 +263,13 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     last.press("q")
     windows.served_by(sixth)
     assert holder().process_kind == "daemon"
-    last.shows("ended with 0")
+    last.wait_for_text("ended with 0")
     said = "sot-tui: Your agent keeps running."
-    if not last.says(f"{said} Run sot-tui to come back"):
-        assert last.says(f"{said} The background service is still starting"), last.text()
+    if not last.has_text(f"{said} Run sot-tui to come back"):
+        assert last.has_text(f"{said} The background service is still starting"), last.text()
         assert time.monotonic() - left_at >= DAEMON_START_SECS
     back = windows.open()
-    back.until(lambda: back.says("web"), "its row is still there")
+    back.until(lambda: back.has_text("web"), "its row is still there")
 
     until(lambda: list(filer.answers.values())[-5:] == [{"ok": True}] * 5, "it files on")
     for one in (filer, stamps):
@@ -278,7 +278,7 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     check_mail(comm_home, filer)
     check_stamps(comm_home, stamps, 7, time.monotonic() - began)
     back.press("q")
-    back.until(lambda: back.says(f"{said} Run sot-tui to come back"), "what goes on")
+    back.until(lambda: back.has_text(f"{said} Run sot-tui to come back"), "what goes on")
 
 
 class Session:
@@ -294,7 +294,7 @@ class Session:
         wanted = {"label": "web", "project_root": str(self.folder), "agent": "claude", "agent_name": self.NAME}
         made = asked(windows.socket, "workspace.create", wanted)
         assert made is not None
-        put(windows.comm, web_box={"state": "idle", "workspace_id": made["workspace_id"]})
+        put_entries(windows.comm, web_box={"state": "idle", "workspace_id": made["workspace_id"]})
         self.row = made["workspace_id"]
         self.filed = 0
         self.filed_at = 0.0
@@ -381,7 +381,7 @@ def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_c
     windows: Windows, monkeypatch: pytest.MonkeyPatch, way: Way
 ) -> None:
     """When the host quits or dies, neither a row's wake nor its handle's stamp is repeated."""
-    monkeypatch.setenv("PATH", str(scripted(windows.comm.parent / "bin")), prepend=":")
+    monkeypatch.setenv("PATH", str(install_scripted_agents(windows.comm.parent / "bin")), prepend=":")
     monkeypatch.setenv("SHELL", "/bin/sh")
     windows.open() if way.how == "left" else windows.daemon()
     host = windows.served_by(0)
@@ -473,7 +473,7 @@ def test_stamps_when_hosts_end_as_one_is_due_then_none_is_late_and_none_comes_tw
 
 def hand_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> Told:
     """End one host after the other, and count what became of the mail that came before and after, and of the stamps."""
-    windows.daemon(PATH=f"{scripted(windows.comm.parent / 'bin')}:{os.environ['PATH']}")
+    windows.daemon(PATH=f"{install_scripted_agents(windows.comm.parent / 'bin')}:{os.environ['PATH']}")
     host = windows.served_by(0, DEADLINE_S)
     session = Session(windows)
     session.mail()
@@ -528,11 +528,11 @@ def check_row_stamps(stamps: Stamps, ended: list[float]) -> None:
 
 def check_writes(window: Terminal, comm_home: Path) -> None:
     """See that a window is no viewer, and clears a done."""
-    window.until(lambda: not window.says("Read-only"), "it is no viewer")
+    window.until(lambda: not window.has_text("Read-only"), "it is no viewer")
     window.press("/")
     window.type("ready")
     window.press("Enter")
-    window.shows("esc shows all")
+    window.wait_for_text("esc shows all")
     window.press("d")
     until(lambda: "done" not in entry(CommHome(str(comm_home)), "ready"), "it clears a done")
 
@@ -569,20 +569,20 @@ def test_read_only_window_when_a_daemon_runs_a_row_then_it_is_listed_and_goes_wh
     assert made is not None
     one = Terminal(windows.comm.parent, 110, program="-m sot_tui --readonly", name="tmux-only-looks", fork=True)
     windows.terminals.append(one)
-    one.until(lambda: one.says("Docs Shell"), "the row is listed")
+    one.until(lambda: one.has_text("Docs Shell"), "the row is listed")
     asked(windows.socket, "workspace.destroy", {"workspace_id": made["workspace_id"]})
-    one.until(lambda: not one.says("Docs Shell"), "it is gone")
+    one.until(lambda: not one.has_text("Docs Shell"), "it is gone")
 
 
 def test_second_window_when_it_is_open_then_does_what_the_first_does(windows: Windows, comm_home: Path) -> None:
     first, second = windows.open(), windows.open()
-    assert int(holder().pid) == first.dashboard()
+    assert int(holder().pid) == first.dashboard_pid()
     check_writes(second, comm_home)
     second.press("Escape")
-    second.until(lambda: not second.says("esc shows all"), "the whole list")
+    second.until(lambda: not second.has_text("esc shows all"), "the whole list")
     second.press("e")
-    second.until(lambda: second.says("marked @ready as seen"), "one log for all")
-    second.until(lambda: second.says("joined as @operator-box"), "what was before it came, too")
+    second.until(lambda: second.has_text("marked @ready as seen"), "one log for all")
+    second.until(lambda: second.has_text("joined as @operator-box"), "what was before it came, too")
 
 
 def test_window_when_another_one_is_of_another_comm_home_then_looks_and_says_how_to_part_them(
@@ -590,9 +590,9 @@ def test_window_when_another_one_is_of_another_comm_home_then_looks_and_says_how
 ) -> None:
     first = windows.open()
     other = comm_home.parent / "other"
-    put(other, bob=DONE)
+    put_entries(other, bob=DONE)
     second = Terminal(comm_home.parent, 200, name="tmux-other", env=f"SOT_COMM_HOME={other}")
     windows.terminals.append(second)
-    pid = first.dashboard()
-    second.until(lambda: second.says(f"the dashboard of pid {pid} hosts {comm_home}"), "who hosts what")
-    second.until(lambda: second.says("bob"), "and its own fleet")
+    pid = first.dashboard_pid()
+    second.until(lambda: second.has_text(f"the dashboard of pid {pid} hosts {comm_home}"), "who hosts what")
+    second.until(lambda: second.has_text("bob"), "and its own fleet")

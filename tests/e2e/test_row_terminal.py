@@ -14,7 +14,7 @@ import pytest
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
-from tests.rows.real_rows import capsules_below, until
+from tests.rows.real_rows import find_capsules_under, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -71,7 +71,7 @@ def with_row(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Calla
             await until(lambda: engine.fleet.rows[row.id].phase == "ready")
 
     yield lambda *command: asyncio.run(make(command))
-    for pid in capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
+    for pid in find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
 
@@ -85,10 +85,10 @@ def logger(folder: Path, begin: str) -> tuple[str, ...]:
 def opened(open_dashboard: Callable[[], Terminal], first_words: str) -> Terminal:
     """Open a dashboard and the row's screen in it, by the keyboard; wait for its program's first words."""
     terminal = open_dashboard()
-    terminal.shows("enter type")
+    terminal.wait_for_text("enter type")
     terminal.press("Enter")
-    terminal.shows("F12 or ^] back to the list")
-    terminal.shows(first_words)
+    terminal.wait_for_text("F12 or ^] back to the list")
+    terminal.wait_for_text(first_words)
     return terminal
 
 
@@ -100,18 +100,18 @@ def test_row_when_opened_then_typed_resized_and_left_by_one_visible_key(
     terminal = opened(open_dashboard, "prompt>")
     terminal.type("echo a-/?q'b'")
     terminal.press("Enter")
-    terminal.until(lambda: terminal.says("a-/?qb"), "the echo")
-    terminal.until(lambda: terminal.flag("cursor_flag") == "1", "the cursor is the terminal's own")
+    terminal.until(lambda: terminal.has_text("a-/?qb"), "the echo")
+    terminal.until(lambda: terminal.tmux_variable("cursor_flag") == "1", "the cursor is the terminal's own")
     terminal.tmux("resize-window", "-x", "70", "-y", "20")
     terminal.press("C-l")
     terminal.type("until stty size | grep -w 70; do sleep 0.2; done")
     terminal.press("Enter")
-    terminal.until(lambda: terminal.says("16 70"), "the agent has it")
+    terminal.until(lambda: terminal.has_text("16 70"), "the agent has it")
     terminal.press("C-]")
-    terminal.until(lambda: terminal.says("enter type"), "the nav")
-    terminal.until(lambda: terminal.flag("cursor_flag") == "0", "the cursor is hidden again")
+    terminal.until(lambda: terminal.has_text("enter type"), "the nav")
+    terminal.until(lambda: terminal.tmux_variable("cursor_flag") == "0", "the cursor is hidden again")
     terminal.press("q")
-    terminal.until(lambda: terminal.says("ended with 0"), "q quits there")
+    terminal.until(lambda: terminal.has_text("ended with 0"), "q quits there")
 
 
 def test_keys_when_the_terminal_sends_them_then_the_agent_gets_their_bytes(
@@ -154,16 +154,16 @@ def test_vim_when_it_runs_in_a_row_then_it_is_typed_into_and_writes_its_file(
     terminal = opened(open_dashboard, "~ ~")
     terminal.press("i")
     terminal.type("hello from vim")
-    terminal.until(lambda: terminal.says("hello from vim"), "the text")
-    terminal.shows("INSERT")
+    terminal.until(lambda: terminal.has_text("hello from vim"), "the text")
+    terminal.wait_for_text("INSERT")
     terminal.press("Escape")
-    terminal.until(lambda: not terminal.says("INSERT"), "vim has its Escape")
+    terminal.until(lambda: not terminal.has_text("INSERT"), "vim has its Escape")
     terminal.type(":w")
     terminal.press("Enter")
-    terminal.until(lambda: terminal.says("written"), "what vim says")
+    terminal.until(lambda: terminal.has_text("written"), "what vim says")
     assert file.read_text() == "hello from vim\n"
     terminal.press("C-]")
-    terminal.until(lambda: terminal.says("enter type"), "the nav; vim had its Escape")
+    terminal.until(lambda: terminal.has_text("enter type"), "the nav; vim had its Escape")
 
 
 def test_less_when_it_runs_in_a_row_then_it_pages_searches_and_its_end_is_told(
@@ -174,12 +174,14 @@ def test_less_when_it_runs_in_a_row_then_it_pages_searches_and_its_end_is_told(
     with_row("less", str(file))
     terminal = opened(open_dashboard, "line 1 of it")
     # less drops a key that comes together with a new size
-    terminal.until(lambda: terminal.says("line 300 of it") or terminal.press("G"), "its last page")
+    terminal.until(lambda: terminal.has_text("line 300 of it") or terminal.press("G"), "its last page")
     terminal.type("?line 42 of")
     terminal.press("Enter")
-    terminal.until(lambda: terminal.says("line 42 of it") and not terminal.says("line 300 of it"), "what was found")
+    terminal.until(
+        lambda: terminal.has_text("line 42 of it") and not terminal.has_text("line 300 of it"), "what was found"
+    )
     terminal.press("q")
-    terminal.until(lambda: terminal.says("a runs it again"), "its end")
+    terminal.until(lambda: terminal.has_text("a runs it again"), "its end")
 
 
 def test_textual_program_when_it_runs_in_a_row_then_it_has_the_keys_and_the_mouse(
@@ -190,9 +192,9 @@ def test_textual_program_when_it_runs_in_a_row_then_it_has_the_keys_and_the_mous
     with_row(sys.executable, str(script))
     terminal = opened(open_dashboard, "push me")
     terminal.type("some words")
-    terminal.until(lambda: terminal.says("some words"), "what was typed")
+    terminal.until(lambda: terminal.has_text("some words"), "what was typed")
     terminal.click("push me")
-    terminal.until(lambda: terminal.says("pushed with some words"), "the click arrived in its own cells")
+    terminal.until(lambda: terminal.has_text("pushed with some words"), "the click arrived in its own cells")
 
 
 def test_paste_when_it_is_of_a_megabyte_then_it_arrives_whole_in_one_bracket(

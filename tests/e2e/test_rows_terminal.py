@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.terminal import WAYS
-from tests.rows.real_rows import capsules_below
+from tests.e2e.terminal import KEYS_AND_MOUSE
+from tests.rows.real_rows import find_capsules_under
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -43,12 +43,12 @@ def ended_rows(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     with open(f"{settings}/tui.toml", "w", encoding="utf-8") as told:
         told.write('on_leave = "never"\n')
     yield
-    for pid in capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
+    for pid in find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
 
 
-@WAYS
+@KEYS_AND_MOUSE
 def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen(
     comm_home: Path, open_dashboard: Callable[[], Terminal], way: str
 ) -> None:
@@ -60,48 +60,50 @@ def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen
     terminal = open_dashboard()
     keys = way == "keys"
 
-    terminal.shows("m messages")  # the keys for the selected line move the others
+    terminal.wait_for_text("m messages")  # the keys for the selected line move the others
     terminal.press("n") if keys else terminal.click("n new agent")
-    terminal.shows("^s start")
+    terminal.wait_for_text("^s start")
     terminal.press("BTab")
     terminal.type(f"{folder.parent}/A")
-    terminal.shows(f"▌ {folder}")
+    terminal.wait_for_text(f"▌ {folder}")
     terminal.press("Tab") if keys else terminal.click_line(f"▌ {folder}", f"{folder}/")
-    terminal.shows(f"{folder}/")
-    terminal.hides(f"▌ {folder}")
+    terminal.wait_for_text(f"{folder}/")
+    terminal.wait_for_text_gone(f"▌ {folder}")
     terminal.press("Enter", "Tab", "Right", "Right", "Right", "Enter")
     terminal.type(str(program))
-    terminal.shows(str(program))
+    terminal.wait_for_text(str(program))
     terminal.press("C-s") if keys else terminal.click("^s start")
 
-    terminal.shows("▌◆ Api")
+    terminal.wait_for_text("▌◆ Api")
     terminal.answer("rm -r build", "2", mouse=not keys)
-    terminal.shows("Api chosen 2")
-    terminal.hides("who needs you")
+    terminal.wait_for_text("Api chosen 2")
+    terminal.wait_for_text_gone("who needs you")
 
     terminal.press("x") if keys else terminal.click("x end")
-    terminal.shows("End Api?")
+    terminal.wait_for_text("End Api?")
     terminal.press("Right", "Enter") if keys else terminal.click(" End ", beside="Cancel")
-    terminal.shows("Ended by you")
+    terminal.wait_for_text("Ended by you")
 
     terminal.press("a") if keys else terminal.click("a run again")
-    terminal.shows("Run Api again?")
-    terminal.shows(str(program))
+    terminal.wait_for_text("Run Api again?")
+    terminal.wait_for_text(str(program))
     terminal.press("Enter") if keys else terminal.click(" Run ", beside="Cancel")
-    terminal.shows("◆ Api")
+    terminal.wait_for_text("◆ Api")
 
     terminal.press("x") if keys else end_of(terminal)
-    terminal.shows("End Api?")
+    terminal.wait_for_text("End Api?")
     terminal.press("Left", "Enter") if keys else terminal.click("End and remove")
-    terminal.shows("Removed Api")
-    terminal.shows("No agents yet")
-    terminal.until(lambda: not capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"), "its capsule is gone")
+    terminal.wait_for_text("Removed Api")
+    terminal.wait_for_text("No agents yet")
+    terminal.until(
+        lambda: not find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"), "its capsule is gone"
+    )
 
 
 def end_of(terminal: Terminal) -> None:
     """Choose the end by the palette: the key line of a small window has no room for it."""
     terminal.press("C-p")
-    terminal.until(lambda: terminal.says("Find an action"), "the palette")
+    terminal.until(lambda: terminal.has_text("Find an action"), "the palette")
     terminal.type("end (x)")
-    terminal.until(lambda: terminal.says("End this agent"), "the action")
+    terminal.until(lambda: terminal.has_text("End this agent"), "the action")
     terminal.press("Enter")

@@ -63,7 +63,7 @@ def test_session_when_gone_reused_or_of_another_machine_then_it_is_not_shown_at_
     killed.kill()
     killed.wait()
     until(lambda: states(machine.ask("tui.fleet")) == ["elsewhere"])
-    (line,) = machine.listed()["sessions"]
+    (line,) = machine.list_json()["sessions"]
     assert (line["since"], line["needs_you"], line["pid"]) == ("1970-01-01T00:00:01Z", None, None)
 
 
@@ -71,9 +71,9 @@ def test_folders_when_named_by_a_login_a_running_agent_or_the_settings_then_they
     claude(machine, process().pid, ".claude-auth/work")
     claude(machine, process("claude", CLAUDE_CONFIG_DIR=f"{machine.home}/moved").pid, "moved")
     claude(machine, process().pid, "named")
-    assert len(states(machine.listed())) == 2
+    assert len(states(machine.list_json())) == 2
     machine.write("../config/sot/tui.toml", 'agent_folders = "~/named:~/moved/"')
-    assert len(states(machine.listed())) == 3
+    assert len(states(machine.list_json())) == 3
 
 
 def test_session_when_joined_then_one_line_and_its_dialog_is_resumed_once_its_file_stops_waiting(machine, process):
@@ -84,7 +84,7 @@ def test_session_when_joined_then_one_line_and_its_dialog_is_resumed_once_its_fi
     machine.run("hook", "permission", given=json.dumps({"session_id": f"s{pid}", "tool_name": "Bash"}))
     machine.start()
     until(lambda: states(machine.ask("tui.fleet")) == ["idle"])
-    (line,) = machine.listed()["agents"]
+    (line,) = machine.list_json()["agents"]
     assert (line["state"], line["summary"], line["session"]["pid"]) == ("blocked", "Allow Bash?", pid)
     claude(machine, pid, status="idle")
     until(lambda: "dialog" not in machine.entry())
@@ -95,7 +95,7 @@ def test_files_when_damaged_or_hostile_then_the_others_are_listed_and_nothing_is
         machine.write(f".claude/sessions/{process().pid}.json", text)
     os.mkfifo(machine.home / ".claude/sessions/1.json")
     claude(machine, process().pid, status=["new"], name="\x1b[2J\n@x \ud800" * 9999, statusUpdatedAt=1e300, cwd=None)
-    assert states(machine.listed()) == ["no signal"]
+    assert states(machine.list_json()) == ["no signal"]
     assert "\x1b" not in machine.run("list")
 
 
@@ -109,9 +109,9 @@ def test_codex_when_its_server_hangs_then_its_files_tell_and_only_while_the_lock
         mute.bind(f"{machine.home}/.codex/app-server-control/app-server-control.sock")
         mute.listen()
         fcntl.flock(lock, fcntl.LOCK_EX)
-        (line,) = machine.listed()["sessions"]
+        (line,) = machine.list_json()["sessions"]
     assert (line["state"], line["cwd"], line["pid"]) == ("working", "/src/api", os.getpid())
-    assert states(machine.listed()) == []
+    assert states(machine.list_json()) == []
 
 
 def finish(machine, pid, words="Limits apply.", ago=0, **more):
@@ -143,7 +143,7 @@ def test_turn_when_it_ends_in_another_terminal_then_it_is_told_once_and_finished
         assert machine.do("clear_done", handle=f"session:claude:s{agent.pid}")["good"]
         assert states(machine.ask("tui.fleet")) == ["idle", "idle"]
         machine.stop()
-        assert states(machine.listed()) == ["idle", "idle"]
+        assert states(machine.list_json()) == ["idle", "idle"]
         machine.start()
         until(lambda: states(machine.ask("tui.fleet")) == ["idle", "idle"])
         agent.kill()
@@ -161,7 +161,7 @@ def test_session_when_it_asks_in_a_container_then_it_is_a_need_and_is_pushed_des
         claude(machine, 2, status="waiting", waitingFor="permission prompt", pidDomain="linux:other:pid:[1]")
         machine.start()
         until(lambda: topic.bodies == ["permission prompt"])
-    assert [line["needs_you"] for line in machine.listed()["sessions"]] == ["blocked"]
+    assert [line["needs_you"] for line in machine.list_json()["sessions"]] == ["blocked"]
 
 
 @pytest.mark.parametrize(("typed", "state"), [("/model", "idle"), ("go on", "blocked")])
@@ -169,7 +169,7 @@ def test_dialog_when_a_slash_command_opened_it_then_it_is_no_need(machine, proce
     pid = process().pid
     machine.write(".claude/history.jsonl", {"sessionId": f"s{pid}", "display": typed, "timestamp": time.time() * 1e3})
     claude(machine, pid, status="waiting", waitingFor="dialog open")
-    assert states(machine.listed()) == [state]
+    assert states(machine.list_json()) == [state]
 
 
 def test_session_when_in_the_background_then_its_need_names_the_command_that_attaches(machine, process):
@@ -179,11 +179,11 @@ def test_session_when_in_the_background_then_its_need_names_the_command_that_att
 
 
 def test_turn_when_it_ends_in_the_focused_tmux_pane_then_it_is_seen(machine):
-    terminal = machine.plain("exec sleep 300")
+    terminal = machine.start_in_tmux("exec sleep 300")
     terminal.tmux("rename-window", "api")
     terminal.tmux("new-window", "-d", "-n", "web", "exec sleep 300")
     socket_path = terminal.tmux("display", "-p", "#{socket_path}").strip()
-    machine.plain(f"env -u TMUX tmux -S {socket_path} attach")
+    machine.start_in_tmux(f"env -u TMUX tmux -S {socket_path} attach")
     until(lambda: "focused" in terminal.tmux("list-clients", "-F", "#{client_flags}"))
     pids = list(map(int, terminal.tmux("list-panes", "-a", "-F", "#{pane_pid}").split()))
     for pid in pids:

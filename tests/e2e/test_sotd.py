@@ -24,7 +24,7 @@ from tests.test_imports import HEAVY
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from tests.e2e.cli_sandbox import Box
+    from tests.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 
@@ -55,7 +55,7 @@ def until(fact: Callable[[], object], what: str) -> None:
 class Daemons:
     """The daemons of one box, all of them ended with the test."""
 
-    def __init__(self, box: Box) -> None:
+    def __init__(self, box: CliSandbox) -> None:
         self.box = box
         self.socket = box.comm.parent / "run" / "sot" / "sessions" / "sot.sock"
         self.log = box.comm.parent / "state" / "sot" / "sotd.log"
@@ -94,13 +94,13 @@ class Daemons:
 
 
 @pytest.fixture
-def daemons(joined: Box) -> Iterator[Daemons]:
+def daemons(joined: CliSandbox) -> Iterator[Daemons]:
     found = Daemons(joined)
     yield found
     found.close()
 
 
-def sotd(box: Box, *words: str, body: bytes = b"", **environ: str) -> tuple[int, str, str]:
+def sotd(box: CliSandbox, *words: str, body: bytes = b"", **environ: str) -> tuple[int, str, str]:
     ran = subprocess.run([SOTD, *words], env={**box.env, **environ}, input=body, capture_output=True, check=False)
     return ran.returncode, ran.stdout.decode(), ran.stderr.decode()
 
@@ -354,7 +354,7 @@ def test_client_when_on_another_comm_home_then_told_which_one_is_served(daemons:
 # -- the light commands -----------------------------------------------------------------------------------------------
 
 
-def test_session_socket_path_when_asked_then_the_path_and_no_state_touched(box: Box) -> None:
+def test_session_socket_path_when_asked_then_the_path_and_no_state_touched(box: CliSandbox) -> None:
     run = box.env["XDG_RUNTIME_DIR"]
     assert sotd(box, "session-socket-path", "My Label") == (0, f"{run}/sot/sessions/my-label.sock\n", "")
     assert sotd(box, "session-socket-path") == (0, f"{run}/sot/sessions/sot.sock\n", "")
@@ -367,13 +367,13 @@ def test_session_socket_path_when_asked_then_the_path_and_no_state_touched(box: 
     assert len(out) <= 100
 
 
-def test_version_when_asked_then_one_line(box: Box) -> None:
+def test_version_when_asked_then_one_line(box: CliSandbox) -> None:
     code, out, err = sotd(box, "--version")
     assert (code, err, out.count("\n")) == (0, "", 1)
     assert out.startswith("sotd ")
 
 
-def test_relay_endpoint_when_each_kind_of_box_asks_then_its_own(box: Box) -> None:
+def test_relay_endpoint_when_each_kind_of_box_asks_then_its_own(box: CliSandbox) -> None:
     """The relay endpoint depends on the box's role in hosts.toml, and defaults to its own socket."""
     run = box.env["XDG_RUNTIME_DIR"]
     own = f"unix:{run}/sot/sessions/sot.sock\n"
@@ -395,7 +395,7 @@ def test_relay_endpoint_when_each_kind_of_box_asks_then_its_own(box: Box) -> Non
     assert (code, out, err.count("\n")) == (1, "", 1)
 
 
-def test_plan_when_asked_then_a_line_for_each_thing_a_box_has_to_know(box: Box) -> None:
+def test_plan_when_asked_then_a_line_for_each_thing_a_box_has_to_know(box: CliSandbox) -> None:
     """The plan is derived from hosts.toml; without that file the command fails."""
     assert sotd(box, "topology", "plan", "--self", "hub") == (1, "", "sotd: there is no hosts.toml, so no plan\n")
     file = Path(box.env["XDG_CONFIG_HOME"], "sot", "hosts.toml")
@@ -420,14 +420,14 @@ def test_plan_when_asked_then_a_line_for_each_thing_a_box_has_to_know(box: Box) 
 
 
 @pytest.mark.parametrize("words", [[], ["no"], ["topology"], ["topology", "plan"], ["stdio-bridge", "x"]])
-def test_words_when_not_understood_then_usage_status(box: Box, words: list[str]) -> None:
+def test_words_when_not_understood_then_usage_status(box: CliSandbox, words: list[str]) -> None:
     assert sotd(box, *words)[0] == 2
 
 
 @pytest.mark.parametrize(
     "words", [["session-socket-path", "sot"], ["--version"], ["topology", "relay-endpoint"], ["stdio-bridge"]]
 )
-def test_light_command_when_run_then_nothing_heavy_is_loaded(box: Box, words: list[str]) -> None:
+def test_light_command_when_run_then_nothing_heavy_is_loaded(box: CliSandbox, words: list[str]) -> None:
     code = "import sys; from sot_tui.sotd import main; sys.exit(main())"
     ran = subprocess.run(
         [sys.executable, "-X", "importtime", "-c", code, *words],
@@ -448,7 +448,7 @@ def test_light_command_when_run_then_nothing_heavy_is_loaded(box: Box, words: li
 # -- the bridge -------------------------------------------------------------------------------------------------------
 
 
-def bridge(box: Box, *words: str) -> subprocess.Popen[bytes]:
+def bridge(box: CliSandbox, *words: str) -> subprocess.Popen[bytes]:
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
     return subprocess.Popen([SOTD, "stdio-bridge", *words], env=box.env, bufsize=0, **pipes)  # type: ignore[call-overload, no-any-return]  # the pipes are the same each time
 
@@ -554,7 +554,7 @@ def test_bridge_when_the_daemon_ends_then_so_does_the_bridge(daemons: Daemons) -
     assert one.communicate() == (b"", b"")
 
 
-def test_bridge_when_nobody_listens_then_one_line_and_status_1(box: Box) -> None:
+def test_bridge_when_nobody_listens_then_one_line_and_status_1(box: CliSandbox) -> None:
     path = Path(box.env["XDG_RUNTIME_DIR"], "sot", "sessions", "sot.sock")
     assert sotd(box, "stdio-bridge") == (1, "", f"{path}: {NOT_LISTENING}\n")
     assert sotd(box, "stdio-bridge", "--endpoint", "unix:/nowhere") == (1, "", f"/nowhere: {NOT_LISTENING}\n")
@@ -565,7 +565,7 @@ def test_bridge_when_nobody_listens_then_one_line_and_status_1(box: Box) -> None
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
-def test_bridge_when_another_account_listens_then_not_a_byte_is_sent(box: Box) -> None:
+def test_bridge_when_another_account_listens_then_not_a_byte_is_sent(box: CliSandbox) -> None:
     """The bridge refuses a socket whose listener runs as another user."""
     folder = box.comm.parent / "theirs"
     folder.mkdir()
@@ -609,7 +609,7 @@ def test_bridge_when_its_output_is_gone_then_it_ends(daemons: Daemons) -> None:
 )
 @pytest.mark.parametrize("option", ["--help", "-h"])
 def test_command_when_asked_for_its_usage_then_says_it_and_does_nothing(
-    words: list[str], option: str, box: Box
+    words: list[str], option: str, box: CliSandbox
 ) -> None:
     code, out, err = sotd(box, *words, option)
     assert (code, err) == (0, "")

@@ -12,7 +12,7 @@ import pytest
 from sot_tui.comm.home import CommHome
 from sot_tui.wire import daemon_lock
 from tests.e2e.terminal import Terminal
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 from tests.unit.engine.test_hosting import everything
 
 if TYPE_CHECKING:
@@ -43,26 +43,26 @@ def test_read_only_when_there_is_a_comm_home_then_shows_it_and_changes_no_byte(
     comm_home: Path, terminals: Callable[..., Terminal]
 ) -> None:
     """`sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
-    put(comm_home, ready=DONE)
+    put_entries(comm_home, ready=DONE)
     folders = (comm_home, comm_home.parent / "state", comm_home.parent / "config", comm_home.parent / "home")
     before = everything(*folders)
     terminal = terminals("-m sot_tui --readonly")
-    terminal.until(lambda: terminal.says("this dashboard was opened read-only (--readonly)"), "it says so")
-    terminal.until(lambda: terminal.says("✓ ready built"), "the fleet")
+    terminal.until(lambda: terminal.has_text("this dashboard was opened read-only (--readonly)"), "it says so")
+    terminal.until(lambda: terminal.has_text("✓ ready built"), "the fleet")
     terminal.press("d", "z", "Enter")
-    terminal.until(lambda: terminal.says("Messages to ready"), "its mail")
+    terminal.until(lambda: terminal.has_text("Messages to ready"), "its mail")
     terminal.press("Escape")
-    terminal.until(lambda: terminal.says("✓ ready built"), "back in the nav")
+    terminal.until(lambda: terminal.has_text("✓ ready built"), "back in the nav")
     terminal.press("l")
-    terminal.until(lambda: terminal.says("address book nobody"), "the locks")
+    terminal.until(lambda: terminal.has_text("address book nobody"), "the locks")
     terminal.press("Escape")
-    terminal.until(lambda: terminal.says("✓ ready built"), "back in the nav")
+    terminal.until(lambda: terminal.has_text("✓ ready built"), "back in the nav")
     terminal.press("e")
-    terminal.until(lambda: terminal.says("not saved, because this dashboard is read-only"), "the events")
+    terminal.until(lambda: terminal.has_text("not saved, because this dashboard is read-only"), "the events")
     terminal.press("Escape")
-    terminal.until(lambda: terminal.says("✓ ready built"), "back in the nav")
+    terminal.until(lambda: terminal.has_text("✓ ready built"), "back in the nav")
     terminal.press("q")
-    terminal.until(lambda: terminal.says("ended with 0"), "a clean end")
+    terminal.until(lambda: terminal.has_text("ended with 0"), "a clean end")
     assert everything(*folders) == before
 
 
@@ -70,24 +70,24 @@ def test_read_only_when_there_is_no_comm_home_then_says_so_and_makes_none(
     comm_home: Path, terminals: Callable[..., Terminal]
 ) -> None:
     terminal = terminals("-m sot_tui --readonly")
-    terminal.until(lambda: terminal.says(f"there is no message folder at {comm_home}"), "it says so")
+    terminal.until(lambda: terminal.has_text(f"there is no message folder at {comm_home}"), "it says so")
     terminal.press("q")
-    terminal.until(lambda: terminal.says("ended with 0"), "a clean end")
+    terminal.until(lambda: terminal.has_text("ended with 0"), "a clean end")
     assert not comm_home.exists()
     assert list((comm_home.parent / "state").iterdir()) == []
 
 
 def test_words_when_they_are_none_of_ours_then_the_usage_is_said(terminals: Callable[..., Terminal]) -> None:
     terminal = terminals("-m sot_tui --readonly now")
-    terminal.until(lambda: terminal.says("ended with 2"), "refused")
-    terminal.shows("sot-tui: --readonly opens the dashboard and takes no arguments")
+    terminal.until(lambda: terminal.has_text("ended with 2"), "refused")
+    terminal.wait_for_text("sot-tui: --readonly opens the dashboard and takes no arguments")
 
 
 def test_dashboard_when_it_is_started_below_an_agent_then_only_looks_and_says_so(
     comm_home: Path, terminals: Callable[..., Terminal]
 ) -> None:
     """An agent must not act as the operator, so a dashboard with one among its ancestors is read-only."""
-    put(comm_home, ready=DONE)
+    put_entries(comm_home, ready=DONE)
     agent = comm_home.parent / "claude"
     agent.symlink_to(sys.executable)
     start = comm_home.parent / "start.py"
@@ -95,9 +95,9 @@ def test_dashboard_when_it_is_started_below_an_agent_then_only_looks_and_says_so
     run = comm_home.parent / "run.py"
     run.write_text(f"import subprocess; subprocess.run([{str(agent)!r}, {str(start)!r}])\n")
     terminal = terminals(str(run))
-    terminal.until(lambda: terminal.says("this dashboard was started by claude, an agent"), "it says so")
-    terminal.until(lambda: terminal.says("ready"), "the fleet")
-    assert not terminal.says("◇ You")
+    terminal.until(lambda: terminal.has_text("this dashboard was started by claude, an agent"), "it says so")
+    terminal.until(lambda: terminal.has_text("ready"), "the fleet")
+    assert not terminal.has_text("◇ You")
 
 
 # -- how it ends ------------------------------------------------------------------------------------------------------
@@ -117,13 +117,17 @@ def test_dashboard_when_told_to_end_while_something_is_open_then_gives_the_termi
     comm_home: Path, open_dashboard: Callable[[], Terminal], number: signal.Signals, keys: list[str]
 ) -> None:
     terminal = open_dashboard()
-    assert (terminal.flag("alternate_on"), terminal.flag("mouse_any_flag")) == ("1", "1")
+    assert (terminal.tmux_variable("alternate_on"), terminal.tmux_variable("mouse_any_flag")) == ("1", "1")
     before = terminal.text()
     terminal.press(*keys)
     terminal.until(lambda: terminal.text() != before, "it is open")
-    os.kill(terminal.dashboard(), number)
-    terminal.until(lambda: terminal.says("ended with 0"), "a clean end")
-    assert (terminal.flag("alternate_on"), terminal.flag("mouse_any_flag"), terminal.flag("cursor_flag")) == (
+    os.kill(terminal.dashboard_pid(), number)
+    terminal.until(lambda: terminal.has_text("ended with 0"), "a clean end")
+    assert (
+        terminal.tmux_variable("alternate_on"),
+        terminal.tmux_variable("mouse_any_flag"),
+        terminal.tmux_variable("cursor_flag"),
+    ) == (
         "0",
         "0",
         "1",
@@ -140,11 +144,11 @@ def test_dashboard_when_its_window_is_closed_then_ends_and_leaves_no_lock(
     comm_home: Path, open_dashboard: Callable[[], Terminal], keys: list[str]
 ) -> None:
     terminal = open_dashboard()
-    pid = terminal.dashboard()
+    pid = terminal.dashboard_pid()
     for key in keys:
         terminal.press(key)
     terminal.close()
-    terminal.until_gone(pid)
+    terminal.wait_for_process_exit(pid)
     held = daemon_lock.try_acquire_daemon_lock(CommHome(str(comm_home)), os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     daemon_lock.release_daemon_lock(CommHome(str(comm_home)), held)

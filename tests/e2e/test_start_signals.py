@@ -22,7 +22,7 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import registry
 from sot_tui.wire import daemon_lock
 from tests.oracles import screen_text
-from tests.screens.real_engine import entry, put
+from tests.screens.real_engine import entry, put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -91,7 +91,7 @@ class Start:
 
 @pytest.fixture
 def home(comm_home: Path) -> CommHome:
-    return put(comm_home, anna={"state": "working", "floor": "user", "summary": "n"})
+    return put_entries(comm_home, anna={"state": "working", "floor": "user", "summary": "n"})
 
 
 @pytest.fixture

@@ -24,7 +24,7 @@ def machine(machine):
 
 def newest_row(machine):
     row = AgentInRow(machine, machine.ask("workspace.list")["workspaces"][-1]["workspace_id"])
-    row.shows("started with")
+    row.wait_for_text("started with")
     return row
 
 
@@ -42,13 +42,13 @@ def files_with(machine, text):
 
 def exit_agent(row):
     do(row, "exit 0")
-    row.becomes("ended")
+    row.wait_for_state("ended")
 
 
 def test_spawn_when_the_folders_agent_has_ended_then_a_new_row_gets_its_handle_arguments_and_shell(machine):
     machine.run("spawn", "--", "--model", "opus", "hello")
     old = newest_row(machine)
-    old.shows("started with: --model opus hello --session-id")
+    old.wait_for_text("started with: --model opus hello --session-id")
     shell = machine.do("open_shell", beside=old.id)["row"]
     assert "already has the workspace" in run(machine, "spawn").stderr
     exit_agent(old)
@@ -58,12 +58,12 @@ def test_spawn_when_the_folders_agent_has_ended_then_a_new_row_gets_its_handle_a
     assert again.stdout.startswith("Spawned @Api-box "), again
     assert "remembered arguments --model opus" in again.stderr
     new = newest_row(machine)
-    new.shows("started with: --model opus --session-id")
+    new.wait_for_text("started with: --model opus --session-id")
     assert new.id != old.id
     assert machine.do("open_shell", beside=new.id)["row"] == shell
     exit_agent(new)
     machine.run("spawn", "--")
-    newest_row(machine).shows("started with: --session-id")
+    newest_row(machine).wait_for_text("started with: --session-id")
     assert machine.do("list_folders", prefix=str(machine.project))["arguments"] == [["claude", []]]
 
 
@@ -74,7 +74,7 @@ def test_task_when_the_user_gives_it_then_it_is_queued_once_and_is_no_mail_or_ar
         check=True,
     )
     machine.run("worktree-new", "x", "--task", "feed the quokka", "--", "--model", "opus")
-    newest_row(machine).shows("started with: --model opus --session-id")
+    newest_row(machine).wait_for_text("started with: --model opus --session-id")
     (queue,) = (machine.folder / "state").rglob("prompts.json")
     assert queue.read_text().count("feed the quokka") == 1
     assert files_with(machine, "quokka") == {queue.parent.name}
@@ -84,14 +84,14 @@ def test_task_when_an_agent_gives_it_then_it_is_mail_and_its_arguments_are_not_r
     parent = started(machine)
     (web := machine.folder / "Web").mkdir()
     do(parent, "sot-tui join", f"sot-tui spawn {web} -- hello", "echo first=$?")
-    parent.shows("first=1")
+    parent.wait_for_text("first=1")
     assert "could be a prompt" in parent.text()
     do(parent, f"sot-tui spawn {web} --task 'feed the quokka' -- --model opus", "echo second=$?")
     until(lambda: len(machine.ask("workspace.list")["workspaces"]) == 2, parent.text)
     child = newest_row(machine)
-    child.shows("started with: --model opus")
+    child.wait_for_text("started with: --model opus")
     do(child, "sot-tui join")
-    parent.shows("second=0")
+    parent.wait_for_text("second=0")
     mail = json.loads((machine.folder / "comm/inbox/Web-box.jsonl").read_text())
     assert (mail["from"], mail["msg"]) == ("Api-box", "feed the quokka")
     assert not any("quokka" in path.read_text() for path in machine.folder.rglob("prompts.json"))
@@ -110,20 +110,20 @@ def test_task_when_it_can_be_neither_prompt_nor_mail_then_spawn_fails_and_prints
 def test_agent_when_it_stops_itself_at_ctrl_z_then_it_goes_on(machine, key):
     row = started(machine)
     do(row, "stty raw", "echo raw", f"head -c {len(key)} >/dev/null", "kill -STOP $$", "echo went on")
-    row.shows("raw")
+    row.wait_for_text("raw")
     row.type(key)
-    row.shows("went on")
+    row.wait_for_text("went on")
 
 
 def test_mode_when_it_was_only_shown_then_a_killed_agent_resumes_in_it(machine):
     machine.write(".local/bin/claude", PUPPET).chmod(0o755)
     row = machine.row("none", "claude", "--permission-mode", "auto", "--model", "opus", "hello")
-    row.shows("started with")
+    row.wait_for_text("started with")
     conversation = row.text().partition("--session-id ")[2].split()[0]
     machine.write(f".claude/projects/any/{conversation}.jsonl", '{"permissionMode":"auto"}')
     do(row, r"printf '───\n❯\n───\n  ⏸ plan mode on\n'")
     until(lambda: "plan" in machine.do("resume_line", row=row.id)["text"], row.text)
     do(row, "kill -KILL $$")
-    row.becomes("ended")
-    row.again()
-    row.shows(f"started with: --model opus --permission-mode plan --resume {conversation}")
+    row.wait_for_state("ended")
+    row.restart()
+    row.wait_for_text(f"started with: --model opus --permission-mode plan --resume {conversation}")

@@ -39,17 +39,17 @@ def do(row, *lines):
 def started(machine, agent="claude"):
     machine.write(f".local/bin/{agent}", PUPPET).chmod(0o755)
     row = machine.row(agent)
-    row.shows("started with")
+    row.wait_for_text("started with")
     return row
 
 
 def test_report_when_it_comes_then_every_way_of_asking_says_it_also_after_a_restart(machine):
     row = started(machine)
     do(row, hook("session-start"), hook("prompt", prompt="go"), report("blocked", "approve Bash: pytest -q"))
-    line = row.becomes("blocked", "approve Bash: pytest -q", evidence="report", needs_you="blocked")
+    line = row.wait_for_state("blocked", "approve Bash: pytest -q", evidence="report", needs_you="blocked")
     assert "[blocked] approve Bash: pytest -q" in machine.run("list")
     assert "its agent reports that it is waiting for you" in machine.run("explain", "@Api-box")
-    assert [(one["state"], one["since"]) for one in machine.listed()["agents"]] == [("blocked", line["since"])]
+    assert [(one["state"], one["since"]) for one in machine.list_json()["agents"]] == [("blocked", line["since"])]
     until(lambda: machine.ask("tui.fleet")["counts"]["blocked"] == 1)
     machine.stop()
     assert (
@@ -57,9 +57,9 @@ def test_report_when_it_comes_then_every_way_of_asking_says_it_also_after_a_rest
         in subprocess.run([COMMAND, "list"], capture_output=True, text=True, check=True).stderr
     )
     machine.start()
-    row.becomes("blocked", evidence="report", since=line["since"])
+    row.wait_for_state("blocked", evidence="report", since=line["since"])
     do(row, report("idle"))
-    row.becomes("idle", needs_you=None)
+    row.wait_for_state("idle", needs_you=None)
     until(lambda: machine.ask("workspace.list")["workspaces"][0]["agent_state"] == "working")
 
 
@@ -67,29 +67,29 @@ def test_question_when_declined_then_it_is_gone_and_one_that_a_turn_ends_with_ho
     row = started(machine)
     asks = hook("blocked", tool_input={"questions": [{"question": "which?"}]})
     do(row, hook("session-start"), hook("prompt", prompt="go"), asks, report("idle"))
-    row.becomes("idle", evidence="report")
+    row.wait_for_state("idle", evidence="report")
     assert machine.entry()["question"] == "which?"
     do(row, hook("prompt", prompt="go"), hook("stop", last_assistant_message="SITREP-QUESTION: which?"))
-    row.becomes("blocked", "which?")
+    row.wait_for_state("blocked", "which?")
 
 
 def test_done_when_only_reported_then_it_is_a_need_until_viewed_and_does_not_come_back(machine):
     row = started(machine)
     do(row, report("done"))
-    row.becomes("done", needs_you="done")
+    row.wait_for_state("done", needs_you="done")
     until(lambda: machine.ask("tui.fleet")["counts"]["done"])
     machine.do("clear_done", handle="Api-box")
     machine.stop()
     machine.start()
-    row.becomes("idle", evidence="report")
+    row.wait_for_state("idle", evidence="report")
     do(row, report("working"), report("done"))
-    row.becomes("done")
+    row.wait_for_state("done")
 
 
 def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_answered(machine):
     row = started(machine)
     do(row, hook("session-start"), hook("prompt", prompt="go"), rf"printf '\e[2J\e[H{DIALOG}'")
-    row.becomes("blocked", "Bash command", evidence="screen")
+    row.wait_for_state("blocked", "Bash command", evidence="screen")
     until(lambda: machine.entry().get("dialog") == "Bash command")
     machine.mail()
     until(lambda: "not told of its messages: dialog open" in machine.run("explain", "@Api-box"))
@@ -101,21 +101,21 @@ def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_
 def test_report_when_its_program_is_suspended_or_gone_then_it_does_not_count(machine):
     script = machine.write("job", f"{report('working', 'Building')}; sleep 300")
     row = machine.row("none")
-    row.becomes("shell", "at its prompt")
+    row.wait_for_state("shell", "at its prompt")
     do(row, f"bash {script}")
-    row.becomes("working", "Building")
+    row.wait_for_state("working", "Building")
     row.type("\x1a")
-    row.becomes("shell", "at its prompt")
+    row.wait_for_state("shell", "at its prompt")
     do(row, "fg")
-    row.becomes("working", "Building")
+    row.wait_for_state("working", "Building")
     row.type("\x03")
-    row.becomes("shell", "at its prompt")
+    row.wait_for_state("shell", "at its prompt")
     do(row, "sleep 300")
-    row.becomes("shell", "running sleep")
+    row.wait_for_state("shell", "running sleep")
     row.type("\x03")
-    row.becomes("shell", "at its prompt")
+    row.wait_for_state("shell", "at its prompt")
     do(row, "exit 3")
-    row.becomes("ended", needs_you=None)
+    row.wait_for_state("ended", needs_you=None)
 
 
 def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that_is_ended_neither(machine, monkeypatch):
@@ -123,20 +123,20 @@ def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
         row = started(machine)
         do(row, hook("session-start"), hook("prompt", prompt="go"), report("working"), "exit 134")
-        row.becomes("ended", "crashed: it exited with 134", needs_you="crashed")
+        row.wait_for_state("ended", "crashed: it exited with 134", needs_you="crashed")
         until(lambda: topic.bodies)
         machine.stop()
         machine.start()
-        row.becomes("ended", needs_you="crashed")
+        row.wait_for_state("ended", needs_you="crashed")
         until(lambda: machine.ask("tui.fleet")["needs_you"])
         assert machine.do("set_aside", handle="Api-box", aside=True)["good"]
-        row.becomes("ended", needs_you=None)
-        row.again()
-        row.shows("started with")
+        row.wait_for_state("ended", needs_you=None)
+        row.restart()
+        row.wait_for_text("started with")
         do(row, report("error", "API Error"))
         until(lambda: "API Error" in topic.bodies)
         machine.do("end_row", row=row.id, remove=False)
-        row.becomes("ended", needs_you=None)
+        row.wait_for_state("ended", needs_you=None)
     assert topic.bodies == ["crashed: it exited with 134, in the middle of a turn", "API Error"]
 
 
@@ -145,9 +145,9 @@ def test_row_when_a_hook_reports_another_conversation_then_that_one_is_taken_up(
     for name in ("one", "two", "newest"):
         machine.write(f".claude/projects/any/{name}.jsonl", "{}")
     do(row, hook("session-start"), hook("session-start", session_id="two", source="clear"), "comm-poll.sh && echo read")
-    row.shows("read\n")
-    row.again()
-    row.shows("started with: --resume two")
+    row.wait_for_text("read\n")
+    row.restart()
+    row.wait_for_text("started with: --resume two")
 
 
 def test_agent_when_a_file_alone_describes_it_then_it_starts_shows_its_state_and_resumes(machine):
@@ -159,16 +159,16 @@ def test_agent_when_a_file_alone_describes_it_then_it_starts_shows_its_state_and
     )
     row = machine.row("robin")
     assert ["robin", "Robin"] in machine.do("list_folders", prefix="")["agents"]
-    row.shows("started with: --id ")
+    row.wait_for_text("started with: --id ")
     chosen = row.text().partition("--id ")[2].split()[0]
-    row.becomes("no signal")
+    row.wait_for_state("no signal")
     for title, state in (("busy", "working"), ("help", "blocked")):
         do(row, rf"printf '\e]0;{title}\a'", "echo $MOOD")
-        row.becomes(state, evidence="title", handle="Api-box")
-    row.shows("fine")
+        row.wait_for_state(state, evidence="title", handle="Api-box")
+    row.wait_for_text("fine")
     machine.mail()
     until(lambda: "robin: never typed into" in machine.run("explain", "@Api-box"))
-    assert row.again().endswith(f"--again {chosen}")
+    assert row.restart().endswith(f"--again {chosen}")
 
 
 @pytest.mark.parametrize("name", ["x;touch P", "two words", "it's $(touch P) `touch P`"])
@@ -199,11 +199,11 @@ def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(m
 def test_report_when_a_wrapper_outlives_its_agent_then_it_does_not_count(machine):
     machine.write(".local/bin/claude", PUPPET).chmod(0o755)
     row = machine.row("none", "bash", str(machine.write("wrapper", "claude; sleep 300; true")))
-    row.shows("started with")
+    row.wait_for_text("started with")
     do(row, report("blocked", "approve"))
-    row.becomes("blocked", "approve")
+    row.wait_for_state("blocked", "approve")
     do(row, "kill -9 $$")
-    row.becomes("shell", "running wrapper", needs_you=None)
+    row.wait_for_state("shell", "running wrapper", needs_you=None)
 
 
 def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_restart(machine, monkeypatch):
@@ -215,7 +215,7 @@ def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_re
         do(row, r"printf '\e]0;[ . ] Action Required\a'")
         machine.stop()
         machine.start()
-        row.becomes("blocked")
+        row.wait_for_state("blocked")
         machine.project = machine.home
         do(started(machine, "codex"), report("blocked", "a later one"))
         until(lambda: "a later one" in topic.bodies)
@@ -235,7 +235,7 @@ def test_dialog_when_its_agents_hooks_push_it_then_the_engine_does_not(machine, 
         machine.run("hooks", "install", "--notify")
         row = started(machine)
         do(row, hook("session-start"), hook("prompt", prompt="go"), report("blocked", "the hook's"))
-        row.becomes("blocked")
+        row.wait_for_state("blocked")
         machine.project = machine.home
         do(started(machine, "codex"), report("blocked", "the engine's").replace("claude-code", "codex"))
         until(lambda: "the engine's" in topic.bodies)
@@ -253,10 +253,10 @@ def test_conversation_when_a_wrapper_moves_the_agents_folder_then_it_is_found_th
     machine.write(".local/bin/claude", '#!/bin/sh\nCLAUDE_CONFIG_DIR=~/work exec ~/real/claude "$@"').chmod(0o755)
     machine.write("work/projects/any/mine.jsonl", "{}")
     row = machine.row("claude")
-    row.shows("started with")
+    row.wait_for_text("started with")
     do(row, session_file("mine", "$HOME/work"))
     until(lambda: machine.ask("tui.fleet")["counts"]["working"])
-    assert "--resume mine" in row.again()
+    assert "--resume mine" in row.restart()
 
 
 def test_conversation_when_an_agent_calls_another_as_a_tool_then_it_stays_its_own(machine):
@@ -265,18 +265,18 @@ def test_conversation_when_an_agent_calls_another_as_a_tool_then_it_stays_its_ow
     chosen = row.text().partition("--id ")[2].split()[0]
     do(row, "sleep 300 & " + session_file("childs", pid="$!"))
     until(lambda: machine.ask("tui.fleet")["counts"]["working"])
-    assert row.again().endswith(f"--again {chosen}")
+    assert row.restart().endswith(f"--again {chosen}")
 
 
 def test_agent_when_its_file_resumes_without_an_id_then_those_words_are_used(machine):
     machine.write("../config/sot/agents/robin.toml", 'resume = ["--continue"]')
-    assert started(machine, "robin").again().endswith("robin --continue")
+    assert started(machine, "robin").restart().endswith("robin --continue")
 
 
 def test_agent_when_its_pattern_is_unfit_then_it_alone_is_refused(machine):
     unfit = [("robin", r"^(\w+ ?)+$", "repeats a group"), ("wren", "(?a)(?u)x", "no regular")]
     for agent, pattern, _ in unfit:
         machine.write(f"../config/sot/agents/{agent}.toml", f"[screen]\nblocked = '{pattern}'")
-    started(machine).becomes("no signal")
+    started(machine).wait_for_state("no signal")
     for agent, _, why in unfit:
         assert why in machine.do("create_row", label="", root=str(machine.home), agent=agent)["sentence"]

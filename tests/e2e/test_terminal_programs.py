@@ -15,7 +15,7 @@ import pytest
 from ptyprocess import PtyProcess
 
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.oracles import AFRESH, ScreenCapture, Tmux, capture_screen, text
+from tests.oracles import RESET_SEQUENCE, ScreenCapture, Tmux, capture_screen, text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -180,7 +180,7 @@ class _Program:
 
 def _shown(written: bytes) -> ScreenCapture:
     terminal = TerminalEmulator(_COLUMNS, _LINES)
-    terminal.feed(AFRESH + written, now=0.0)
+    terminal.feed(RESET_SEQUENCE + written, now=0.0)
     screen = terminal.snapshot(now=9.0)
     return capture_screen(screen.rows, screen.cursor_x, screen.cursor_y)
 
@@ -212,6 +212,6 @@ def test_program_when_it_runs_in_a_terminal_of_ours_then_the_screen_is_as_tmux_s
         for keys, awaited in case.steps:
             program.press(keys)
             program.until(awaited)
-            ours, shown = _shown(program.written), tmux.show([AFRESH + program.written])[0]
+            ours, shown = _shown(program.written), tmux.show([RESET_SEQUENCE + program.written])[0]
             assert text(ours) == text(shown)
             assert ours == shown

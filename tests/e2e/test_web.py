@@ -22,7 +22,7 @@ from sot_tui.screens.terminal.question import READ_SECS
 from sot_tui.web_page.key_bar import render_key_bar
 from tests.e2e.web.browser import DEADLINE_S, browser, tunnel
 from tests.machine import AgentInRow, until
-from tests.screens.real_engine import entry, put
+from tests.screens.real_engine import entry, put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -36,7 +36,7 @@ DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 @pytest.fixture
 def serve(comm_home: Path) -> Iterator[Callable[..., str]]:
     """Return what serves the page of a comm home, and returns its address."""
-    put(comm_home, ready=DONE)
+    put_entries(comm_home, ready=DONE)
     started: list[subprocess.Popen[str]] = []
 
     def start(*words: str) -> str:
@@ -141,7 +141,7 @@ def test_web_when_the_words_make_no_sense_then_the_usage(words: tuple[str, ...])
 async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_done(
     serve: Callable[..., str], comm_home: Path, tmp_path: Path
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with browser(await asyncio.to_thread(serve, "--write"), tmp_path) as page:
         await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("◇ You") >= 0, "the nav")
         await page.click("ready", lambda: "done" not in entry(home, "ready"))
@@ -150,7 +150,7 @@ async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_do
 async def test_page_when_it_only_looks_then_says_so_and_a_click_clears_nothing(
     serve: Callable[..., str], comm_home: Path, tmp_path: Path
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with browser(await asyncio.to_thread(serve), tmp_path) as page:
         await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("read-only") >= 0, "the nav")
         await page.click("ready", lambda: page.row_of("nothing was written") >= 0)
@@ -164,15 +164,15 @@ async def test_page_when_the_browser_goes_on_to_another_port_then_that_gets_noth
 
     async def frame(request: web.BaseRequest) -> web.Response:
         got.append(request.headers)
-        return web.Response(text=f'<iframe src="{page.asked[1]}"></iframe>', content_type="text/html")
+        return web.Response(text=f'<iframe src="{page.requested_urls[1]}"></iframe>', content_type="text/html")
 
     async with test_utils.RawTestServer(frame) as other, browser(address, tmp_path) as page:
         await page.until(lambda: page.row_of("ready") >= 0, "the nav")
-        outside = [url for url in page.asked if not url.startswith((address.partition("?")[0], "data:"))]
+        outside = [url for url in page.requested_urls if not url.startswith((address.partition("?")[0], "data:"))]
         await page.do("Runtime.evaluate", expression=f"location = '{other.make_url('/')}'")
         await page.until(lambda: got, "the other server is asked")
         assert (outside, got[0].get("Cookie"), got[0].get("Referer")) == ([], None, None)
-        await page.until(lambda: "net::ERR_BLOCKED_BY_RESPONSE" in page.failed, "the frame is refused")
+        await page.until(lambda: "net::ERR_BLOCKED_BY_RESPONSE" in page.load_errors, "the frame is refused")
 
 
 AGENT = r"""
@@ -193,11 +193,11 @@ async def test_phone_when_it_comes_through_a_tunnel_then_touch_answers_and_the_k
         tunnel(await asyncio.to_thread(serve, "--write")) as address,
         browser(address, tmp_path, phone=True) as page,
     ):
-        await page.shows("▌✓ ready")
+        await page.wait_for_text("▌✓ ready")
         await page.until_true("document.title == 'sot box: 1 needs you'")
-        assert [url for url in page.asked if not url.startswith((address.partition("?")[0], "data:"))] == []
-        terminal = await page.box_of("document.querySelector('.xterm-screen')")
-        key_bar = await page.box_of("document.querySelector('#key-bar')")
+        assert [url for url in page.requested_urls if not url.startswith((address.partition("?")[0], "data:"))] == []
+        terminal = await page.bounding_box("document.querySelector('.xterm-screen')")
+        key_bar = await page.bounding_box("document.querySelector('#key-bar')")
         assert 50 <= page.screen.columns <= 56, "the text is as large as the narrowest layout allows"
         assert terminal["right"] <= key_bar["right"] == 390
         assert terminal["bottom"] <= key_bar["top"] < key_bar["bottom"] == 750
@@ -207,17 +207,17 @@ async def test_phone_when_it_comes_through_a_tunnel_then_touch_answers_and_the_k
             machine.do, "create_row", label="", root=str(machine.project), agent="none", command=command
         )
         api = {"workspace_id": made["row"], "state": "blocked", "summary": "Allow Bash?", "dialog": "Allow Bash?"}
-        await asyncio.to_thread(AgentInRow(machine, made["row"]).shows, "Not now")
-        put(comm_home, Api_box=api)
+        await asyncio.to_thread(AgentInRow(machine, made["row"]).wait_for_text, "Not now")
+        put_entries(comm_home, Api_box=api)
         await page.select("◆ Api")
-        await page.shows("1 show question")
+        await page.wait_for_text("1 show question")
         await page.tap_button("1")
-        await page.shows("1 2 answer")
+        await page.wait_for_text("1 2 answer")
         await asyncio.sleep(READ_SECS)
         await page.tap_button("2")
-        await asyncio.to_thread(AgentInRow(machine, made["row"]).shows, "chose 2")
-        put(comm_home, Api_box={"workspace_id": made["row"], "state": "working", "summary": "cleaning"})
-        await page.shows("▌✓ ready")  # after an answer, the next agent that needs the user is selected
+        await asyncio.to_thread(AgentInRow(machine, made["row"]).wait_for_text, "chose 2")
+        put_entries(comm_home, Api_box={"workspace_id": made["row"], "state": "working", "summary": "cleaning"})
+        await page.wait_for_text("▌✓ ready")  # after an answer, the next agent that needs the user is selected
         await page.select("● Api")
 
         await type_and_scroll(page)
@@ -225,9 +225,9 @@ async def test_phone_when_it_comes_through_a_tunnel_then_touch_answers_and_the_k
 
 async def type_and_scroll(page):
     await page.tap_button("Enter")
-    await page.shows("back to the list")
+    await page.wait_for_text("back to the list")
     await page.tap_button("Keyboard")
-    await page.become_phone(height=420)
+    await page.emulate_phone(height=420)
     await page.until(lambda: page.screen.lines < 20 and page.row_of("back to the list") > 0, "a shorter dashboard")
     await page.compose("junk")
     await page.tap_button("Ctrl")
@@ -236,13 +236,13 @@ async def type_and_scroll(page):
         await page.tap_button(label)
     await page.until_true("document.activeElement.id == 'typing'")
     await page.do("Input.insertText", text="\n")
-    await page.shows("^[[A")
+    await page.wait_for_text("^[[A")
     assert page.screen.display[page.row_of("^[[A")].split() == ["the", "^[[A"]
     await page.tap_button("F12")
-    await page.shows("▌● Api")
+    await page.wait_for_text("▌● Api")
 
     await page.compose("?")
-    await page.shows("Keys in the list")
+    await page.wait_for_text("Keys in the list")
     start = await page.locate("Keys in the list")
     await page.touch({**start, "y": 250}, {**start, "y": 200}, {**start, "y": 60})
     await page.until(lambda: page.row_of("Keys in the list") < 0 <= page.row_of("Help"), "the swipe scrolls")

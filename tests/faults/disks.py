@@ -17,7 +17,7 @@ from tests.fake_system import FRESH_MOUNT
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-STEPS = (
+DISK_OPERATIONS = (
     "open", "read_all", "read_at", "size", "stat", "stat_following_links", "real_path", "is_on_local_mount", "listdir",
     "statvfs",
     "refresh_folder_cache", "close", "write", "flush", "flush_folder", "truncate", "link", "rename", "unlink",
@@ -26,7 +26,7 @@ STEPS = (
 )  # fmt: skip
 """Every method of the seam but the whole reads, which are made of these, save that of the mounts."""
 
-CHANGES = frozenset(
+WRITING_OPERATIONS = frozenset(
     {"write", "flush", "flush_folder", "truncate", "link", "rename", "unlink", "mkdir", "rmdir", "chmod"}
 )
 """The steps that change something; so does an `open` that makes a file."""
@@ -45,38 +45,38 @@ class Step(NamedTuple):
     @property
     def changes(self) -> bool:
         """Whether the step changes what another process could see."""
-        return self.name in CHANGES or (self.name == "open" and bool(self.args[1] & os.O_CREAT))
+        return self.name in WRITING_OPERATIONS or (self.name == "open" and bool(self.args[1] & os.O_CREAT))
 
     def __str__(self) -> str:
-        return f"{self.name}({', '.join(str(one)[-60:] for one in self.args)})"
+        return f"{self.name}({', '.join(str(argument)[-60:] for argument in self.args)})"
 
 
-class Counting(Disk):
+class CountingDisk(Disk):
     """The real disk, every step noted. Its descriptors can be closed at once, as a death closes them."""
 
     def __init__(self) -> None:
         self.steps: list[Step] = []
         self._opened: set[int] = set()
 
-    def step(self, step: Step, act: Callable[[], Any]) -> Any:
+    def step(self, step: Step, operation: Callable[[], Any]) -> Any:
         """Do a step; a subclass decides otherwise."""
         self.steps.append(step)
-        return self.done(step, act())
+        return self.track_descriptors(step, operation())
 
-    def done(self, step: Step, found: Any) -> Any:
+    def track_descriptors(self, step: Step, result: Any) -> Any:
         """Note what a step that was done means for the descriptors."""
         if step.name == "open":
-            self._opened.add(found)
+            self._opened.add(result)
         elif step.name == "close":
             self._opened.discard(step.args[0])
-        return found
+        return result
 
     def read_mount_table(self) -> bytes:
         """Say, in one step, that reads are fresh here."""
-        told: bytes = self.step(Step("read_mount_table", ()), lambda: FRESH_MOUNT)
-        return told
+        table: bytes = self.step(Step("read_mount_table", ()), lambda: FRESH_MOUNT)
+        return table
 
-    def bury(self) -> None:
+    def close_descriptors(self) -> None:
         """Close what is open, as the kernel does for the dead."""
         for descriptor in self._opened:
             with suppress(OSError):
@@ -84,7 +84,7 @@ class Counting(Disk):
         self._opened.clear()
 
 
-class Failing(Counting):
+class FailingDisk(CountingDisk):
     """A disk on which steps from `at` to before `until` fail with an errno, counted from 1.
 
     With `lie` the step is done all the same and then answered with the error, as by a server whose first answer was
@@ -95,66 +95,66 @@ class Failing(Counting):
         super().__init__()
         self._from, self._until, self._error, self._lie = at, until or at + 1, error, lie
 
-    def step(self, step: Step, act: Callable[[], Any]) -> Any:
+    def step(self, step: Step, operation: Callable[[], Any]) -> Any:
         self.steps.append(step)
         if not self._from <= len(self.steps) < self._until:
-            return self.done(step, act())
+            return self.track_descriptors(step, operation())
         if self._lie:
-            found = self.done(step, act())
+            result = self.track_descriptors(step, operation())
             if step.name == "open":  # nobody will close what nobody was given
-                os.close(found)
-                self._opened.discard(found)
+                os.close(result)
+                self._opened.discard(result)
         elif step.name == "close":  # a close that fails has closed
-            self.done(step, act())
-        path = next((one for one in step.args if isinstance(one, str)), None)
+            self.track_descriptors(step, operation())
+        path = next((argument for argument in step.args if isinstance(argument, str)), None)
         raise OSError(self._error, os.strerror(self._error), path)
 
 
-class Dying(Counting):
+class CrashingDisk(CountingDisk):
     """A disk whose process dies at a step, counted from 1: after it, before it, or after `part` bytes of a write."""
 
     def __init__(self, at: int, *, after: bool = True, part: int | None = None) -> None:
         super().__init__()
         self._at, self._after, self._part, self.dead = at, after, part, False
 
-    def step(self, step: Step, act: Callable[[], Any]) -> Any:
+    def step(self, step: Step, operation: Callable[[], Any]) -> Any:
         if self.dead:
             raise Crash
         self.steps.append(step)
         if len(self.steps) < self._at:
-            return self.done(step, act())
+            return self.track_descriptors(step, operation())
         self.dead = True
         if self._part is not None and step.name == "write":
             os.write(step.args[0], step.args[1][: self._part])
         elif self._after:
             with suppress(OSError):  # a step that cannot be done is no less the last one
-                self.done(step, act())
-        self.bury()
+                self.track_descriptors(step, operation())
+        self.close_descriptors()
         raise Crash
 
 
-def _stepped(name: str) -> Callable[..., Any]:
+def _wrap_as_step(name: str) -> Callable[..., Any]:
     real = getattr(Disk, name)
 
-    def method(self: Counting, *args: Any) -> Any:
+    def method(self: CountingDisk, *args: Any) -> Any:
         return self.step(Step(name, args), lambda: real(self, *args))
 
     return method
 
 
-for _name in STEPS:
-    setattr(Counting, _name, _stepped(_name))
+for _name in DISK_OPERATIONS:
+    setattr(CountingDisk, _name, _wrap_as_step(_name))
 
 
-def steps_of(run: Callable[[Counting], object]) -> list[Step]:
+def record_steps(run: Callable[[CountingDisk], object]) -> list[Step]:
     """Return the steps of a run that meets no fault."""
-    disk = Counting()
+    disk = CountingDisk()
     run(disk)
-    disk.bury()
+    disk.close_descriptors()
     return disk.steps
 
 
-def dies(run: Callable[[], object]) -> bool:
+def crashes(run: Callable[[], object]) -> bool:
     """Run something on a dying disk; tell whether it died."""
     try:
         run()

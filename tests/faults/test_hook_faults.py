@@ -13,8 +13,8 @@ import pytest
 from sot_tui.comm import registry_lock
 from sot_tui.hooks import hook_events, turn_end
 from sot_tui.session import scratch
-from tests.faults.disks import Counting, Dying, Failing, dies, steps_of
-from tests.joined_session import KEY, MAIL, JoinedSession, NamedMachine
+from tests.faults.disks import CountingDisk, CrashingDisk, FailingDisk, crashes, record_steps
+from tests.joined_session import KEY, MAIL, JoinedSession, MachineWithId
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,11 +29,11 @@ pytestmark = pytest.mark.disk
 @pytest.fixture
 def session(comm_home: Path) -> JoinedSession:
     found = JoinedSession(comm_home.parent)
-    found.says("SITREP: done")
+    found.write_transcript("SITREP: done")
     return found
 
 
-class _Next(NamedMachine):
+class _Next(MachineWithId):
     """The same machine a moment later, when the process before is gone."""
 
     PID = 70_001
@@ -49,7 +49,7 @@ def prepare(session: JoinedSession) -> None:
     for path in Path(session.home.path).glob(".registry.lock*"):
         path.unlink()
     Path(session.home.registry_path + ".tmp").unlink(missing_ok=True)
-    session.facts(floor="user", note="n", dialog="d")
+    session.register(floor="user", note="n", dialog="d")
     session.mail("peer")
     scratch.write_file(session.home, "askq-t.marker")
 
@@ -78,7 +78,7 @@ def acts(session: JoinedSession) -> dict[str, Act]:
 NAMES = ["stop", "prompt", "ask", "answer", "dialog", "beat"]
 
 
-def on(session: JoinedSession, disk: Counting, act: Act) -> object:
+def on(session: JoinedSession, disk: CountingDisk, act: Act) -> object:
     return act(session.home._replace(disk=disk))
 
 
@@ -101,11 +101,11 @@ def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
     monkeypatch.setattr(registry_lock.RegistryLockTimeout.TOUCH, "_value_", 0.0)
     prepare(session)
     act = acts(session)[name]
-    for at in range(1, len(steps_of(lambda disk: on(session, disk, act))) + 1):
+    for at in range(1, len(record_steps(lambda disk: on(session, disk, act))) + 1):
         prepare(session)
-        disk = Failing(at, error)
+        disk = FailingDisk(at, error)
         outcome = on(session, disk, act)
-        disk.bury()
+        disk.close_descriptors()
         check_whole(session)
         if isinstance(outcome, turn_end.ContinueTurnDecision):
             assert "run comm-poll.sh" in outcome.reason  # the mail, or that the count failed
@@ -122,12 +122,12 @@ def test_hook_when_its_process_dies_at_any_step_then_the_next_one_does_the_work(
     act = acts(session)[name]
     for at in count(1):
         prepare(session)
-        disk = Dying(at)
-        if not dies(lambda disk=disk: on(session, disk, act)):  # type: ignore[misc]
+        disk = CrashingDisk(at)
+        if not crashes(lambda disk=disk: on(session, disk, act)):  # type: ignore[misc]
             assert at > 5, "a hook has more steps than that"
             break
         check_whole(session)
-        later = session.home._replace(procs=_Next(), disk=Counting(), clock=_Patient())
+        later = session.home._replace(procs=_Next(), disk=CountingDisk(), clock=_Patient())
         outcome = act(later)
         entry = check_whole(session)
         if name == "stop":
@@ -167,6 +167,6 @@ def test_stop_when_the_process_dies_between_telling_and_remembering_then_it_is_t
     prepare(session)
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(session.transcript), last_message="")
     assert isinstance(session.check(turn), turn_end.ContinueTurnDecision)  # told, and never remembered
-    assert session.held(held_before=True) == MAIL
+    assert session.assert_turn_continues(held_before=True) == MAIL
     feedback = session.scratch(f"stop-feedback-{KEY}.jsonl") or ""
     assert [json.loads(line) for line in feedback.splitlines()] == [MAIL, MAIL]

@@ -16,15 +16,15 @@ from sot_tui.comm import cursor, frames, inbox, inbox_pages, mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.inbox import AppendFailed, InboxReadFailed, MessagesAppended, UnreadMessageBatch
 from tests.fake_system import MountedDisk
-from tests.faults.disks import Dying, Failing, dies, steps_of
-from tests.mailbox import TS, Machine, mail_home
+from tests.faults.disks import CrashingDisk, FailingDisk, crashes, record_steps
+from tests.mailbox import TS, MachineWithId, mail_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
     from sot_tui.base.disk import Disk
-    from tests.faults.disks import Counting, Step
+    from tests.faults.disks import CountingDisk, Step
 
 pytestmark = pytest.mark.disk
 
@@ -64,7 +64,7 @@ def filing(folder: Path, disk: Disk) -> MessagesAppended | AppendFailed:
 
 
 def mail_home_here(folder: Path, disk: Disk) -> CommHome:
-    return CommHome(str(folder), disk, procs=Machine())
+    return CommHome(str(folder), disk, procs=MachineWithId())
 
 
 def lines_of(folder: Path) -> list[bytes]:
@@ -86,7 +86,7 @@ def next_is_filed(folder: Path, before: list[bytes]) -> None:
 def runs(tmp_path: Path, start: str) -> Iterator[tuple[int, Step, Path]]:
     """Yield a number for each step of a filing that meets no fault, the step, and a folder for the run that does."""
     fresh(tmp_path / "count", start)
-    for number, step in enumerate(steps_of(lambda disk: filing(tmp_path / "count", disk)), 1):
+    for number, step in enumerate(record_steps(lambda disk: filing(tmp_path / "count", disk)), 1):
         yield number, step, tmp_path / str(number)
 
 
@@ -97,9 +97,9 @@ def test_file_line_when_any_one_step_fails_then_filed_and_there_or_refused_and_n
 ) -> None:
     for number, step, folder in runs(tmp_path, start):
         before = fresh(folder, start)
-        disk = Failing(number, error)
+        disk = FailingDisk(number, error)
         answer = filing(folder, disk)
-        disk.bury()
+        disk.close_descriptors()
         after = [*before, LINE] if isinstance(answer, MessagesAppended) else before
         assert lines_of(folder) == after, f"{step}: {answer}"
         next_is_filed(folder, after)
@@ -109,9 +109,9 @@ def test_file_line_when_any_one_step_fails_then_filed_and_there_or_refused_and_n
 def test_file_line_when_a_step_is_done_and_answered_with_an_error_then_the_same(tmp_path: Path, start: str) -> None:
     for number, step, folder in runs(tmp_path, start):
         before = fresh(folder, start)
-        disk = Failing(number, errno.ESTALE, lie=True)
+        disk = FailingDisk(number, errno.ESTALE, lie=True)
         answer = filing(folder, disk)
-        disk.bury()
+        disk.close_descriptors()
         after = [*before, LINE] if isinstance(answer, MessagesAppended) else before
         assert lines_of(folder) == after, f"{step}: {answer}"
         next_is_filed(folder, after)
@@ -124,9 +124,9 @@ def test_file_line_when_every_step_from_one_on_fails_then_never_filed_without_be
     """A disk that is gone cannot be cut back either: the refusal then says so, and the line may be there."""
     for number, step, folder in runs(tmp_path, start):
         before = fresh(folder, start)
-        disk = Failing(number, errno.EIO, until=MANY)
+        disk = FailingDisk(number, errno.EIO, until=MANY)
         answer = filing(folder, disk)
-        disk.bury()
+        disk.close_descriptors()
         left = lines_of(folder)
         if isinstance(answer, MessagesAppended):
             assert left == [*before, LINE], step
@@ -147,8 +147,8 @@ def test_file_line_when_the_writer_dies_at_any_step_then_the_next_one_cuts_its_p
 ) -> None:
     for number, step, folder in runs(tmp_path, start):
         before = fresh(folder, start)
-        disk = Dying(number, after=after, part=part)
-        assert dies(lambda folder=folder, disk=disk: filing(folder, disk))  # type: ignore[misc]  # bound at once
+        disk = CrashingDisk(number, after=after, part=part)
+        assert crashes(lambda folder=folder, disk=disk: filing(folder, disk))  # type: ignore[misc]  # bound at once
         left = lines_of(folder)
         assert left in (before, [*before, LINE]), step
         next_is_filed(folder, left)
@@ -157,7 +157,7 @@ def test_file_line_when_the_writer_dies_at_any_step_then_the_next_one_cuts_its_p
 def test_file_line_when_it_has_answered_then_only_closing_was_left_to_do(tmp_path: Path) -> None:
     """Whatever a death cuts before the flush was never answered: the flush is the last step that changes anything."""
     fresh(tmp_path, "whole lines")
-    changes = [step.name for step in steps_of(lambda disk: filing(tmp_path, disk)) if step.changes]
+    changes = [step.name for step in record_steps(lambda disk: filing(tmp_path, disk)) if step.changes]
     assert changes[-2:] == ["write", "flush"]
 
 
@@ -195,22 +195,22 @@ def test_poll_when_any_step_fails_or_dies_then_no_line_is_skipped_and_none_is_to
         if read:
             (folder / "read" / "a.cursor").write_text(cursor.format_cursor(read, lines[read - 1]))
 
-    def disk_at(number: int) -> Counting:
+    def disk_at(number: int) -> CountingDisk:
         if fault == "fails":
-            return Failing(number, errno.EIO)
+            return FailingDisk(number, errno.EIO)
         if fault == "lies":
-            return Failing(number, errno.ESTALE, lie=True)
-        return Dying(number, after=fault == "dies after", part=3 if fault == "dies in the write" else None)
+            return FailingDisk(number, errno.ESTALE, lie=True)
+        return CrashingDisk(number, after=fault == "dies after", part=3 if fault == "dies in the write" else None)
 
     lay(tmp_path / "count")
-    steps = steps_of(lambda disk: polled(tmp_path / "count", disk))
+    steps = record_steps(lambda disk: polled(tmp_path / "count", disk))
     for number, step in enumerate(steps, 1):
         folder = tmp_path / str(number)
         lay(folder)
         SHOWN.clear()
         disk = disk_at(number)
-        dies(lambda folder=folder, disk=disk: polled(folder, disk))  # type: ignore[misc]  # bound at once
-        disk.bury()
+        crashes(lambda folder=folder, disk=disk: polled(folder, disk))  # type: ignore[misc]  # bound at once
+        disk.close_descriptors()
         first = list(SHOWN)
         assert set(first) <= {line[:-1] for line in lines}, step
         again = polled(folder, MountedDisk())
@@ -232,10 +232,10 @@ def test_count_and_peek_when_any_step_fails_then_an_answer_or_failed_and_never_l
         lambda disk: inbox.count_unread(home._replace(disk=disk), "a", wait_s=0),
         lambda disk: inbox_pages.read_inbox_page_without_marking_read(home._replace(disk=disk), "a", 5),
     ):
-        for number in range(1, len(steps_of(look)) + 1):
-            disk = Failing(number, errno.EIO)
+        for number in range(1, len(record_steps(look)) + 1):
+            disk = FailingDisk(number, errno.EIO)
             found = look(disk)
-            disk.bury()
+            disk.close_descriptors()
             if isinstance(found, inbox.UnreadCount):
                 assert found.unread in (1, 2)  # 2: the cursor could not be read
             elif isinstance(found, inbox_pages.InboxPage):
@@ -263,16 +263,16 @@ def test_record_when_any_step_fails_or_dies_then_whole_or_as_before_and_the_next
 
     lay(tmp_path / "count")
     own = mounts.identify_file_locking_system(mail_home_here(tmp_path / "count", MountedDisk()))
-    for number, step in enumerate(steps_of(lambda disk: start(tmp_path / "count", disk)), 1):
+    for number, step in enumerate(record_steps(lambda disk: start(tmp_path / "count", disk)), 1):
         folder = tmp_path / str(number)
         lay(folder)
-        disk: Counting
+        disk: CountingDisk
         if fault in {"fails", "lies"}:
-            disk = Failing(number, errno.ESTALE, lie=fault == "lies")
+            disk = FailingDisk(number, errno.ESTALE, lie=fault == "lies")
         else:
-            disk = Dying(number, after=fault == "dies after", part=3 if fault == "dies in the write" else None)
-        dies(lambda folder=folder, disk=disk: start(folder, disk))  # type: ignore[misc]  # bound at once
-        disk.bury()
+            disk = CrashingDisk(number, after=fault == "dies after", part=3 if fault == "dies in the write" else None)
+        crashes(lambda folder=folder, disk=disk: start(folder, disk))  # type: ignore[misc]  # bound at once
+        disk.close_descriptors()
         path = folder / "inbox-lock-manager"
         found = path.read_text() if path.exists() else None
         assert found in (before, f"{own}\nm1\n", "none@m1\nm1\n"), step

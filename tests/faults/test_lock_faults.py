@@ -26,8 +26,8 @@ from sot_tui.comm.registry_lock import (
     clear_stale_lock,
     release_registry_lock,
 )
-from tests.fake_system import JumpingClock, Machine, MountedDisk, Process
-from tests.faults.disks import Counting, Dying, Failing, dies, steps_of
+from tests.fake_system import FakeMachine, FakeProcess, JumpingClock, MountedDisk
+from tests.faults.disks import CountingDisk, CrashingDisk, FailingDisk, crashes, record_steps
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -43,18 +43,18 @@ FOREVER = 10**9
 class Scene:
     """A comm home of one machine, and the process `me` whose disk goes wrong."""
 
-    def __init__(self, path: str, disk: Counting) -> None:
-        self.path, self.clock, self.machine = path, JumpingClock(), Machine()
+    def __init__(self, path: str, disk: CountingDisk) -> None:
+        self.path, self.clock, self.machine = path, JumpingClock(), FakeMachine()
         self.lock = f"{path}/.registry.lock"
         self.live = self.home(MountedDisk())
         self.me = self.home(disk)
         self.held: HeldRegistryLock | None = None
 
-    def home(self, disk: MountedDisk | Counting | None = None) -> CommHome:
+    def home(self, disk: MountedDisk | CountingDisk | None = None) -> CommHome:
         return CommHome(self.path, disk or MountedDisk(), self.clock, self.machine.start())
 
     def record(self, home: CommHome) -> ProcessRecord:
-        assert isinstance(home.procs, Process)
+        assert isinstance(home.procs, FakeProcess)
         return home.procs.record()
 
     def dead(self) -> ProcessRecord:
@@ -151,7 +151,7 @@ def _points() -> list[Point]:
     points = []
     for scene in SCENES:
         with tempfile.TemporaryDirectory() as folder:
-            steps = steps_of(lambda disk, scene=scene, folder=folder: scene(Scene(folder, disk)))  # type: ignore[misc]
+            steps = record_steps(lambda disk, scene=scene, folder=folder: scene(Scene(folder, disk)))  # type: ignore[misc]
             registry_lock._reset_mutex_after_fork()
         points += [
             Point(scene, number, f"{scene.__name__}-{number}-{step.name}") for number, step in enumerate(steps, 1)
@@ -219,12 +219,12 @@ def test_lock_when_a_step_fails_then_there_is_one_holder_and_all_get_through(
     for error, (until, lie) in faults_at(point, in_pairs=in_pairs):
         folder = tmp_path / f"{error}-{until}-{lie}"
         folder.mkdir()
-        scene = Scene(str(folder), Failing(point.step, error, until=point.step + until, lie=lie))
+        scene = Scene(str(folder), FailingDisk(point.step, error, until=point.step + until, lie=lie))
         guarded = ""
         try:
             point.scene(scene)
         finally:
-            scene.me.disk.bury()  # type: ignore[attr-defined]
+            scene.me.disk.close_descriptors()  # type: ignore[attr-defined]
         if point.scene in GUARDED:
             guarded = scene.holder()
             assert guarded
@@ -236,9 +236,9 @@ def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_
     for mode, after, part in (("before", False, None), ("after", True, None), ("in a write", False, 7)):
         folder = tmp_path / mode
         folder.mkdir()
-        disk = Dying(point.step, after=after, part=part)
+        disk = CrashingDisk(point.step, after=after, part=part)
         scene = Scene(str(folder), disk)
-        assert dies(lambda scene=scene: point.scene(scene))  # type: ignore[misc]
+        assert crashes(lambda scene=scene: point.scene(scene))  # type: ignore[misc]
         registry_lock._reset_mutex_after_fork()
         me = scene.record(scene.me)
         scene.machine.end(scene.me.procs.pid())
@@ -267,7 +267,7 @@ def test_lock_when_another_process_acts_at_a_step_then_there_is_never_a_second_h
     """At each step of `me`, another process makes one whole try of its own: at most one of the two is inside."""
     held: list[tuple[CommHome, HeldRegistryLock]] = []
 
-    class Between(Counting):
+    class Between(CountingDisk):
         def step(self, step, act):  # type: ignore[no-untyped-def]  # as Counting has it
             if len(self.steps) + 1 == point.step:
                 other = scene.home()

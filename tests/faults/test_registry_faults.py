@@ -27,8 +27,8 @@ from sot_tui.comm.registry import (
     RegistryWriteSucceeded,
     update_registry,
 )
-from tests.fake_system import JumpingClock, Machine, MountedDisk
-from tests.faults.disks import Counting, Dying, Failing, Step, dies, steps_of
+from tests.fake_system import FakeMachine, JumpingClock, MountedDisk
+from tests.faults.disks import CountingDisk, CrashingDisk, FailingDisk, Step, crashes, record_steps
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -51,8 +51,8 @@ class Quick(MountedDisk):
 class Scene:
     """A comm home with a registry, and two processes on one machine."""
 
-    def __init__(self, path: str, disk: Counting, *, made: bool = True) -> None:
-        clock, self.machine = JumpingClock(), Machine()
+    def __init__(self, path: str, disk: CountingDisk, *, made: bool = True) -> None:
+        clock, self.machine = JumpingClock(), FakeMachine()
         self.me = CommHome(f"{path}/comm", disk, clock, self.machine.start())
         self.other = CommHome(f"{path}/comm", Quick(), clock, self.machine.start())
         self.outcome: RegistryWriteSucceeded | RegistryWriteFailed | None = None
@@ -81,7 +81,7 @@ def writes(text: str) -> Callable[[Registry], bool]:
 
 def _count(run: Callable[[Scene], object], *, made: bool) -> list[str]:
     with tempfile.TemporaryDirectory() as folder:
-        steps = steps_of(lambda disk: run(Scene(folder, disk, made=made)))
+        steps = record_steps(lambda disk: run(Scene(folder, disk, made=made)))
     return [f"{number}-{step.name}" for number, step in enumerate(steps, 1)]
 
 
@@ -141,7 +141,7 @@ def test_replace_when_a_step_fails_then_its_answer_is_true(tmp_path: Path, step:
     for error in ERRORS:
         folder = tmp_path / errno.errorcode[error]
         folder.mkdir()
-        scene = Scene(str(folder), Failing(step, error, until=step + until, lie=lie))
+        scene = Scene(str(folder), FailingDisk(step, error, until=step + until, lie=lie))
         scene.replace()
         state = scene.state()
         assert isinstance(scene.outcome, RegistryWriteSucceeded | RegistryWriteFailed)
@@ -161,8 +161,8 @@ def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or
     for mode, after, part in (("before", False, None), ("after", True, None), ("torn", False, 30)):
         folder = tmp_path / mode
         folder.mkdir()
-        scene = Scene(str(folder), Dying(step, after=after, part=part))
-        assert dies(scene.replace)
+        scene = Scene(str(folder), CrashingDisk(step, after=after, part=part))
+        assert crashes(scene.replace)
         registry_lock._reset_mutex_after_fork()
         scene.machine.end(scene.me.procs.pid())
         renamed = REPLACE.index(next(label for label in REPLACE if label.endswith("rename"))) + 1
@@ -182,7 +182,7 @@ def test_replace_when_the_registry_is_unreadable_and_a_step_fails_then_it_stays_
         for number, data in enumerate((b"", b"not json\n", b'{"agents":[]}')):
             folder = tmp_path / f"{error}-{number}"
             folder.mkdir()
-            scene = Scene(str(folder), Failing(step, error))
+            scene = Scene(str(folder), FailingDisk(step, error))
             with open(scene.me.registry_path, "wb") as file:
                 file.write(data)
             scene.replace()
@@ -217,19 +217,19 @@ def check_home(home: CommHome, *, older: bool) -> None:
 def test_ensure_home_when_a_step_goes_wrong_then_no_registry_is_lost_and_the_next_call_ends_it(
     tmp_path: Path, run: Callable[[Scene], None], step: int
 ) -> None:
-    disks: list[Counting] = [Dying(step), Dying(step, after=False), Dying(step, part=5)]
-    disks += [Failing(step, error, lie=lie) for error in ERRORS for lie in (False, True)]
-    disks += [Failing(step, error, until=FOREVER) for error in ERRORS]
+    disks: list[CountingDisk] = [CrashingDisk(step), CrashingDisk(step, after=False), CrashingDisk(step, part=5)]
+    disks += [FailingDisk(step, error, lie=lie) for error in ERRORS for lie in (False, True)]
+    disks += [FailingDisk(step, error, until=FOREVER) for error in ERRORS]
     for number, disk in enumerate(disks):
         folder = tmp_path / str(number)
         folder.mkdir()
         scene = Scene(str(folder), disk, made=False)
         with suppress(OSError):
-            dies(lambda scene=scene: run(scene))  # type: ignore[misc]
+            crashes(lambda scene=scene: run(scene))  # type: ignore[misc]
         check_home(scene.me, older=run is _open_home)
 
 
-class Beside(Counting):
+class Beside(CountingDisk):
     """A disk that lets something happen elsewhere right before a step."""
 
     def __init__(self, at: int) -> None:

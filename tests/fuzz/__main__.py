@@ -12,7 +12,7 @@ from pathlib import Path
 import atheris
 
 with atheris.instrument_imports(include=["sot_tui", "tomllib"]):
-    from tests.fuzz.targets import PIECES, TARGETS
+    from tests.fuzz.targets import SPECIAL_TOKENS, TARGETS
 
 
 def main() -> None:
@@ -20,18 +20,24 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("target", choices=TARGETS)
     parser.add_argument("--seconds", type=int, default=60)
-    asked = parser.parse_args()
-    target = TARGETS[asked.target]
-    folder = Path(".hypothesis", "fuzz", asked.target)  # what was found is where the next run begins
+    arguments = parser.parse_args()
+    target = TARGETS[arguments.target]
+    folder = Path(".hypothesis", "fuzz", arguments.target)  # what was found is where the next run begins
     corpus = folder / "corpus"
     corpus.mkdir(parents=True, exist_ok=True)
     for number, seed in enumerate(target.seeds):
         corpus.joinpath(f"seed-{number}").write_bytes(seed)
-    known = sorted({*PIECES, *re.findall(rb"\w{3,}", b" ".join(target.seeds))})
-    words = folder / "words"
-    words.write_text("".join('"' + "".join(f"\\x{byte:02x}" for byte in word) + '"\n' for word in known))
-    options = ("-timeout=10", "-max_len=4096", "-print_final_stats=1", f"-artifact_prefix={folder}/", f"-dict={words}")
-    atheris.Setup(["fuzz", f"-max_total_time={asked.seconds}", *options, str(corpus)], target.keeps_its_promise)
+    tokens = sorted({*SPECIAL_TOKENS, *re.findall(rb"\w{3,}", b" ".join(target.seeds))})
+    dictionary = folder / "words"
+    dictionary.write_text("".join('"' + "".join(f"\\x{byte:02x}" for byte in word) + '"\n' for word in tokens))
+    options = (
+        "-timeout=10",
+        "-max_len=4096",
+        "-print_final_stats=1",
+        f"-artifact_prefix={folder}/",
+        f"-dict={dictionary}",
+    )
+    atheris.Setup(["fuzz", f"-max_total_time={arguments.seconds}", *options, str(corpus)], target.check)
     atheris.Fuzz()
 
 

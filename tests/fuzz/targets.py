@@ -26,7 +26,7 @@ from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 from sot_tui.wire import client as wire, topology
 from tests.control_client import hello, request
 from tests.fake_system import JumpingClock
-from tests.notify.sample_events import ASKED, IDLE, PI_TURN, STOP, fields, line
+from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, STOP, fields, line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -37,12 +37,12 @@ DATA = Path(__file__).parent.parent / "data"
 class Target(NamedTuple):
     """One reader."""
 
-    keeps_its_promise: Callable[[bytes], None]
+    check: Callable[[bytes], None]
     """Raises for bytes with which it does not."""
     seeds: tuple[bytes, ...]
 
 
-class Held(Disk):
+class FixedContentDisk(Disk):
     """A disk on which every file holds the same bytes."""
 
     def __init__(self, data: bytes) -> None:
@@ -54,18 +54,18 @@ class Held(Disk):
         return self.data
 
 
-def readable(*sentences: str) -> None:
+def assert_safe_to_show(*messages: str) -> None:
     """Hold sentences that quote foreign text against what a person is shown: one line each, inert, and bounded."""
-    for sentence in sentences:
-        assert sentence
-        assert len(sentence) <= MAX_LINE_CHARS
-        assert UNSAFE_CODE_POINTS.isdisjoint(map(ord, sentence)), sentence
+    for message in messages:
+        assert message
+        assert len(message) <= MAX_LINE_CHARS
+        assert UNSAFE_CODE_POINTS.isdisjoint(map(ord, message)), message
 
 
 # -- sockets and pipes ------------------------------------------------------------------------------------------------
 
 
-class Parts:
+class ChunkedTransport:
     """A way by which these parts come, one after another, and then the end."""
 
     def __init__(self, parts: list[bytes]) -> None:
@@ -82,67 +82,67 @@ class Parts:
         return ""
 
 
-def read(*parts: bytes) -> list[wire.DaemonFrame]:
+def read_frames(*parts: bytes) -> list[wire.DaemonFrame]:
     """Return the frames of a connection on which these parts come."""
-    return list(wire._read_frames(JumpingClock(), Parts(list(parts)), 2000.0))
+    return list(wire._read_frames(JumpingClock(), ChunkedTransport(list(parts)), 2000.0))
 
 
 PING = wire.DaemonFrame("res", "ping", {"ok": True}, 1)
 
 
-def control(data: bytes) -> None:
+def check_control_frames(data: bytes) -> None:
     """The frames are the same however they are cut, each can be said again, and what follows junk is heard."""
     data += b"\n" + wire.encode_frame(1, "res", "ping", {"ok": True})
-    found = read(data)
-    assert found[-1:] == [PING] or any(frame.blob_size for frame in found)
-    assert read(*(data[at : at + 7] for at in range(0, len(data), 7))) == found
-    for frame in found:
+    parsed = read_frames(data)
+    assert parsed[-1:] == [PING] or any(frame.blob_size for frame in parsed)
+    assert read_frames(*(data[start : start + 7] for start in range(0, len(data), 7))) == parsed
+    for frame in parsed:
         if frame.number >= 0:
             assert wire.decode_frame(wire.encode_frame(frame.number, frame.kind, frame.op, frame.payload)[:-1]) == frame
-        judged = admission.parse_hello(frame)
-        if isinstance(judged, admission.HandshakeRejection):
-            readable(judged.message)
+        verdict = admission.parse_hello(frame)
+        if isinstance(verdict, admission.HandshakeRejection):
+            assert_safe_to_show(verdict.message)
 
 
-def notify(data: bytes) -> None:
+def check_notify_request(data: bytes) -> None:
     """A line is one whole request, which can be said again, or is refused."""
     try:
-        found = requests.decode_request_frame(data)
+        parsed = requests.decode_request_frame(data)
     except requests.InvalidNotifyRequest:
         return
-    assert requests.decode_request_frame(requests.encode_request_frame(found)) == found
+    assert requests.decode_request_frame(requests.encode_request_frame(parsed)) == parsed
 
 
-def hooks(data: bytes) -> None:
+def check_hook_input(data: bytes) -> None:
     """An agent's words are refused in a few words, or make an event that every daemon takes."""
-    said = hook_input.parse_hook_input(data)
-    if isinstance(said, hook_input.InvalidHookInput):
-        readable(said.reason)
+    parsed = hook_input.parse_hook_input(data)
+    if isinstance(parsed, hook_input.InvalidHookInput):
+        assert_safe_to_show(parsed.reason)
     try:
         payload = hook.parse_notify_hook_payload(data)
         event = hook.build_event_from_hook_payload(CommHome("/nowhere"), payload._replace(transcript_path=""))
     except (hook.InvalidHookPayload, events.InvalidNotifyEvent) as error:
-        readable(error.message)
+        assert_safe_to_show(error.message)
         return
-    notify(requests.encode_request_frame(requests.NotifyRequestFrame(event, "")))
+    check_notify_request(requests.encode_request_frame(requests.NotifyRequestFrame(event, "")))
 
 
 # -- the comm home ----------------------------------------------------------------------------------------------------
 
 
-def registry(data: bytes) -> None:
+def check_registry(data: bytes) -> None:
     """Registries, one after another, are what a strict reader finds, and stay so when they are written."""
     for text in data.split(b"\xff"):
-        found, wanted = registry_json.parse_registry(text), _strictly(text)
-        assert (found is None) == (wanted is None)
-        if found is not None and wanted is not None:
-            assert {**found.document, "agents": dict(found.entries_by_handle)} == wanted
-            again = registry_json.parse_registry(registry_json.serialize_registry(found))
+        parsed, expected = registry_json.parse_registry(text), _parse_strictly(text)
+        assert (parsed is None) == (expected is None)
+        if parsed is not None and expected is not None:
+            assert {**parsed.document, "agents": dict(parsed.entries_by_handle)} == expected
+            again = registry_json.parse_registry(registry_json.serialize_registry(parsed))
             assert again is not None
-            assert {**again.document, "agents": dict(again.entries_by_handle)} == wanted
+            assert {**again.document, "agents": dict(again.entries_by_handle)} == expected
 
 
-def _strictly(data: bytes) -> dict[str, object] | None:
+def _parse_strictly(data: bytes) -> dict[str, object] | None:
     def refuse(literal: str) -> None:
         raise ValueError(literal)
 
@@ -150,14 +150,14 @@ def _strictly(data: bytes) -> dict[str, object] | None:
         return int(literal) if len(literal) < 4300 else float(literal)
 
     try:
-        found = json.loads(data.decode(), parse_constant=refuse, parse_int=number)
+        parsed = json.loads(data.decode(), parse_constant=refuse, parse_int=number)
     except (ValueError, RecursionError):
         return None
-    is_one = isinstance(found, dict) and isinstance(found.get("agents"), dict)
-    return found if is_one and not jsonline.exceeds_nesting_depth(found, jsonline.MAX_DEPTH) else None
+    is_registry = isinstance(parsed, dict) and isinstance(parsed.get("agents"), dict)
+    return parsed if is_registry and not jsonline.exceeds_nesting_depth(parsed, jsonline.MAX_DEPTH) else None
 
 
-def inbox(data: bytes) -> None:
+def check_inbox(data: bytes) -> None:
     """A line is one entry of text or nothing, and what counts is shown."""
     for text in data.split(b"\n"):
         shown = frames.format_message_for_poll(text)
@@ -165,20 +165,20 @@ def inbox(data: bytes) -> None:
         assert shown is not None or not frames.is_message_addressed_to(text, "a")
 
 
-def cursors(data: bytes) -> None:
+def check_cursor(data: bytes) -> None:
     """A cursor (the first line) says a number of whole lines of the inbox behind it, and that number can be written."""
-    said, _, mail = data.partition(b"\n")
-    place = cursor.compute_read_position(said, mail)
+    cursor_text, _, mail = data.partition(b"\n")
+    position = cursor.compute_read_position(cursor_text, mail)
     lines = mail.split(b"\n")[:-1]
-    assert 0 <= place.lines <= place.total == len(lines)
-    written = cursor.format_cursor(place.lines, lines[place.lines - 1]) if place.lines else "0"
-    assert cursor.compute_read_position(written.encode(), mail) == cursor.ReadPosition(place.lines, place.total)
-    assert mail[: cursor.find_line_start(mail, place.lines, place.total)] == b"".join(
-        [text + b"\n" for text in lines[: place.lines]]
+    assert 0 <= position.lines <= position.total == len(lines)
+    written = cursor.format_cursor(position.lines, lines[position.lines - 1]) if position.lines else "0"
+    assert cursor.compute_read_position(written.encode(), mail) == cursor.ReadPosition(position.lines, position.total)
+    assert mail[: cursor.find_line_start(mail, position.lines, position.total)] == b"".join(
+        [text + b"\n" for text in lines[: position.lines]]
     )
 
 
-def selves(data: bytes) -> None:
+def check_self_file(data: bytes) -> None:
     """A self file claims three lines, and claims the same when they are written."""
     claim = self_files.parse_self_file(data)
     assert self_files.parse_self_file("{}\nrepo={}\nroot={}\n".format(*claim).encode()) == claim
@@ -188,28 +188,28 @@ def selves(data: bytes) -> None:
 # -- the person's files -----------------------------------------------------------------------------------------------
 
 
-def settings(data: bytes) -> None:
+def check_settings(data: bytes) -> None:
     """Every key has a value that fits it, whatever the file says."""
-    found = config.load_config({"XDG_CONFIG_HOME": "/nowhere"}, Held(data))
-    readable(*found.warnings)
-    assert len(found.warnings) <= 2 * len(config.KEYS)
+    parsed = config.load_config({"XDG_CONFIG_HOME": "/nowhere"}, FixedContentDisk(data))
+    assert_safe_to_show(*parsed.warnings)
+    assert len(parsed.warnings) <= 2 * len(config.KEYS)
     for key in config.KEYS:
-        assert config._coerce_setting_value(key, found.values[key.name]) == found.values[key.name]
+        assert config._coerce_setting_value(key, parsed.values[key.name]) == parsed.values[key.name]
 
 
-def hosts(data: bytes) -> None:
+def check_hosts_file(data: bytes) -> None:
     """The file lists boxes of which each can be told its ways, or says in one sentence why it lists none."""
-    found = topology.read_topology({"XDG_CONFIG_HOME": "/nowhere"}, Held(data))
-    assert found is not None
-    if isinstance(found, topology.NoRouteToMachine):
-        readable(found.reason)
+    parsed = topology.read_topology({"XDG_CONFIG_HOME": "/nowhere"}, FixedContentDisk(data))
+    assert parsed is not None
+    if isinstance(parsed, topology.NoRouteToMachine):
+        assert_safe_to_show(parsed.reason)
         return
-    readable(*found.warnings)
-    for box in found.machines:
-        readable(*topology.format_routes(found, box, "/run/user/1", "unix:/run/user/1/sotd.sock"))
+    assert_safe_to_show(*parsed.warnings)
+    for box in parsed.machines:
+        assert_safe_to_show(*topology.format_routes(parsed, box, "/run/user/1", "unix:/run/user/1/sotd.sock"))
 
 
-def rows(data: bytes) -> None:
+def check_row_file(data: bytes) -> None:
     """A row's file describes no row, or one that is still the same when it was written, beside the same tables."""
     try:
         text = data.decode()
@@ -241,7 +241,7 @@ def check_screen(screen: ScreenSnapshot) -> None:
             before = cell.data
 
 
-def terminal(data: bytes) -> None:
+def check_terminal(data: bytes) -> None:
     """The screen is whole, and the same when the bytes come one at a time."""
     at_once, slowly = TerminalEmulator(20, 6), TerminalEmulator(20, 6)
     at_once.feed(data, now=0.0)
@@ -258,50 +258,64 @@ def terminal(data: bytes) -> None:
 # -- the table --------------------------------------------------------------------------------------------------------
 
 
-def golden(path: str) -> tuple[bytes, ...]:
+def golden_seeds(path: str) -> tuple[bytes, ...]:
     """Return what lies under a path in the comm homes of the golden cases."""
     cases = [json.loads(file.read_text("utf-8")) for file in DATA.glob("golden/client/*.json")]
-    found = [said for case in cases for name, said in (case.get("home") or {}).items() if name.startswith(path)]
+    contents = [
+        content for case in cases for name, content in (case.get("home") or {}).items() if name.startswith(path)
+    ]
     return tuple(
-        sorted({(said if isinstance(said, str) else json.dumps(said.get("json", said))).encode() for said in found})
+        sorted(
+            {
+                (content if isinstance(content, str) else json.dumps(content.get("json", content))).encode()
+                for content in contents
+            }
+        )
     )
 
 
-def recorded() -> Iterator[bytes]:
+def recording_seeds() -> Iterator[bytes]:
     """Yield how the output of each recorded agent begins."""
     for path in sorted(DATA.glob("recordings/*.cast")):
         with path.open(encoding="utf-8") as file:
-            yield "".join([said for _, kind, said in list(map(json.loads, file))[1:] if kind == "o"]).encode()[:500]
+            yield "".join([content for _, kind, content in list(map(json.loads, file))[1:] if kind == "o"]).encode()[
+                :500
+            ]
 
 
-ASKING = b'{"hook_event_name":"Notification","notification_type":"permission_prompt","session_id":"s","message":"%s"}'
+PERMISSION_HOOK = (
+    b'{"hook_event_name":"Notification","notification_type":"permission_prompt","session_id":"s","message":"%s"}'
+)
 MAIL = frames.encode_frame("b", "a", "p", "one", "2026-01-02T03:04:05Z") + frames.encode_frame(
     "a", "b", "p", "2", "2026-01-02T03"
 )
 ROW = Row("ws-api-9f31", "api", "api", "/home/u/api", 1_780_000_000, "claude", task="go", command=("x", "y"))
 TARGETS = {
     "control": Target(
-        control,
+        check_control_frames,
         (hello(), hello("x" * 3000), request("ping", {"blob": {"len": 3}}) + b"abc" + request("a", [1.5, None])),
     ),
-    "notify": Target(notify, tuple(line(fields(event)) for event in (PI_TURN, STOP, ASKED, IDLE))),
+    "notify": Target(
+        check_notify_request, tuple(line(fields(event)) for event in (PI_TURN, STOP, PERMISSION_REQUEST, IDLE))
+    ),
     "hooks": Target(
-        hooks,
+        check_hook_input,
         (
             b'{"hook_event_name":"Stop","session_id":"s","message":"go","last_assistant_message":"**ok** `x`"}',
-            ASKING % b"[a](b)",
-            ASKING % (b"**'" * 2700),  # took twenty seconds
+            PERMISSION_HOOK % b"[a](b)",
+            PERMISSION_HOOK % (b"**'" * 2700),  # took twenty seconds
             b'{"schema_version":1,"harness":"pi","hook_event_name":"TurnComplete","session_id":"s","completion_id":"c"}',
         ),
     ),
-    "registry": Target(registry, golden("registry.json")),
-    "inbox": Target(inbox, golden("inbox/")),
+    "registry": Target(check_registry, golden_seeds("registry.json")),
+    "inbox": Target(check_inbox, golden_seeds("inbox/")),
     "cursors": Target(
-        cursors, (cursor.format_cursor(1, MAIL.partition(b"\n")[0]).encode() + b"\n" + MAIL, b"2026-01-02\n" + MAIL)
+        check_cursor,
+        (cursor.format_cursor(1, MAIL.partition(b"\n")[0]).encode() + b"\n" + MAIL, b"2026-01-02\n" + MAIL),
     ),
-    "selves": Target(selves, golden("self/")),
+    "selves": Target(check_self_file, golden_seeds("self/")),
     "settings": Target(
-        settings,
+        check_settings,
         (
             b'theme = "nord"\nmouse = false\ndoubt_secs = 12.5\nquiet_hours = "22:00-07:30"\n',
             b'"' + b'\\"' * 40_000,  # took a minute, and four when twice as long
@@ -311,14 +325,14 @@ TARGETS = {
         ),
     ),
     "hosts": Target(
-        hosts,
+        check_hosts_file,
         (
             b'hub = "a"\n[host.a]\ndaemon = true\n[host.b]\ndaemon = true\nfrontend = true\n[monitor]\ng = ""\n',
             (b"[%s]\n" % (b"a" * 3000)) * 2,
         ),
     ),
     "rows": Target(
-        rows,
+        check_row_file,
         (
             store.format_terminal_record(
                 ROW, '[kernel]\n  name = "julia"  # mine\n\n[[hooks.list]]\nat = 1\n'
@@ -327,9 +341,9 @@ TARGETS = {
             b'workspace_id="w"\nslug="api"\nproject_root="/x"\n[label]\na=1\n[\'tui\']\ncommand=["x"]\n',
         ),
     ),
-    "terminal": Target(terminal, (" \u200d".encode() + b"\x80", *recorded())),
+    "terminal": Target(check_terminal, (" \u200d".encode() + b"\x80", *recording_seeds())),
 }
-PIECES = (
+SPECIAL_TOKENS = (
     b"\xff", b"\x00", b"\\ud800", b"null", b"{}", b"[", b'"', b"\n", b",", b"1e999", b"true", b"\xed\xa0\x80", b" ",
     b'"""', b"'''", b"\\", b"= ", b".", b"[[", b"]]", b"#", b"**", b"\x1b[", b"\x1b]", b"\x1bP", b"\x1b\\", b"\x9b",
     b"99999999999", b"2026", b"1049", "日".encode(), "\u0301".encode(), "\u200d".encode(), "\u2028".encode(), b"\x1bc",

@@ -9,7 +9,7 @@ import time
 import pytest
 from hypothesis import given, settings, strategies as st
 
-from tests.fuzz.targets import PIECES, TARGETS
+from tests.fuzz.targets import SPECIAL_TOKENS, TARGETS
 
 pytestmark = pytest.mark.bytes
 
@@ -17,7 +17,8 @@ SEED_SECS = 3.0
 """Of the processor, for one seed; each takes some hundredths."""
 
 changes = st.lists(
-    st.tuples(st.integers(0, 2000), st.integers(0, 9), st.sampled_from(PIECES) | st.binary(max_size=9)), max_size=5
+    st.tuples(st.integers(0, 2000), st.integers(0, 9), st.sampled_from(SPECIAL_TOKENS) | st.binary(max_size=9)),
+    max_size=5,
 )
 
 
@@ -35,13 +36,13 @@ def test_reader_when_given_any_bytes_then_keeps_its_promise(name: str, examples:
     target = TARGETS[name]
     for seed in target.seeds:
         began = time.process_time()
-        target.keeps_its_promise(seed)
+        target.check(seed)
         assert time.process_time() - began < SEED_SECS, seed[:100]
 
     @settings(max_examples=examples)
     @given(st.builds(changed, st.sampled_from((b"", *target.seeds)), changes))
     def keeps(data: bytes) -> None:
-        target.keeps_its_promise(data)
+        target.check(data)
 
     keeps()
 

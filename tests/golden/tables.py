@@ -13,5 +13,5 @@ CASES = Path(__file__).parents[1] / "data" / "golden" / "client"
 def rows(name: str) -> list[dict[str, Any]]:
     """Return the rows of one table; its `description` in the file names the columns."""
     (path,) = CASES.glob(f"*-table-{name}.json")
-    found: list[dict[str, Any]] = json.loads(path.read_text(encoding="utf-8"))["rows"]
-    return found
+    table_rows: list[dict[str, Any]] = json.loads(path.read_text(encoding="utf-8"))["rows"]
+    return table_rows

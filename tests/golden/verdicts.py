@@ -25,13 +25,13 @@ class Verdict(NamedTuple):
 
 def table() -> dict[str, Verdict]:
     """Return the table by case."""
-    found: dict[str, Verdict] = {}
+    verdicts: dict[str, Verdict] = {}
     for line in TABLE.read_text(encoding="utf-8").splitlines():
         if line and not line.startswith("#"):
             name, decided, differs = (part.strip() for part in line.split("|"))
-            assert name not in found, f"{name} stands twice"
-            found[name] = Verdict(tuple(decided.split()), tuple(differs.split()))
-    return found
+            assert name not in verdicts, f"{name} stands twice"
+            verdicts[name] = Verdict(tuple(decided.split()), tuple(differs.split()))
+    return verdicts
 
 
 def is_undecided(case: dict[str, Any]) -> bool:
@@ -42,8 +42,8 @@ def is_undecided(case: dict[str, Any]) -> bool:
 
 def differences(notes: list[str]) -> tuple[str, ...]:
     """Return in what a case differed, from the runner's notes on it."""
-    found = dict.fromkeys(_difference(note) for note in notes)
-    return tuple(sorted(one for one in found if one))
+    outputs = dict.fromkeys(_difference(note) for note in notes)
+    return tuple(sorted(output for output in outputs if output))
 
 
 def _difference(note: str) -> str:

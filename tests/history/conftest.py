@@ -16,10 +16,10 @@ def home(comm_home):
 
 @pytest.fixture
 def run(capfd):
-    def ran(*words, code=0):
+    def run_command(*args, code=0):
         capfd.readouterr()
-        assert cli.main(list(words)) == code, capfd.readouterr()
-        said = capfd.readouterr()
-        return json.loads(said.out) if "--json" in words else said.out + said.err
+        assert cli.main(list(args)) == code, capfd.readouterr()
+        captured = capfd.readouterr()
+        return json.loads(captured.out) if "--json" in args else captured.out + captured.err
 
-    return ran
+    return run_command

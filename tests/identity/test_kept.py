@@ -22,7 +22,7 @@ from sot_tui.fleet.values import AgentStateWhenSnoozed
 from sot_tui.notify import settings
 from tests.capsule.process import CapsuleRow
 from tests.identity.test_sockets import findings
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 
 def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Path) -> None:
@@ -48,12 +48,12 @@ def test_row_when_recordings_are_off_or_may_be_then_nothing_it_shows_is_on_disk(
     Path(paths.settings_file(os.environ)).write_text(f"recordings = {value}\n")
     row = CapsuleRow(comm_home.parent)
     try:
-        wire = row.up("sh", "-c", "printf 'pri%s' vate; read _")
-        wire.shows("private")
+        wire = row.start_and_connect("sh", "-c", "printf 'pri%s' vate; read _")
+        wire.wait_for_text("private")
         wire.type("\n")
-        assert row.ended().exit == 0
+        assert row.wait_for_end().exit == 0
     finally:
-        row.clean()
+        row.kill_all_processes()
     assert sum(b"private" in path.read_bytes() for path in row.folder.rglob("*") if path.is_file()) == files
 
 
@@ -63,7 +63,7 @@ async def told_at_start(home: CommHome) -> str:
 
 
 async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(comm_home: Path) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     for host in ("before", "neighbour"):  # the neighbour shares the settings, and its rows have never run here
         TerminalRecordStore(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
     paths.make_folder(home.disk, paths.row_folder(os.environ, "ws-before"))
@@ -74,7 +74,11 @@ async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(com
 
 @pytest.mark.parametrize("linked", [False, True])
 async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(comm_home: Path, linked: bool) -> None:
-    old, new, state = put(comm_home.with_name("old one")), CommHome(str(comm_home)), paths.tui_state_folder(os.environ)
+    old, new, state = (
+        put_entries(comm_home.with_name("old one")),
+        CommHome(str(comm_home)),
+        paths.tui_state_folder(os.environ),
+    )
     aside, waits = (
         {"a": AgentStateWhenSnoozed("done", "", 0, "")},
         {"me": (unopened_mail.UnopenedMessage(2, "1-1", ""),)},

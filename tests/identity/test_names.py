@@ -14,9 +14,9 @@ import pytest
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import greeting
-from tests.answers.scripted_claude import Claude
-from tests.e2e.cli_sandbox import COMMAND, Box
-from tests.fake_session import NOW, Session
+from tests.answers.scripted_claude import ScriptedClaude
+from tests.e2e.cli_sandbox import COMMAND, CliSandbox
+from tests.fake_session import NOW, FakeSession
 from tests.fake_system import JumpingClock
 from tests.machine import machine
 
@@ -27,7 +27,7 @@ LINE = b'{"from":"beta-box","to":"alpha-box","repo":"beta","msg":"secret","ts":"
 
 @pytest.fixture
 def box(machine):
-    return Box(machine.folder)
+    return CliSandbox(machine.folder)
 
 
 @pytest.fixture
@@ -113,7 +113,7 @@ def test_self_file_when_damaged_then_it_is_discarded_with_one_line(alpha, third)
 
 def test_join_when_a_terminal_joins_in_another_project_then_the_first_keeps_its_mail(alpha):
     first, alpha.work = alpha.work, folder(alpha, "second")
-    code, output = alpha.on_terminal("join")
+    code, output = alpha.run_on_terminal("join")
     assert (code, b"WARNING" in output) == (0, False)
     assert b"NAME=second-box" in alpha.run("context")[1]
     assert b"secret" in alpha.run("poll", cwd=first)[1]
@@ -135,7 +135,7 @@ def test_join_when_a_script_displaces_another_then_it_says_who_loses_and_its_lin
 @contextmanager
 def agents(machine, *folders):
     with ExitStack() as stack:
-        started = [Claude(machine) for _ in folders]
+        started = [ScriptedClaude(machine) for _ in folders]
         for agent, cwd in zip(started, folders, strict=True):
             stack.callback(stack.enter_context(subprocess.Popen(agent.command, cwd=cwd)).kill)
         yield started
@@ -159,9 +159,9 @@ def test_agent_when_it_has_not_joined_then_its_turn_does_not_show_on_its_neighbo
     with agents(machine, alpha.work, alpha.work) as (joined, neighbour):
         joined.start(COMMAND, "join").result()
         neighbour.hook("prompt", prompt="go").result()
-        assert "state" not in alpha.book()["agents"]["alpha-box"]
+        assert "state" not in alpha.read_registry()["agents"]["alpha-box"]
         joined.hook("prompt", prompt="go").result()
-        assert alpha.book()["agents"]["alpha-box"]["state"] == "working"
+        assert alpha.read_registry()["agents"]["alpha-box"]["state"] == "working"
 
 
 def test_agent_when_a_script_joins_in_another_project_then_it_keeps_its_address(machine, alpha):
@@ -196,7 +196,7 @@ def test_terminals_when_two_join_in_one_project_then_each_and_its_children_keep_
 
 
 def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_them(comm_home):
-    session = Session(comm_home.parent).in_row("ws-1").book({})
+    session = FakeSession(comm_home.parent).in_row("ws-1").write_registry({})
     lock = comm_home / session.home.registry_lock_path
     lock.mkdir()
 
@@ -214,7 +214,7 @@ def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_the
 
 
 def test_row_when_its_start_could_not_join_then_later_hooks_try_until_it_joins_or_leaves(machine):
-    agent = Claude(machine)
+    agent = ScriptedClaude(machine)
     machine.row("none", *agent.command)
     with lock_held():
         assert "identity=FAIL" in agent.hook("session-start", "SOT_LOCK_WAIT_SECS=0").result()[1]
@@ -232,7 +232,7 @@ def test_stop_when_the_registry_is_unreadable_then_mail_holds_it_once_and_is_tol
     def hook(event):
         return alpha.run("hook", event, body=b'{"session_id":"s"}')[1]
 
-    book = alpha.book()
+    book = alpha.read_registry()
     (alpha.comm / "registry.json").write_text("{")
     assert b"once the registry can be read" in hook("stop")
     assert hook("stop") == hook("mail") == b""
@@ -246,11 +246,14 @@ def test_leave_when_it_names_the_own_handle_then_it_is_a_plain_leave(alpha):
 
 
 def test_status_when_an_older_client_left_its_keys_then_they_go_and_others_stay(alpha):
-    book, old = alpha.book(), {"sticky": "waiting", "sticky_at": "then", "turn_origin": "user", "colour": "red"}
+    book, old = (
+        alpha.read_registry(),
+        {"sticky": "waiting", "sticky_at": "then", "turn_origin": "user", "colour": "red"},
+    )
     book["agents"]["alpha-box"] |= old
     (alpha.comm / "registry.json").write_text(json.dumps(book))
     assert alpha.run("status", "idle")[0] == 0
-    assert alpha.book()["agents"]["alpha-box"].keys() & old == {"colour"}
+    assert alpha.read_registry()["agents"]["alpha-box"].keys() & old == {"colour"}
 
 
 def test_mail_when_an_older_join_left_it_and_the_comm_home_moved_then_a_namesake_does_not_get_it(machine, alpha):

@@ -14,8 +14,8 @@ from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows import launch, new_row, start_checks, store
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.session import joining
-from tests.e2e.cli_sandbox import Box
-from tests.fake_session import Session
+from tests.e2e.cli_sandbox import CliSandbox
+from tests.fake_session import FakeSession
 
 pytestmark = pytest.mark.mail
 NAMES = ("web", "Web", "文档", "代码", "my-company-frontend-web", "my-company-frontend-admin", "web-a", "web-wt-x")
@@ -33,7 +33,7 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
         program.touch(0o700)
         environ, made = {"HOME": top, "PATH": top}, []
         for path in paths:
-            session = Session(Path(top).resolve(), path).book({})
+            session = FakeSession(Path(top).resolve(), path).write_registry({})
             home, asked = session.home, CreateRow("", str(session.cwd), "claude")
             kept = store.TerminalRecordStore(home, environ, "box-a")  # only the files remember, as after a restart
             plan = new_row.plan_new_terminal(home, environ, asked)
@@ -49,7 +49,7 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
         assert len({row.slug for _, row in made}) == len({row.agent_name for _, row in made}) == len(paths)
         for session, row in reversed(made):
             session.environ["HOME"] = top
-            assert session.in_row(row.id).joined().handle == row.agent_name
+            assert session.in_row(row.id).assert_joins().handle == row.agent_name
 
 
 @settings(max_examples=12)
@@ -59,8 +59,8 @@ def test_joins_when_each_leaves_mail_behind_then_no_other_root_gets_its_inbox(pa
     with tempfile.TemporaryDirectory() as top:
         for paths_now, is_back in ((paths, False), (paths[::-1], True)):
             for path in paths_now:
-                session = Session(Path(top).resolve(), path)
-                inbox = Path(session.joined().inbox)
+                session = FakeSession(Path(top).resolve(), path)
+                inbox = Path(session.assert_joins().inbox)
                 assert inbox.read_bytes() == (path.encode() if is_back else b"")
                 inbox.write_bytes(path.encode())
                 joining.unregister_session(session.home, session.who_am_i())
@@ -69,7 +69,7 @@ def test_joins_when_each_leaves_mail_behind_then_no_other_root_gets_its_inbox(pa
 @pytest.mark.e2e
 @pytest.mark.parametrize(("count", "steps"), [(12, 10), pytest.param(40, 200, marks=pytest.mark.torture)])
 def test_sessions_when_they_end_and_move_at_random_then_each_message_is_read_by_who_was_meant(comm_home, count, steps):
-    box, chance = Box(comm_home.parent), random.Random(steps)
+    box, chance = CliSandbox(comm_home.parent), random.Random(steps)
     box.join()
     roots = [box.work.parent / f"p{number // 8}" / "src" / NAMES[number % 8] for number in range(count)]
     handles: dict[int, str] = {}

@@ -19,7 +19,7 @@ from sot_tui.engine.rows.capsule_server import VIEWERS_LIMIT
 from sot_tui.fleet import unopened_mail
 from sot_tui.session import ancestry
 from sot_tui.wire import endpoints
-from tests.answers.scripted_claude import Scripted, written
+from tests.answers.scripted_claude import ScriptedProcess, wait_for_file_text
 from tests.answers.test_answers import DIALOG
 from tests.control_client import hello, request
 from tests.e2e.cli_sandbox import COMMAND
@@ -46,7 +46,7 @@ LANE_HELLO = b'{"id":1,"op":"hello","lane":1}\n'
 
 @pytest.fixture
 def agent(machine):
-    one = Scripted(machine, "bash")
+    one = ScriptedProcess(machine, "bash")
     one.row = machine.row("none", *one.command).id
     return one
 
@@ -81,7 +81,7 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
     ):
         job = agent.start("env", "-u", "SOT_WORKSPACE_ID", *way, given=f"{shlex.join(stays)}\n:\n")
         assert not is_left or job.result()[0] == 0
-        pid = int(written(told))
+        pid = int(wait_for_file_text(told))
         assert ancestry.explain_why_process_is_not_user(home, pid) == "it runs in a terminal that sot-tui started", way
         assert (
             ancestry.analyze_ancestry(ancestry.read_ancestors(home, pid), agent.row).verdict
@@ -119,7 +119,7 @@ def test_dialog_when_it_is_on_the_screen_and_not_in_the_list_then_no_row_types_i
     made = machine.do(
         "create_row", label="", root=str(machine.home), agent="none", command=[sys.executable, str(program)]
     )
-    AgentInRow(machine, made["row"]).becomes("working")
+    AgentInRow(machine, made["row"]).wait_for_state("working")
     said = asks(agent, control(), hello() + request("pty.input", {"workspace_id": made["row"], "data_b64": "MQ=="}))
     assert said.get("code") == "not_a_person"
     logs("tried to type into agent 'home'")
@@ -130,7 +130,7 @@ def test_engine_when_it_was_started_in_a_row_then_it_still_types(machine, agent)
     agent.start("setsid", "-f", Path(sys.executable).with_name("sotd"), "run")
     row = AgentInRow(machine, agent.row)
     row.type("still here")
-    row.shows("still here")
+    row.wait_for_text("still here")
 
 
 def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_leaves_it_new(machine, agent):

@@ -65,7 +65,7 @@ def test_hook_when_another_account_has_the_notifiers_socket_then_it_pushes_by_it
         ran("notify", given=json.dumps(turn), STEWARD_NTFY_URL=f"{topic.url}/t")
         said = findings("pushes", STEWARD_NTFY_URL=f"{topic.url}/t")
         assert heard(other) == b""
-        assert len(topic.got) == 1
+        assert len(topic.requests) == 1
     assert [one["level"] for one in said if "another account" in one["fact"]] == ["warn"]
 
 

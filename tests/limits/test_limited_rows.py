@@ -33,7 +33,7 @@ def start(machine, count):
     for number in range(count):
         (root := machine.folder / f"p{number}").mkdir()
         rows.append(AgentInRow(machine, machine.do("create_row", label="", root=str(root), agent="claude")["row"]))
-        rows[-1].becomes("done")
+        rows[-1].wait_for_state("done")
     return rows
 
 
@@ -46,17 +46,17 @@ def test_rows_when_limited_then_one_need_one_push_and_one_key_that_spares_a_draf
     *rows, drafted = start(machine, 3)
     for one in (*rows, drafted):
         one.type(HIT)
-        one.becomes("limited")
+        one.wait_for_state("limited")
     drafted.type("my draft")
-    drafted.shows("my draft")
+    drafted.wait_for_text("my draft")
     assert [need["kind"] for need in machine.ask("tui.needs")["needs"]] == ["limited"]
     terminal = open_dashboard(120, 40)
-    terminal.shows("1 needs you")
+    terminal.wait_for_text("1 needs you")
     until(lambda: any("limit" in body for body in topic.bodies) and logged(machine, "on_limited"))
     terminal.press("C")
     until(lambda: logged(machine, "Told 3 agents to continue"), terminal.text)
     for one in rows:
-        one.becomes("working")
+        one.wait_for_state("working")
     assert ("continue" in drafted.text(), drafted.line()["queue"]["count"]) == (False, 1)
     pushes = [body for body in topic.bodies if "it is done" not in body]  # each row began with a finished turn
     assert (len(pushes), logged(machine, "on_limited")) == (1, 1), pushes
@@ -68,15 +68,15 @@ def test_account_when_changed_and_changed_back_then_no_word_of_the_conversation_
     (one,) = start(machine, 1)
     for account, why in (("../x", "no account"), ("default", "already"), ("broken", "keeps its account")):
         assert why in machine.do("change_account", row=one.id, account=account)["sentence"]
-    one.becomes("done")
+    one.wait_for_state("done")
     one.type(HIT)
-    one.becomes("limited")
+    one.wait_for_state("limited")
     assert machine.do("change_account", row=one.id, account="work")["good"]
-    one.becomes("working")
+    one.wait_for_state("working")
     (first,) = machine.home.glob(".claude/projects/p/*")
     first.write_text("went on elsewhere")
     assert machine.do("change_account", row=one.id, account="default")["good"]
-    one.becomes("done")
+    one.wait_for_state("done")
     assert first.read_text().split() == ["--session-id", "--resume", "error", "--resume", "continue", "--resume"]
     assert [path.read_text() for path in first.parent.glob("*.bak")] == ["went on elsewhere"]
 
@@ -89,7 +89,7 @@ def test_command_when_a_state_changes_then_run_once_with_the_facts_also_over_a_r
     until(lambda: logged(machine, "on_blocked"))
     machine.stop()
     machine.start()
-    one.becomes("blocked")
+    one.wait_for_state("blocked")
     one.type("blocked next?\r")
     until(lambda: "next?" in (machine.home / "told").read_text())
     told = [line.rpartition("blocked ")[2] for line in (machine.home / "told").read_text().splitlines()]
@@ -108,16 +108,16 @@ def test_move_all_when_one_went_on_while_the_person_was_asked_then_it_is_not_sto
     first, busy, last = start(machine, 3)
     for one in (first, busy, last):
         one.type(HIT)
-        one.becomes("limited")
+        one.wait_for_state("limited")
     terminal = open_dashboard(120, 40)
     until(lambda: terminal.text().count("Limited") >= 3, terminal.text)
     terminal.press("U")
-    terminal.shows("Account for")
+    terminal.wait_for_text("Account for")
     terminal.press("Enter")
-    terminal.shows("Move all 3")
+    terminal.wait_for_text("Move all 3")
     busy.type("continue\r")
-    terminal.shows("1 working")
+    terminal.wait_for_text("1 working")
     terminal.click("Move all 3")
-    first.becomes("working")
-    last.becomes("working")
+    first.wait_for_state("working")
+    last.wait_for_state("working")
     assert len(list(machine.home.glob(".claude-auth/work/projects/p/*"))) == 2

@@ -47,19 +47,19 @@ def test_install_when_used_and_undone_then_figures_are_listed_and_the_file_is_as
     before = path.read_bytes()
     machine.run("hooks", "install", "--usage")
     machine.run("hooks", "diff", "--usage")
-    assert machine.listed()["sessions"][0]["usage"] is None
+    assert machine.list_json()["sessions"][0]["usage"] is None
     windows = {"five_hour": {"used_percentage": 9, "resets_at": 5}, "seven_day": {"used_percentage": 61.5}}
     said = {"session_id": session.id, "context_window": {"used_percentage": None}, "rate_limits": windows}
     for model in ("a longer name than the next", "Opus"):
         run(json.loads(path.read_text()), json.dumps({**said, "model": {"display_name": model}}).encode())
-    usage = machine.listed()["sessions"][0]["usage"]
+    usage = machine.list_json()["sessions"][0]["usage"]
     assert (usage["model"], usage["context_percent"]) == ("Opus", None)
     assert [one["used_percent"] for one in usage["windows"]] == [None, 61.5]
     run(
         status_line.with_status_line_installed({}, os.environ, session.id),
         json.dumps({**said, "session_id": "another"}).encode(),
     )
-    assert machine.listed()["sessions"][0]["usage"] is None
+    assert machine.list_json()["sessions"][0]["usage"] is None
     machine.run("hooks", "uninstall")
     assert path.read_bytes() == before
 

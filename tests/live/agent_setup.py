@@ -9,7 +9,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.live.fake_api import Call, StandIn
+from tests.live.fake_api import FakeModelApi, ToolCall
 
 KEY = "sk-ant-stand-in-not-a-real-key-000000"
 LONG = "\n".join(["touch big", *(f"echo line{number}" for number in range(60))])
@@ -23,31 +23,35 @@ _ESCALATED = {"sandbox_permissions": "require_escalated", "justification": "to h
 _TOUCH = {"command": "touch one", "description": "Make the file"}
 CALLS = {
     "claude": {
-        "make one": Call("Bash", _TOUCH),
-        "long one": Call("Bash", {"command": LONG}),
-        "run the tests": Call("Bash", {"command": 'python3 -c \'open("tested", "w")\''}),
-        "build it": Call("Bash", {"command": "sh wait", "description": "Build the site", "run_in_background": True}),
-        "get a helper": Call("Agent", {"description": "Read on", "prompt": "wait for go", "run_in_background": True}),
-        "wait for go": Call("Bash", {"command": "sh wait", "description": "Run the test suite"}),
-        "ask me": Call("AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": False}]}),
-        "run comm-poll.sh": Call("Bash", {"command": "comm-poll.sh"}),
-        "join them": Call("Bash", {"command": "sot-tui join"}),
-        "door-test`": Call("Bash", {"command": "touch door-test"}),
+        "make one": ToolCall("Bash", _TOUCH),
+        "long one": ToolCall("Bash", {"command": LONG}),
+        "run the tests": ToolCall("Bash", {"command": 'python3 -c \'open("tested", "w")\''}),
+        "build it": ToolCall(
+            "Bash", {"command": "sh wait", "description": "Build the site", "run_in_background": True}
+        ),
+        "get a helper": ToolCall(
+            "Agent", {"description": "Read on", "prompt": "wait for go", "run_in_background": True}
+        ),
+        "wait for go": ToolCall("Bash", {"command": "sh wait", "description": "Run the test suite"}),
+        "ask me": ToolCall("AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": False}]}),
+        "run comm-poll.sh": ToolCall("Bash", {"command": "comm-poll.sh"}),
+        "join them": ToolCall("Bash", {"command": "sot-tui join"}),
+        "door-test`": ToolCall("Bash", {"command": "touch door-test"}),
     },
     "codex": {
-        "make one": Call("exec_command", {"cmd": "touch one", **_ESCALATED}),
-        "long one": Call("exec_command", {"cmd": LONG, **_ESCALATED}),
-        "ask me": Call("request_user_input", {"questions": [{"id": "colour", **COLOURS}]}),
-        "run comm-poll.sh": Call("exec_command", {"cmd": "comm-poll.sh", **_ESCALATED}),
-        "join them": Call("exec_command", {"cmd": "sot-tui join"}),
-        "door-test`": Call("exec_command", {"cmd": "touch door-test", **_ESCALATED}),
+        "make one": ToolCall("exec_command", {"cmd": "touch one", **_ESCALATED}),
+        "long one": ToolCall("exec_command", {"cmd": LONG, **_ESCALATED}),
+        "ask me": ToolCall("request_user_input", {"questions": [{"id": "colour", **COLOURS}]}),
+        "run comm-poll.sh": ToolCall("exec_command", {"cmd": "comm-poll.sh", **_ESCALATED}),
+        "join them": ToolCall("exec_command", {"cmd": "sot-tui join"}),
+        "door-test`": ToolCall("exec_command", {"cmd": "touch door-test", **_ESCALATED}),
     },
     "gemini": {
-        "make one": Call("run_shell_command", _TOUCH),
-        "ask me": Call("ask_user", {"questions": [{**COLOURS, "type": "choice"}]}),
+        "make one": ToolCall("run_shell_command", _TOUCH),
+        "ask me": ToolCall("ask_user", {"questions": [{**COLOURS, "type": "choice"}]}),
     },
-    "copilot": {"make one": Call("bash", _TOUCH)},
-    "opencode": {"make one": Call("bash", _TOUCH), "ask me": Call("question", {"questions": [COLOURS]})},
+    "copilot": {"make one": ToolCall("bash", _TOUCH)},
+    "opencode": {"make one": ToolCall("bash", _TOUCH), "ask me": ToolCall("question", {"questions": [COLOURS]})},
     "pi": {},
 }
 
@@ -122,7 +126,7 @@ def set_up(machine, monkeypatch):
         def make(agent, *, trusted=True, hooks=False):
             if shutil.which(agent) is None:
                 pytest.skip(f"{agent} is not installed here, so it was not driven")
-            api = stack.enter_context(StandIn(2.0, CALLS[agent]))
+            api = stack.enter_context(FakeModelApi(2.0, CALLS[agent]))
             for name, value in globals()[agent](machine, api.url, trusted).items():
                 monkeypatch.setenv(name, value)
             if hooks:

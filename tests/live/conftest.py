@@ -26,23 +26,25 @@ def topic(monkeypatch):
 def session(machine, set_up):
     """Return what starts an agent with our hooks beside a daemon, joined and at rest; the stand-in is its `api`."""
 
-    def start(agent, place="terminal", *words):
+    def start(agent, place="terminal", *args):
         api = set_up(agent, hooks=True)
         machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
         machine.start()
-        words = ("--permission-mode", "default", *words) if agent == "claude" else words
-        one = machine.row(agent) if place == "row" else machine.plain(f"sot-tui join; {agent} {' '.join(words)}")
+        args = ("--permission-mode", "default", *args) if agent == "claude" else args
+        running = (
+            machine.row(agent) if place == "row" else machine.start_in_tmux(f"sot-tui join; {agent} {' '.join(args)}")
+        )
         if agent == "codex":
-            one.shows("Hooks need review")
-            until(lambda: one.type("2") or time.sleep(0.5) or "› 2." in one.text())
-            one.type("\r")
+            running.wait_for_text("Hooks need review")
+            until(lambda: running.type("2") or time.sleep(0.5) or "› 2." in running.text())
+            running.type("\r")
         if agent == "copilot":
-            one.shows("Do you trust")
-            one.type("\r")
-            one.shows("/ commands")
-        one.becomes("idle")
-        until(lambda: (one.line() or {}).get("session"), one.text)
-        one.api = api
-        return one
+            running.wait_for_text("Do you trust")
+            running.type("\r")
+            running.wait_for_text("/ commands")
+        running.wait_for_state("idle")
+        until(lambda: (running.line() or {}).get("session"), running.text)
+        running.api = api
+        return running
 
     return start

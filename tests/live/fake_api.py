@@ -14,7 +14,7 @@ from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
-from tests.live.usage_plan import Plan
+from tests.live.usage_plan import UsagePlan
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -24,71 +24,71 @@ if TYPE_CHECKING:
 REPLY = "Hello from the stand-in."
 
 
-SLOWLY = "take your time"
+SLOW_PROMPT = "take your time"
 """What a person says for an answer that comes slowly."""
 
-BADLY, REFUSAL = "bad request", "the stand-in refuses this"
+FAILING_PROMPT, REFUSAL = "bad request", "the stand-in refuses this"
 """What a person says for an error of the API, and the error's words."""
 
 
-class Call(NamedTuple):
+class ToolCall(NamedTuple):
     """A tool that the model calls."""
 
     tool: str
     arguments: dict[str, Any]
-    beside: Call | None = None
+    parallel_call: ToolCall | None = None
     """Another that Claude calls in the same message."""
 
 
-class StandIn:
+class FakeModelApi:
     """The server, while it is entered; `asked` are the bodies of the turns."""
 
-    def __init__(self, pause_s: float = 0.0, calls: Mapping[str, Call] | None = None) -> None:  # noqa: C901
+    def __init__(self, pause_s: float = 0.0, calls: Mapping[str, ToolCall] | None = None) -> None:  # noqa: C901
         """`pause_s` is how long each piece of a slow answer is waited for.
 
         `calls` are the answers to what a person asks for with these words.
         """
-        self.asked: list[dict[str, Any]] = []
+        self.requests: list[dict[str, Any]] = []
         self.streaming = threading.Event()
         """Set while a slow answer is under way."""
-        asked, streaming = self.asked, self.streaming
+        requests, streaming = self.requests, self.streaming
         self.calls = dict(calls or {})
-        self.script: list[Call] = []
+        self.script: list[ToolCall] = []
         """Calls that answer the next turns, whatever was said."""
         self.reply = REPLY
         """What Codex is told where no tool is called."""
-        self.asked_at: list[float] = []
-        self.open = threading.Event()
+        self.request_times: list[float] = []
+        self.replies_allowed = threading.Event()
         """Answers wait while it is not set."""
-        self.open.set()
-        self.plan = plan = Plan()
+        self.replies_allowed.set()
+        self.plan = plan = UsagePlan()
 
-        def answer(turns: list[dict[str, Any]]) -> tuple[float, Call | None]:
-            self.open.wait()
-            return (0.0, self.script.pop(0)) if turns and self.script else _answer(pause_s, self.calls, turns)
+        def answer(turns: list[dict[str, Any]]) -> tuple[float, ToolCall | None]:
+            self.replies_allowed.wait()
+            return (0.0, self.script.pop(0)) if turns and self.script else _choose_reply(pause_s, self.calls, turns)
 
-        asked_at, stand_in = self.asked_at, self
+        request_times, api = self.request_times, self
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length", 0)))
-                said = json.loads(body) if body.startswith(b"{") else {}
+                request = json.loads(body) if body.startswith(b"{") else {}
                 kind = self.path.partition("?")[0].replace(":", "/").rpartition("/")[2]
-                if kind not in _TURNS:
+                if kind not in _CONVERSATION_KEYS:
                     self._json({"input_tokens": 1})
                     return
-                asked_at.append(time.monotonic())
-                asked.append(said)
-                turns = said.get(_TURNS[kind], []) if said.get("tools") else []
+                request_times.append(time.monotonic())
+                requests.append(request)
+                turns = request.get(_CONVERSATION_KEYS[kind], []) if request.get("tools") else []
                 slow, call = answer(turns)
                 if refusal := plan.refusal(kind):
                     self._json(refusal, 429)
-                elif BADLY in _newest(turns):
+                elif FAILING_PROMPT in _latest_user_text(turns):
                     self._json({"type": "error", "error": {"type": "invalid_request_error", "message": REFUSAL}}, 400)
-                elif kind == "messages" and not said.get("stream"):
-                    self._json(_message(said))
+                elif kind == "messages" and not request.get("stream"):
+                    self._json(_message(request))
                 else:
-                    self._stream(_events(kind, said, call, stand_in.reply, is_long=slow > 0), slow)
+                    self._stream(_events(kind, request, call, api.reply, is_long=slow > 0), slow)
 
             def end_headers(self) -> None:
                 for name, value in plan.headers().items():
@@ -102,8 +102,8 @@ class StandIn:
                 self.send_response(200)
                 self.end_headers()
 
-            def _json(self, said: object, status: int = 200) -> None:
-                data = json.dumps(said).encode()
+            def _json(self, body: object, status: int = 200) -> None:
+                data = json.dumps(body).encode()
                 self.send_response(status)
                 self.send_header("content-type", "application/json")
                 self.send_header("content-length", str(len(data)))
@@ -128,30 +128,32 @@ class StandIn:
         self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
         self._thread = threading.Thread(target=self._server.serve_forever, daemon=True)
 
-    def heard(self, words: str) -> int:
+    def count_in_last_turn(self, text: str) -> int:
         """Return how often some words stand in the conversation of the last turn."""
-        last = next((said for said in reversed(self.asked) if said.get("tools")), {})
-        return sum(json.dumps(last.get(key)).count(words) for key in _TURNS.values())
+        last = next((request for request in reversed(self.requests) if request.get("tools")), {})
+        return sum(json.dumps(last.get(key)).count(text) for key in _CONVERSATION_KEYS.values())
 
     def __enter__(self) -> Self:
         self._thread.start()
         return self
 
     def __exit__(
-        self, kind: type[BaseException] | None, fault: BaseException | None, trace: TracebackType | None
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._server.shutdown()
         self._server.server_close()
 
 
-_TURNS = {"messages": "messages", "responses": "input", "streamGenerateContent": "contents"}
+_CONVERSATION_KEYS = {"messages": "messages", "responses": "input", "streamGenerateContent": "contents"}
 """The last word of each API's path, and under which key its requests hold the conversation."""
 
 
-def _events(kind: str, said: dict[str, Any], call: Call | None, reply: str, *, is_long: bool) -> list[dict[str, Any]]:
+def _events(
+    kind: str, request: dict[str, Any], call: ToolCall | None, reply: str, *, is_long: bool
+) -> list[dict[str, Any]]:
     if kind == "messages":
-        return _claude(said, call, is_long=is_long)
-    return _codex(call, reply) if kind == "responses" else _gemini(call)
+        return _claude_events(request, call, is_long=is_long)
+    return _codex_events(call, reply) if kind == "responses" else _gemini_events(call)
 
 
 def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) -> None:
@@ -163,17 +165,19 @@ def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) ->
             time.sleep(pause_s)
 
 
-def _answer(pause_s: float, calls: Mapping[str, Call], said: list[dict[str, Any]]) -> tuple[float, Call | None]:
+def _choose_reply(
+    pause_s: float, calls: Mapping[str, ToolCall], turns: list[dict[str, Any]]
+) -> tuple[float, ToolCall | None]:
     """Return how slowly a turn is answered, and by which call; a request without tools is no turn."""
-    newest = _newest(said)
-    slow = pause_s if SLOWLY in newest else 0.0
+    newest = _latest_user_text(turns)
+    slow = pause_s if SLOW_PROMPT in newest else 0.0
     return slow, next((call for text, call in calls.items() if text in newest), None)
 
 
-def _newest(messages: list[dict[str, Any]]) -> str:
+def _latest_user_text(messages: list[dict[str, Any]]) -> str:
     """Return what a person has said last; empty where a tool has answered since."""
-    said = [message for message in messages if message.get("role") == "user" or "output" in message]
-    content = said[-1].get("content", said[-1].get("parts")) if said else None
+    from_user = [message for message in messages if message.get("role") == "user" or "output" in message]
+    content = from_user[-1].get("content", from_user[-1].get("parts")) if from_user else None
     if not isinstance(content, list):
         return content or ""
     return next(
@@ -184,43 +188,43 @@ def _newest(messages: list[dict[str, Any]]) -> str:
 _USAGE = {"input_tokens": 1, "output_tokens": 1}
 
 
-def _message(said: dict[str, Any]) -> dict[str, Any]:
+def _message(request: dict[str, Any]) -> dict[str, Any]:
     return {
         "id": f"msg_{uuid.uuid4().hex}", "type": "message", "role": "assistant", "usage": _USAGE,
-        "model": said.get("model", ""),
+        "model": request.get("model", ""),
         "content": [{"type": "text", "text": REPLY}], "stop_reason": "end_turn", "stop_sequence": None,
     }  # fmt: skip
 
 
-def _claude(said: dict[str, Any], call: Call | None, *, is_long: bool = False) -> list[dict[str, Any]]:
-    more = [f"\n\nParagraph {number} of a slow answer." for number in range(4)] if is_long else []
+def _claude_events(request: dict[str, Any], call: ToolCall | None, *, is_long: bool = False) -> list[dict[str, Any]]:
+    paragraphs = [f"\n\nParagraph {number} of a slow answer." for number in range(4)] if is_long else []
     stop = "tool_use" if call else "end_turn"
     return [
-        {"type": "message_start", "message": {**_message(said), "content": [], "stop_reason": None}},
+        {"type": "message_start", "message": {**_message(request), "content": [], "stop_reason": None}},
         {"type": "content_block_start", "index": 0, "content_block": {"type": "text", "text": ""}},
         *(
             {"type": "content_block_delta", "index": 0, "delta": {"type": "text_delta", "text": text}}
-            for text in (REPLY, *more)
+            for text in (REPLY, *paragraphs)
         ),
         {"type": "content_block_stop", "index": 0},
-        *(_claude_call(call) if call else []),
+        *(_claude_tool_events(call) if call else []),
         {"type": "message_delta", "delta": {"stop_reason": stop, "stop_sequence": None}, "usage": _USAGE},
         {"type": "message_stop"},
     ]
 
 
-def _claude_call(call: Call, index: int = 1) -> list[dict[str, Any]]:
-    used = {"type": "tool_use", "id": f"toolu_{uuid.uuid4().hex}", "name": call.tool, "input": {}}
-    given = {"type": "input_json_delta", "partial_json": json.dumps(call.arguments)}
+def _claude_tool_events(call: ToolCall, index: int = 1) -> list[dict[str, Any]]:
+    block = {"type": "tool_use", "id": f"toolu_{uuid.uuid4().hex}", "name": call.tool, "input": {}}
+    delta = {"type": "input_json_delta", "partial_json": json.dumps(call.arguments)}
     return [
-        {"type": "content_block_start", "index": index, "content_block": used},
-        {"type": "content_block_delta", "index": index, "delta": given},
+        {"type": "content_block_start", "index": index, "content_block": block},
+        {"type": "content_block_delta", "index": index, "delta": delta},
         {"type": "content_block_stop", "index": index},
-        *(_claude_call(call.beside, index + 1) if call.beside else []),
+        *(_claude_tool_events(call.parallel_call, index + 1) if call.parallel_call else []),
     ]
 
 
-def _codex(call: Call | None, reply: str) -> list[dict[str, Any]]:
+def _codex_events(call: ToolCall | None, reply: str) -> list[dict[str, Any]]:
     item: dict[str, Any] = {
         "type": "message", "role": "assistant", "id": f"item_{uuid.uuid4().hex}",
         "content": [{"type": "output_text", "text": reply}],
@@ -239,7 +243,7 @@ def _codex(call: Call | None, reply: str) -> list[dict[str, Any]]:
     ]
 
 
-def _gemini(call: Call | None) -> list[dict[str, Any]]:
+def _gemini_events(call: ToolCall | None) -> list[dict[str, Any]]:
     last = {"functionCall": {"name": call.tool, "args": call.arguments}} if call else {"text": "\n"}
     return [
         {"candidates": [{"content": {"role": "model", "parts": [{"text": REPLY}]}}]},

@@ -21,8 +21,17 @@ from tests.usability.source_clone import clone, commit
 
 _DEVELOPER_ENVIRONMENT = dict(os.environ)
 """As it is before a test redirects it. pip finds its index and its cache by it."""
-_READY = {"claude": "mode on", "codex": "stand-in"}
-_NOT_A_NEW_USERS = ("SOT_", "PYTHON", "PYTEST", "VIRTUAL_ENV", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "COLUMNS", "LINES")
+_READY_TEXT = {"claude": "mode on", "codex": "stand-in"}
+_DEVELOPER_VARIABLE_PREFIXES = (
+    "SOT_",
+    "PYTHON",
+    "PYTEST",
+    "VIRTUAL_ENV",
+    "XDG_CONFIG_HOME",
+    "XDG_STATE_HOME",
+    "COLUMNS",
+    "LINES",
+)
 
 
 def build_wheel(source):
@@ -57,7 +66,9 @@ class Shell(Terminal):
     def __init__(self, machine, commands):
         self._socket, self._tmux = str(machine.folder / "tmux"), "tmux"
         folders = [path for path in os.environ["PATH"].split(":") if path != os.path.dirname(sys.executable)]
-        unset = [f"-u{name}" for name in (*os.environ, "COLUMNS", "LINES") if name.startswith(_NOT_A_NEW_USERS)]
+        unset = [
+            f"-u{name}" for name in (*os.environ, "COLUMNS", "LINES") if name.startswith(_DEVELOPER_VARIABLE_PREFIXES)
+        ]
         shell = shlex.join(["env", *unset, f"PATH={commands}:{':'.join(folders)}", "PS1=shell> ", "bash", "--norc"])
         self.shell = shell
         self.tmux("-f", "/dev/null", "new-session", "-d", "-x", "120", "-y", "40", "-c", str(machine.project), shell)
@@ -89,8 +100,8 @@ class AttachedShell(Shell):
         self.tmux("kill-server")
         self._tell_server("kill-server")
 
-    def _tell_server(self, *words):
-        return subprocess.run([*self._server, *words], capture_output=True, text=True, check=True).stdout
+    def _tell_server(self, *args):
+        return subprocess.run([*self._server, *args], capture_output=True, text=True, check=True).stdout
 
 
 class NewUser:
@@ -101,36 +112,36 @@ class NewUser:
         self.prompts = []
 
     def set_up(self):
-        self.terminal.shows("shell>")
+        self.terminal.wait_for_text("shell>")
         self.terminal.press("sot-tui setup --yes; echo set up with $?", "Enter")
-        self.terminal.shows("set up with 0")
+        self.terminal.wait_for_text("set up with 0")
 
     def open_dashboard(self):
-        self.terminal.shows("shell>")
+        self.terminal.wait_for_text("shell>")
         self.terminal.press("sot-tui", "Enter")
-        self.terminal.until_joined()
+        self.terminal.wait_until_joined()
 
     def quit_dashboard(self):
         self.terminal.press("q")
-        self.terminal.shows("shell>")
+        self.terminal.wait_for_text("shell>")
 
     def start_agent(self, task):
         self.terminal.press("n")
-        self.terminal.shows("^s start")
+        self.terminal.wait_for_text("^s start")
         self.write(task)
         if self.agent is not catalog.DEFAULT:
             self.terminal.click(f"○ {self.agent.name}")
-            self.terminal.shows(f"● {self.agent.name}")
+            self.terminal.wait_for_text(f"● {self.agent.name}")
         self.terminal.press("C-s")
-        self.terminal.hides("^s start")
+        self.terminal.wait_for_text_gone("^s start")
 
     def start_agent_in_tmux(self, session, task):
         """Start the agent by hand in a tmux session of its own, give it a task, and return to the dashboard."""
         home = self.terminal.current_session()
         self.terminal.open_session(session)
-        self.terminal.shows("shell>")
+        self.terminal.wait_for_text("shell>")
         self.terminal.press(self.agent.program, "Enter")
-        self.terminal.shows(_READY[self.agent.key])
+        self.terminal.wait_for_text(_READY_TEXT[self.agent.key])
         self.write(task)
         time.sleep(0.5)  # an Enter right after the text would count as part of a paste
         self.terminal.press("Enter")
@@ -141,26 +152,26 @@ class NewUser:
 
     def prompt(self, text):
         self.terminal.press("r")
-        self.terminal.shows("enter send")
+        self.terminal.wait_for_text("enter send")
         self.write(text)
         self.terminal.press("Enter")
-        self.terminal.hides("enter send")
+        self.terminal.wait_for_text_gone("enter send")
 
     def go_to_agent(self):
-        self.terminal.shows("enter go to pane")
+        self.terminal.wait_for_text("enter go to pane")
         self.terminal.press("Enter")
 
     def end_agent(self):
         self.terminal.press("x")
-        self.terminal.shows("Cancel")
+        self.terminal.wait_for_text("Cancel")
         self.terminal.press("Right", "Enter")
-        self.terminal.shows("a run again")
+        self.terminal.wait_for_text("a run again")
 
     def resume_agent(self):
         self.terminal.press("a")
-        self.terminal.shows("again?")
+        self.terminal.wait_for_text("again?")
         self.terminal.press("Enter")
-        self.terminal.shows("enter type")
+        self.terminal.wait_for_text("enter type")
 
     def expect_prompts(self, *, queued=0):
         """Wait for the prompts that are not queued, and check that the API has received these and no others."""
@@ -174,4 +185,4 @@ class NewUser:
             if number:
                 self.terminal.press("C-j")
             self.terminal.type(line)
-            self.terminal.shows(line)
+            self.terminal.wait_for_text(line)

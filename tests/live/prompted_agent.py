@@ -5,38 +5,38 @@ from __future__ import annotations
 import re
 import time
 
-from tests.live.fake_api import _TURNS, BADLY, _newest
+from tests.live.fake_api import _CONVERSATION_KEYS, FAILING_PROMPT, _latest_user_text
 from tests.machine import until
 
 ESC = "\x1b"
 
 
-class Prompted:
+class PromptedAgent:
     """One agent beside a daemon, with no hooks installed, in a terminal of ours or a plain one."""
 
     def __init__(self, machine, set_up, agent, place, arguments=""):
         self.machine, self.agent, self.api = machine, agent, set_up(agent)
-        self.is_deaf_after_esc = (place, agent) == ("terminal", "claude")
+        self.ignores_prompts_after_esc = (place, agent) == ("terminal", "claude")
         if (place, agent) == ("terminal", "claude"):
             machine.run("setup", "--yes")
         machine.start()
-        self.terminal = machine.row(agent) if place == "row" else machine.plain(f"{agent} {arguments}")
-        self.terminal.becomes("idle")
+        self.terminal = machine.row(agent) if place == "row" else machine.start_in_tmux(f"{agent} {arguments}")
+        self.terminal.wait_for_state("idle")
         until(lambda: (self.line() or {}).get("session"), self.terminal.text)
 
     def line(self):
         """Return the line that has a terminal; a Codex thread that was left stays listed for a minute."""
         listed = self.machine.ask("tui.fleet")
-        lines = [one for one in (*listed.get("agents", ()), *listed.get("sessions", ())) if one["session"]]
-        return next((one for one in lines if one["row"] or one["session"]["pid"]), None)
+        lines = [entry for entry in (*listed.get("agents", ()), *listed.get("sessions", ())) if entry["session"]]
+        return next((entry for entry in lines if entry["row"] or entry["session"]["pid"]), None)
 
     @property
     def name(self):
         line = until(self.line, self.terminal.text)
         return line["handle"] or line["session"]["session_id"]
 
-    def prompt(self, *words):
-        return self.machine.run("prompt", f"@{self.name}", *words).strip()
+    def prompt(self, *args):
+        return self.machine.run("prompt", f"@{self.name}", *args).strip()
 
     def queue(self):
         return until(self.line, self.terminal.text)["queue"]
@@ -44,8 +44,8 @@ class Prompted:
     def received(self):
         """Return each prompt that began a turn, with the moment of its request."""
         turns = (
-            (_newest(next(body[key] for key in _TURNS.values() if key in body)), at)
-            for body, at in zip(self.api.asked, self.api.asked_at, strict=False)
+            (_latest_user_text(next(body[key] for key in _CONVERSATION_KEYS.values() if key in body)), at)
+            for body, at in zip(self.api.requests, self.api.request_times, strict=False)
             if body.get("tools")
         )
         return [(text, at) for text, at in turns if text]
@@ -53,15 +53,15 @@ class Prompted:
     def texts(self):
         """Return the prompts; Claude Code repeats a request that was refused."""
         texts = [text for text, _ in self.received()]
-        return [text for text, before in zip(texts, ["", *texts], strict=False) if not text == before == BADLY]
+        return [text for text, before in zip(texts, ["", *texts], strict=False) if not text == before == FAILING_PROMPT]
 
-    def hears(self, text):
+    def wait_for_prompt(self, text):
         until(lambda: text in self.texts(), lambda: f"{text!r} not in {self.texts()}\n{self.describe()}")
 
-    def pauses(self, why):
-        until(lambda: re.search(why, self.queue()["paused"] or ""), self.describe)
+    def wait_until_paused(self, pattern):
+        until(lambda: re.search(pattern, self.queue()["paused"] or ""), self.describe)
 
-    def rests(self):
+    def wait_until_idle(self):
         """Wait until the queue is empty and no turn runs."""
         time.sleep(0.5)  # a turn that has just begun is listed a moment later
         until(

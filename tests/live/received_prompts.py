@@ -14,7 +14,7 @@ def prompts_received(api):
 
     A request without tools (for a title, say) is no turn, and one that brings a tool's result continues a turn.
     """
-    texts = (_newest_text(request) for request in list(api.asked) if request.get("tools"))
+    texts = (_newest_text(request) for request in list(api.requests) if request.get("tools"))
     return [_FRAME.sub("", text) for text in texts if text]
 
 

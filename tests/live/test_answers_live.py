@@ -15,7 +15,7 @@ import pytest
 from sot_tui.base import processes
 from tests.e2e.cli_sandbox import COMMAND
 from tests.live.agent_setup import COLOURS
-from tests.live.fake_api import Call
+from tests.live.fake_api import ToolCall
 from tests.machine import until
 
 pytestmark = pytest.mark.live
@@ -28,8 +28,8 @@ SIZE = {"question": "Which size?", "header": "Size", "options": [{"label": one, 
 def command(agent, line):
     """Return a call that needs a permission."""
     if agent == "claude":
-        return Call("Bash", {"command": line})
-    return Call(
+        return ToolCall("Bash", {"command": line})
+    return ToolCall(
         "exec_command", {"cmd": line, "sandbox_permissions": "require_escalated", "justification": "for a test"}
     )
 
@@ -53,25 +53,25 @@ def is_quiet(one):
 def test_permission_when_given_each_kind_of_answer_then_the_agent_does_just_that(machine, session, agent, place):
     one, made = session(agent, place), machine.project / "made"
     one.api.calls["do it"] = command(agent, "truncate -s +1 made")
-    one.say("do it, first")
+    one.submit_prompt("do it, first")
     one.reply("truncate -s +1 made", "No")
-    one.becomes("idle")
-    one.say("do it, second")
-    machine.run("answer", one.asks()["id"], "--text", "use make test")
-    until(lambda: one.api.heard("use make test"), one.text)
-    one.becomes("done")
-    one.say("do it, third")
+    one.wait_for_state("idle")
+    one.submit_prompt("do it, second")
+    machine.run("answer", one.wait_for_request()["id"], "--text", "use make test")
+    until(lambda: one.api.count_in_last_turn("use make test"), one.text)
+    one.wait_for_state("done")
+    one.submit_prompt("do it, third")
     one.reply("truncate", "No")
-    one.becomes("idle")
+    one.wait_for_state("idle")
     assert not made.exists()
-    one.say("do it, fourth")
+    one.submit_prompt("do it, fourth")
     one.reply("truncate", "Yes")
-    one.becomes("done")
+    one.wait_for_state("done")
     assert made.stat().st_size == 1
-    one.say("do it, fifth")
+    one.submit_prompt("do it, fifth")
     assert re.search("don't ask again.* for .*truncate", one.reply("truncate", "don't ask again"))
-    one.becomes("done")
-    one.say("do it, sixth")
+    one.wait_for_state("done")
+    one.submit_prompt("do it, sixth")
     until(lambda: made.stat().st_size == 3, one.text)
     assert is_quiet(one)
 
@@ -81,24 +81,30 @@ def test_permission_when_given_each_kind_of_answer_then_the_agent_does_just_that
 def test_questions_and_edits_when_answered_then_the_agent_has_each_answer(machine, session, agent, place):
     one, outside = session(agent, place), machine.project / ".git" / "note"
     if agent == "claude":
-        asked = Call(
+        asked = ToolCall(
             "AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": False}, {**SIZE, "multiSelect": True}]}
         )
-        edit = Call("Write", {"file_path": str(outside), "content": "first\nlast words\n"})
+        edit = ToolCall("Write", {"file_path": str(outside), "content": "first\nlast words\n"})
     else:
-        asked = Call("request_user_input", {"questions": [{**COLOURS, "id": "a"}, {**SIZE, "id": "b"}]})
+        asked = ToolCall("request_user_input", {"questions": [{**COLOURS, "id": "a"}, {**SIZE, "id": "b"}]})
         patch = f"*** Begin Patch\n*** Add File: {outside}\n+first\n+last words\n*** End Patch"
-        edit = Call("exec_command", {"cmd": f"apply_patch <<'EOF'\n{patch}\nEOF"})
+        edit = ToolCall("exec_command", {"cmd": f"apply_patch <<'EOF'\n{patch}\nEOF"})
     one.api.calls |= {"two things": asked, "edit it": edit}
-    one.say("two things")
-    machine.run("answer", one.asks("(1 of 2)")["id"], "--text", "mauve")
-    machine.run("answer", one.asks("Which size?")["id"], "1,3" if agent == "claude" else "3")
-    until(lambda: one.api.heard("mauve") and one.api.heard("S, L" if agent == "claude" else '[\\"L\\"]'), one.text)
-    one.becomes("done")
+    one.submit_prompt("two things")
+    machine.run("answer", one.wait_for_request("(1 of 2)")["id"], "--text", "mauve")
+    machine.run("answer", one.wait_for_request("Which size?")["id"], "1,3" if agent == "claude" else "3")
+    until(
+        lambda: (
+            one.api.count_in_last_turn("mauve")
+            and one.api.count_in_last_turn("S, L" if agent == "claude" else '[\\"L\\"]')
+        ),
+        one.text,
+    )
+    one.wait_for_state("done")
     for label in ("No", "Yes"):
-        one.say(f"edit it, {label}")
+        one.submit_prompt(f"edit it, {label}")
         one.reply("last words", label)
-        one.becomes("done" if label == "Yes" else "idle")
+        one.wait_for_state("done" if label == "Yes" else "idle")
         assert outside.exists() == (label == "Yes")
 
 
@@ -106,83 +112,87 @@ def test_questions_and_edits_when_answered_then_the_agent_has_each_answer(machin
 def test_two_requests_when_the_hidden_one_is_answered_then_only_that_one_closes(machine, session):
     one = session("claude")
     first, second = (machine.write(name, f"secret of {name}") for name in ("first", "second"))
-    one.api.calls["read both"] = Call("Read", {"file_path": str(first)}, Call("Read", {"file_path": str(second)}))
-    one.say("read both")
-    one.shows("1 of 2")
+    one.api.calls["read both"] = ToolCall(
+        "Read", {"file_path": str(first)}, ToolCall("Read", {"file_path": str(second)})
+    )
+    one.submit_prompt("read both")
+    one.wait_for_text("1 of 2")
     one.reply(str(second), "Yes")
-    machine.run("answer", one.asks(str(first))["id"], "--text", "not that one")
-    one.becomes("done")
-    assert (one.api.heard("secret of first"), one.api.heard("secret of second")) == (0, 1)
-    one.say("read both again")
-    until(lambda: len(machine.asked()) == 2)
+    machine.run("answer", one.wait_for_request(str(first))["id"], "--text", "not that one")
+    one.wait_for_state("done")
+    assert (one.api.count_in_last_turn("secret of first"), one.api.count_in_last_turn("secret of second")) == (0, 1)
+    one.submit_prompt("read both again")
+    until(lambda: len(machine.answerable_requests()) == 2)
     time.sleep(0.6)
     one.type("1")
-    until(lambda: len(machine.asked()) == 1, one.text)
-    one.shows(machine.asked()[0]["text"].rpartition(" ")[2] + ")")
+    until(lambda: len(machine.answerable_requests()) == 1, one.text)
+    one.wait_for_text(machine.answerable_requests()[0]["text"].rpartition(" ")[2] + ")")
 
 
 def test_subagent_and_plan_when_they_ask_then_they_are_named_and_answered(machine, session):
     one = session("claude")
-    one.api.calls["delegate"] = Call("Agent", {"description": "Help", "prompt": "make one", "run_in_background": True})
+    one.api.calls["delegate"] = ToolCall(
+        "Agent", {"description": "Help", "prompt": "make one", "run_in_background": True}
+    )
     machine.run("away")
-    one.say("delegate")
-    assert one.asks("touch one")["subagent"] == "general-purpose"
+    one.submit_prompt("delegate")
+    assert one.wait_for_request("touch one")["subagent"] == "general-purpose"
     one.reply("touch one", "Yes")
     until((machine.project / "one").exists)
-    one.shows("finished")
-    one.say("/plan")
-    one.shows("plan mode on")
-    one.say("think")
-    file = until(lambda: re.search(r"\.claude/plans/[\w-]+\.md", json.dumps(one.api.asked[-3:])))[0]
+    one.wait_for_text("finished")
+    one.submit_prompt("/plan")
+    one.wait_for_text("plan mode on")
+    one.submit_prompt("think")
+    file = until(lambda: re.search(r"\.claude/plans/[\w-]+\.md", json.dumps(one.api.requests[-3:])))[0]
     machine.write(file, "Step one.\nStep two.")
-    one.api.calls["show the plan"] = Call("ExitPlanMode", {})
-    one.becomes("done")
-    one.say("show the plan")
-    one.asks("Step two.")
+    one.api.calls["show the plan"] = ToolCall("ExitPlanMode", {})
+    one.wait_for_state("done")
+    one.submit_prompt("show the plan")
+    one.wait_for_request("Step two.")
     machine.write(file, "Step three.")
-    until(lambda: not machine.asked())
+    until(lambda: not machine.answerable_requests())
     one.type("\x1b")
-    one.becomes("idle")
-    one.say("show the plan again")
+    one.wait_for_state("idle")
+    one.submit_prompt("show the plan again")
     one.reply("Step three.", "Yes")
-    until(lambda: one.api.heard("approved"), one.text)
+    until(lambda: one.api.count_in_last_turn("approved"), one.text)
 
 
 @both
 @everywhere
 def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, session, agent, place):
     one = session(agent, place)
-    one.say("make one")
-    before = one.asks()
+    one.submit_prompt("make one")
+    before = one.wait_for_request()
     machine.daemon.kill()
     machine.stop()
     machine.start()
-    assert one.asks()["id"] == before["id"]
+    assert one.wait_for_request()["id"] == before["id"]
     one.reply("touch one", "No")
-    one.becomes("idle")
+    one.wait_for_state("idle")
     if place == "terminal":
         machine.stop()
-        one.say("make one, alone")
-        one.shows("1. Yes")
+        one.submit_prompt("make one, alone")
+        one.wait_for_text("1. Yes")
         until(lambda: not waiting_hooks(machine))
         time.sleep(0.6)
         one.type("1")
         machine.start()
-        one.becomes("done")
-    one.say("make one, at last")
-    one.asks()
+        one.wait_for_state("done")
+    one.submit_prompt("make one, at last")
+    one.wait_for_request()
     assert is_quiet(one), one.text()
     for pid in running(machine, "--remote" if (agent, place) == ("codex", "row") else agent):
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
-    until(lambda: not (waiting_hooks(machine) or running(machine, "app-server") or machine.asked()))
+    until(lambda: not (waiting_hooks(machine) or running(machine, "app-server") or machine.answerable_requests()))
 
 
 @quick
 def test_codex_row_when_it_is_ended_in_a_command_then_its_server_and_its_work_end(machine, session):
     row = session("codex", "row")
     row.api.calls["go on"] = command("codex", "sot-tui context > who; sleep 987")
-    row.say("go on")
+    row.submit_prompt("go on")
     row.reply("sleep", "Yes")
     until(lambda: running(machine, "sleep 987") and "Api-box" in "".join(map(read, machine.project.glob("who"))))
     machine.do("end_row", row=row.id, remove=False)
@@ -197,27 +207,27 @@ def read(path):
 def test_hook_when_it_hides_the_dialog_then_it_waits_only_while_the_person_is_away(machine, session, words):
     one = session(*words)
     machine.run("away")
-    one.say("make one, first")
-    one.becomes("blocked", "touch one")
-    machine.run("answer", one.asks()["id"], "--text", "use make test")
-    until(lambda: one.api.heard("use make test"), one.text)
+    one.submit_prompt("make one, first")
+    one.wait_for_state("blocked", "touch one")
+    machine.run("answer", one.wait_for_request()["id"], "--text", "use make test")
+    until(lambda: one.api.count_in_last_turn("use make test"), one.text)
     until(lambda: one.line()["state"] in {"idle", "done"})
-    one.say("make one, second")
+    one.submit_prompt("make one, second")
     one.reply("touch one", "Yes")
     until(lambda: (machine.project / "one").exists() and one.line()["state"] in {"idle", "done"})
     if words[0] == "copilot":
-        one.say("make one, and stop")
-        one.asks()
-        turns = len(one.api.asked)
+        one.submit_prompt("make one, and stop")
+        one.wait_for_request()
+        turns = len(one.api.requests)
         one.reply("touch one", "stop")
-        one.becomes("idle")
-        assert len(one.api.asked) == turns
-    one.say("make one, third")
-    one.asks()
+        one.wait_for_state("idle")
+        assert len(one.api.requests) == turns
+    one.submit_prompt("make one, third")
+    one.wait_for_request()
     assert "1. Yes" not in one.text()
     machine.run("away", "off")
-    one.shows("1. Yes")
-    assert not machine.asked()
+    one.wait_for_text("1. Yes")
+    assert not machine.answerable_requests()
     assert "answer it where it runs" in machine.run("needs")
 
 
@@ -227,9 +237,9 @@ def test_command_of_an_agent_when_it_answers_then_it_is_refused(machine, session
     machine.run("away")
     line = f"{COMMAND} answer x 1 2>a; setsid -f {COMMAND} answer x 1 2>b; sleep 2"
     one.api.calls["try it"] = (
-        Call("bash", {"command": line, "description": "x"}) if agent == "copilot" else command(agent, line)
+        ToolCall("bash", {"command": line, "description": "x"}) if agent == "copilot" else command(agent, line)
     )
-    one.say("try it")
+    one.submit_prompt("try it")
     one.reply("setsid", "Yes")
     until(
         lambda: ["only a person" in read(path) for path in machine.project.glob("[ab]")] == [True, True],
@@ -246,12 +256,12 @@ def test_hooks_when_the_program_is_absent_then_the_agent_shows_nothing(machine, 
     link.unlink()
     last_hook = int(time.time())
     until(lambda: int(time.time()) > last_hook)  # a status has whole seconds, and must be older than the turn
-    one.say("make one")
-    one.shows("1. Yes")
+    one.submit_prompt("make one")
+    one.wait_for_text("1. Yes")
     time.sleep(0.6)
     one.type("1")
     until((machine.project / "one").exists)
-    one.becomes("done")
+    one.wait_for_state("done")
     assert is_quiet(one), one.text()
 
 

@@ -7,12 +7,12 @@ import pytest
 from sot_tui.engine import pushing
 from sot_tui.notify import unhooked_needs
 from tests.live.agent_setup import COLOURS
-from tests.live.fake_api import Call
+from tests.live.fake_api import ToolCall
 from tests.live.test_answers_live import both, command, everywhere
 from tests.machine import until
-from tests.questions.conftest import claude, phone, server, start
-from tests.questions.ntfy_server import labels
-from tests.questions.question_sessions import Member
+from tests.questions.conftest import claude, phone, server, start_daemon
+from tests.questions.ntfy_server import button_labels
+from tests.questions.question_sessions import QuestionSession
 
 __all__ = ["claude", "phone", "server"]
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
@@ -20,20 +20,20 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 
 def restart(machine):
     machine.stop()
-    start(machine)
+    start_daemon(machine)
 
 
 def pushed_once(phone, needs, stops):
     """A hook that fires while the daemon is stopped pushes by itself, without buttons."""
     urgent = [push for push in phone.pushes() if push["priority"] == 5]
-    assert sum(bool(labels(push)) for push in urgent) == needs, urgent
+    assert sum(bool(button_labels(push)) for push in urgent) == needs, urgent
     assert len(urgent) <= needs + stops, urgent
 
 
 def dismiss(one):
     time.sleep(0.6)  # agents drop the keys of a dialog's first moment
     one.type("\x1b")
-    one.becomes("idle")
+    one.wait_for_state("idle")
 
 
 def permissions(machine, phone, one, agent):
@@ -41,34 +41,34 @@ def permissions(machine, phone, one, agent):
 
     def pushed(line):
         one.api.calls[f"do {line[-5:]}"] = command(agent, line)
-        one.say(f"do {line[-5:]}")
-        return phone.gets(line)
+        one.submit_prompt(f"do {line[-5:]}")
+        return phone.wait_for_push(line)
 
     gone = pushed("touch aaaaa")
     dismiss(one)
-    phone.loses(gone)
+    phone.wait_for_removal(gone)
     phone.tap(gone, "Allow")
-    phone.gets("is gone")
+    phone.wait_for_push("is gone")
     changed = pushed("touch bbbbb")
     dismiss(one)
     push = pushed("touch ccccc")
     phone.tap(changed, "Allow")
-    phone.gets("is gone", 2)
+    phone.wait_for_push("is gone", 2)
     assert not list(machine.project.glob("[abc]*"))
     phone.tap(push, "Allow")
-    push = phone.gets("Really allow")
+    push = phone.wait_for_push("Really allow")
     phone.tap(push, "Confirm")
     phone.tap(push, "No")
-    phone.gets("already used")
+    phone.wait_for_push("already used")
     until((machine.project / "ccccc").exists)
     until(lambda: one.line()["state"] in {"done", "idle"})
     assert [path.name for path in machine.project.glob("[abc]*")] == ["ccccc"]
     risky = pushed("rm ccccc; touch ddddd")
     assert "risky (delete)" in risky["message"]
-    assert all(label.lstrip("1234. ").startswith("No") for label in labels(risky))
+    assert all(label.lstrip("1234. ").startswith("No") for label in button_labels(risky))
     dismiss(one)
     phone.tap(pushed("touch eeeee"), "Allow")
-    last = phone.gets("Really allow", 2)
+    last = phone.wait_for_push("Really allow", 2)
     machine.stop()
     phone.tap(last, "Confirm")
     machine.start()
@@ -90,7 +90,7 @@ def test_permission_when_it_has_no_door_then_the_tap_is_typed(machine, phone, se
     machine.write(f"../config/sot/agents/{agent}.toml", f"start = [{words}]")
     one = machine.row(agent)
     one.api = api
-    one.becomes("idle")
+    one.wait_for_state("idle")
     permissions(machine, phone, one, agent)
     until((machine.project / "eeeee").exists, phone.pushes)
 
@@ -104,9 +104,9 @@ def test_dialog_question_when_gone_changed_repeated_or_restarted_then_each_way_a
             {"multiSelect": False} if agent == "claude" else {"id": "a"}
         )
         tool = "AskUserQuestion" if agent == "claude" else "request_user_input"
-        one.api.calls[f"paint {word}"] = Call(tool, {"questions": [asked]})
-        one.say(f"paint {word}")
-        return one.asks(word)["id"], phone.gets(f"Colour of {word}?")
+        one.api.calls[f"paint {word}"] = ToolCall(tool, {"questions": [asked]})
+        one.submit_prompt(f"paint {word}")
+        return one.wait_for_request(word)["id"], phone.wait_for_push(f"Colour of {word}?")
 
     def is_refused(name):
         return not any(machine.do("answer_need", id=name, **it)["good"] for it in ({"numbers": [1]}, {"text": "x"}))
@@ -119,13 +119,13 @@ def test_dialog_question_when_gone_changed_repeated_or_restarted_then_each_way_a
     for count, (way, meant) in enumerate({"key": "Red", "reply": "mauve", "button": "Blue"}.items(), 1):
         name, push = pushed(way)
         phone.tap(old_push, "Red")
-        phone.gets("Too late", count)
+        phone.wait_for_push("Too late", count)
         assert is_refused(old)
         restart(machine)
-        one.asks(way)
+        one.wait_for_request(way)
         give(machine, phone, open_dashboard, way, push)
-        one.becomes("done")
-        assert one.api.heard(f'=\\"{meant}' if agent == "claude" else f'[\\"{meant}'), one.text()
+        one.wait_for_state("done")
+        assert one.api.count_in_last_turn(f'=\\"{meant}' if agent == "claude" else f'[\\"{meant}'), one.text()
         assert is_refused(name)
         old, old_push = name, push
     pushed_once(phone, needs=4, stops=3)
@@ -137,14 +137,14 @@ def give(machine, phone, open_dashboard, way, push):
         phone.tap(push, "Red")
         return
     terminal = open_dashboard(120, 40)
-    terminal.shows("1 needs you")
+    terminal.wait_for_text("1 needs you")
     terminal.press("Space")
     terminal.answer("own words", "1" if way == "key" else "r")
     if way == "reply":
-        terminal.shows("own words:")
+        terminal.wait_for_text("own words:")
         terminal.type("mauve")
         terminal.press("Enter")
-    terminal.until(lambda: not terminal.says("own words"), "the answer")
+    terminal.until(lambda: not terminal.has_text("own words"), "the answer")
     terminal.press("q")
     until(lambda: not machine.ask("tui.person")["window"], terminal.text)
 
@@ -152,40 +152,40 @@ def give(machine, phone, open_dashboard, way, push):
 @both
 def test_agent_when_it_asks_and_ends_its_turn_then_each_answer_wakes_it(machine, phone, session, open_dashboard, agent):
     def runs(line):
-        return Call("Bash", {"command": line}) if agent == "claude" else Call("exec_command", {"cmd": line})
+        return ToolCall("Bash", {"command": line}) if agent == "claude" else ToolCall("exec_command", {"cmd": line})
 
     machine.write("../Api/.claude/settings.local.json", {"permissions": {"allow": ["Bash(sot-tui:*)"]}})
     one = session(agent, "row")
     one.api.calls |= {"run comm-poll.sh": runs("sot-tui poll"), "sot-tui poll": runs("sot-tui poll")}
     for way, meant in {"key": " 1] Red", "reply": "] mauve", "button": " 2] Blue"}.items():
         one.api.calls[f"paint {way}"] = runs(f"sot-tui ask @operator 'Colour of {way}?' --choice Red --choice Blue")
-        one.say(f"paint {way}")
-        push = phone.gets(f"Colour of {way}?")
+        one.submit_prompt(f"paint {way}")
+        push = phone.wait_for_push(f"Colour of {way}?")
         name = machine.ask("tui.needs")["needs"][0]["id"]
         restart(machine)
         give(machine, phone, open_dashboard, way, push)
-        until(lambda: one.api.heard(f"[answer {name}{meant}"), one.text)  # noqa: B023
+        until(lambda: one.api.count_in_last_turn(f"[answer {name}{meant}"), one.text)  # noqa: B023
         machine.run("wait", "@Api-box", "--timeout=60")
         assert not machine.do("answer_need", id=name, numbers=[1])["good"]
-    other = Member(machine.folder, "other")
+    other = QuestionSession(machine.folder, "other")
     name = other.ask("@Api-box")
     assert other.wait("@Api-box", name)[1] == "unanswered", one.text()
-    assert one.api.heard(f"your answer to question {name}")
+    assert one.api.count_in_last_turn(f"your answer to question {name}")
     one.api.calls["tell them"] = runs(f"sot-tui answer {name} 2")
-    one.say("tell them")
+    one.submit_prompt("tell them")
     until(lambda: other.wait("@Api-box", name)[2] == "v2", one.text)
 
 
 def test_codex_when_let_out_of_its_sandbox_then_it_answers_only_what_it_was_asked(machine, phone, session, claude):
-    one, other, waits = session("codex", "row"), Member(machine.folder, "other"), claude.ask()
-    names = [until(machine.asked)[0]["id"], other.ask("@operator")]
-    phone.gets("which branch?")
+    one, other, waits = session("codex", "row"), QuestionSession(machine.folder, "other"), claude.ask()
+    names = [until(machine.answerable_requests)[0]["id"], other.ask("@operator")]
+    phone.wait_for_push("which branch?")
     for number, name in enumerate(names, 1):
-        one.api.calls[f"step {number}"] = Call("exec_command", {"cmd": f"sot-tui answer {name} 1"})
-        one.say(f"step {number}")
-        until(lambda number=number: one.api.heard("only a person may do this") == number, one.text)
+        one.api.calls[f"step {number}"] = ToolCall("exec_command", {"cmd": f"sot-tui answer {name} 1"})
+        one.submit_prompt(f"step {number}")
+        until(lambda number=number: one.api.count_in_last_turn("only a person may do this") == number, one.text)
         machine.run("wait", "@Api-box", "--timeout=60")
-    assert not waits.is_over()
+    assert not waits.has_finished()
     assert other.wait("@operator", names[1], 0)[1] == "timeout"
 
 
@@ -194,9 +194,9 @@ def test_codex_when_let_out_of_its_sandbox_then_it_answers_only_what_it_was_aske
 def test_codex_dialog_when_the_daemon_restarts_then_it_is_not_pushed_again(machine, phone, session, answers, kind):
     machine.run("notify", "answers", answers)
     one = session("codex")
-    question = Call("request_user_input", {"questions": [{**COLOURS, "id": "a"}]})
+    question = ToolCall("request_user_input", {"questions": [{**COLOURS, "id": "a"}]})
     one.api.calls["do it"] = command("codex", "touch once") if kind == "command" else question
-    one.say("do it")
+    one.submit_prompt("do it")
 
     def urgent():
         return [push for push in phone.pushes() if push["priority"] == 5 and "ooks" not in push["message"]]
@@ -205,7 +205,7 @@ def test_codex_dialog_when_the_daemon_restarts_then_it_is_not_pushed_again(machi
     until(lambda: "Need:request:" in (machine.folder / "state/sot/tui/pushes.json").read_text())
     machine.stop()
     machine.start()
-    until(machine.asked)
+    until(machine.answerable_requests)
     time.sleep(unhooked_needs.DIALOG_DELAY_SECS + 2 * pushing.TICK_SECS)  # nothing marks the absence of a push
     assert urgent() == pushed
     assert not {push["sequence_id"] for push in pushed} & set(phone.removed())

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from tests.live.agent_setup import COLOURS
-from tests.live.fake_api import Call
+from tests.live.fake_api import ToolCall
 from tests.machine import until
 from tests.questions.conftest import phone, server
 from tests.windows.conftest import blocked, keep_drawing
@@ -28,21 +28,21 @@ def test_question_when_the_hosts_terminal_is_blocked_then_it_is_pushed_and_answe
     until(lambda: machine.ask("ping"))
     monkeypatch.setattr(machine, "start", lambda: None)  # the dashboard hosts, and no daemon
     agent = machine.row("claude")
-    agent.becomes("idle")
+    agent.wait_for_state("idle")
     second = open_dashboard(120, 40)
 
     def ask_and_answer(word):
         question = {**COLOURS, "question": f"Colour of {word}?", "multiSelect": False}
-        api.calls[f"paint {word}"] = Call("AskUserQuestion", {"questions": [question]})
-        agent.say(f"paint {word}")
+        api.calls[f"paint {word}"] = ToolCall("AskUserQuestion", {"questions": [question]})
+        agent.submit_prompt(f"paint {word}")
         prompted = time.monotonic()
-        phone.gets(f"Colour of {word}?")
+        phone.wait_for_push(f"Colour of {word}?")
         pushed = time.monotonic()
-        second.shows("1 needs you")
+        second.wait_for_text("1 needs you")
         second.press("Space")
         second.answer(f"Colour of {word}?", "1")
         answered = time.monotonic()
-        until(lambda: api.heard(f'{word}?\\"=\\"Red'), agent.text)
+        until(lambda: api.count_in_last_turn(f'{word}?\\"=\\"Red'), agent.text)
         heard = time.monotonic()
         print(f"{word}: pushed after {pushed - prompted:.2f} s, answer arrived after {heard - answered:.2f} s")  # noqa: T201
         until(lambda: agent.line()["state"] in {"done", "idle"})
@@ -54,4 +54,4 @@ def test_question_when_the_hosts_terminal_is_blocked_then_it_is_pushed_and_answe
         time.sleep(BLOCK_SECS)
         ask_and_answer("blocked")
     host.press("?")
-    host.shows("Keys in")
+    host.wait_for_text("Keys in")

@@ -18,7 +18,7 @@ import pytest
 
 from tests.e2e.cli_sandbox import COMMAND
 from tests.live.agent_setup import COLOURS
-from tests.live.fake_api import Call
+from tests.live.fake_api import ToolCall
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]  # one process answers some thirty requests
@@ -62,7 +62,7 @@ class Claude:
     def start(self, call):
         prompt = f"case {next(_numbers)}."
         self.api.calls[prompt] = call
-        self.terminal.say(prompt)
+        self.terminal.submit_prompt(prompt)
         until(
             lambda: any(prompt in json.dumps(turn["messages"][-3:]) for turn in self.turns()[-4:]), self.terminal.text
         )
@@ -75,17 +75,17 @@ class Claude:
         self.wait_until_idle()
 
     def turns(self):
-        return [turn for turn in self.api.asked if turn.get("tools")]
+        return [turn for turn in self.api.requests if turn.get("tools")]
 
     def results(self):
-        return self.api.heard('"tool_result"')
+        return self.api.count_in_last_turn('"tool_result"')
 
     def needs(self):
         listed = self.machine.ask("tui.needs")["needs"]
         return [need for need in listed if need["kind"] in {"permission", "question", "plan", "blocked", "mcp"}]
 
     def press(self, keys):
-        self.terminal.shows("sc to cancel")
+        self.terminal.wait_for_text("sc to cancel")
         time.sleep(0.7)  # it drops the keys of a dialog's first moment
         self.terminal.type(keys)
 
@@ -102,13 +102,13 @@ class Claude:
         call, has_run = case(self, number)
         rules = self.saved_rules()
         self.start(call)
-        need, turns = self.terminal.asks(), len(self.turns())
+        need, turns = self.terminal.wait_for_request(), len(self.turns())
         if in_dialog:
-            self.terminal.shows("sc to cancel")
+            self.terminal.wait_for_text("sc to cancel")
             opens_field = f"{digit}. Tell Claude what" in self.terminal.text()
             self.press(str(digit))
             if opens_field:
-                self.terminal.shows(f"❯ {digit}.")
+                self.terminal.wait_for_text(f"❯ {digit}.")
                 self.press("\r")
         else:
             assert self.answer(need, str(digit)).returncode == 0
@@ -148,7 +148,9 @@ def start_claude(machine, set_up, monkeypatch):
             monkeypatch.setenv(name, value)
         machine.start()
         hide_tmux = "env -u TMUX -u TMUX_PANE " if place == "unseen" else ""
-        terminal = machine.row("claude") if place == "row" else machine.plain(f"{hide_tmux}claude {' '.join(words)}")
+        terminal = (
+            machine.row("claude") if place == "row" else machine.start_in_tmux(f"{hide_tmux}claude {' '.join(words)}")
+        )
         return Claude(machine, api, terminal)
 
     return start
@@ -161,12 +163,12 @@ def program(claude, number, arguments="build"):
     path = claude.machine.project / f"tool{number}"
     path.write_text('#!/bin/sh\ntouch "$0.ran"\n')
     path.chmod(0o755)
-    return Call("Bash", {"command": f"./{path.name} {arguments}"}), path.with_suffix(".ran").exists
+    return ToolCall("Bash", {"command": f"./{path.name} {arguments}"}), path.with_suffix(".ran").exists
 
 
 def two_programs(claude, number):
     call, has_run = program(claude, number)
-    return Call("Bash", {"command": f"{call.arguments['command']} && other{number} go"}), has_run
+    return ToolCall("Bash", {"command": f"{call.arguments['command']} && other{number} go"}), has_run
 
 
 def program_with_quotes(claude, number):
@@ -174,46 +176,46 @@ def program_with_quotes(claude, number):
 
 
 def always_asked(claude, number):
-    return Call("Bash", {"command": f"truncate -s 1 cut{number}"}), (claude.machine.project / f"cut{number}").exists
+    return ToolCall("Bash", {"command": f"truncate -s 1 cut{number}"}), (claude.machine.project / f"cut{number}").exists
 
 
 def command_outside(claude, number):
     made = claude.machine.write(f"outside{number}/file", "").with_name("made")
-    return Call("Bash", {"command": f"touch {made}"}), made.exists
+    return ToolCall("Bash", {"command": f"touch {made}"}), made.exists
 
 
 def read_outside(claude, number):
     path = claude.machine.write(f"outside{number}/file", f"secret {number}.")
-    return Call("Read", {"file_path": str(path)}), lambda: bool(claude.api.heard(f"secret {number}."))
+    return ToolCall("Read", {"file_path": str(path)}), lambda: bool(claude.api.count_in_last_turn(f"secret {number}."))
 
 
 def known_file(claude, name, text="keep\nprice\ntax\n"):
     path = claude.machine.project / name
     path.write_text(text)
-    claude.run(Call("Read", {"file_path": str(path)}))
+    claude.run(ToolCall("Read", {"file_path": str(path)}))
     return path
 
 
 def edit(claude, number):
     path = known_file(claude, f"edit{number}")
-    call = Call("Edit", {"file_path": str(path), "old_string": "price", "new_string": ""})
+    call = ToolCall("Edit", {"file_path": str(path), "old_string": "price", "new_string": ""})
     return call, lambda: path.read_text() == "keep\ntax\n"
 
 
 def overwrite(claude, number):
     path = known_file(claude, f"write{number}")
-    return Call("Write", {"file_path": str(path), "content": "keep\n"}), lambda: path.read_text() == "keep\n"
+    return ToolCall("Write", {"file_path": str(path), "content": "keep\n"}), lambda: path.read_text() == "keep\n"
 
 
 def mcp_tool(claude, number):
-    return Call(f"mcp__shop__make{number}", {}), (claude.machine.project / f"make{number}").exists
+    return ToolCall(f"mcp__shop__make{number}", {}), (claude.machine.project / f"make{number}").exists
 
 
 def plan(claude, _number):
-    claude.run(Call("EnterPlanMode", {}))
+    claude.run(ToolCall("EnterPlanMode", {}))
     claude.machine.write(re.findall(r"\.claude/plans/[\w-]+\.md", json.dumps(claude.turns()[-1]))[-1], "# Tax\n\n- add")
-    approvals = claude.api.heard("approved your plan")
-    return Call("ExitPlanMode", {}), lambda: claude.api.heard("approved your plan") > approvals
+    approvals = claude.api.count_in_last_turn("approved your plan")
+    return ToolCall("ExitPlanMode", {}), lambda: claude.api.count_in_last_turn("approved your plan") > approvals
 
 
 everywhere = pytest.mark.parametrize("place", ["row", "tmux", "unseen"])
@@ -232,7 +234,7 @@ def test_command_digits_do_what_they_do_in_the_dialog(start_claude, place):
         for case in (command_outside, read_outside):
             need, result = claude.try_digit(case, 2, in_dialog=in_dialog)
             assert (result, need["answers"][1]["effect"]) == (ONCE, "lasting")
-            claude.run(Call("Read", {"file_path": re.search(r"/\S+/outside\d+", need["text"])[0] + "/file"}))
+            claude.run(ToolCall("Read", {"file_path": re.search(r"/\S+/outside\d+", need["text"])[0] + "/file"}))
     if is_seen:
         here, there = (claude.try_digit(program_with_quotes, 2, in_dialog=where)[1] for where in (False, True))
         assert here == there != ONCE
@@ -251,8 +253,8 @@ def test_edit_plan_and_tool_digits_do_what_they_do_in_the_dialog(start_claude, p
 def test_no_digit_that_is_no_in_an_unseen_dialog_is_yes_here(start_claude):
     claude = start_claude("unseen", auto_mode=True)
     claude.start(program(claude, 0)[0])
-    need = claude.terminal.asks()
-    claude.terminal.shows("4. No")
+    need = claude.terminal.wait_for_request()
+    claude.terminal.wait_for_text("4. No")
     assert [answer["effect"] for answer in need["answers"]] == ["allow", "lasting", "deny"]
     assert claude.answer(need, "4").returncode == 1
 
@@ -262,42 +264,42 @@ def test_overwrite_is_not_approved_after_its_file_has_changed(start_claude, mach
     claude = start_claude("tmux")
     call, has_run = overwrite(claude, 0)
     claude.start(call)
-    need = claude.terminal.asks("-tax")
+    need = claude.terminal.wait_for_request("-tax")
     (machine.project / "write0").write_text("keep\nnew work\n")
     refused = claude.answer(need, "1")
     assert (refused.returncode, "has changed" in refused.stderr, has_run()) == (1, True, False)
-    assert claude.terminal.asks("-new work")["id"] in refused.stderr
+    assert claude.terminal.wait_for_request("-new work")["id"] in refused.stderr
 
 
 @pytest.mark.parametrize("place", ["row", "tmux"])
 def test_questions_and_mcp_forms(start_claude, place):
     claude = start_claude(place)
     for several, digits, answer in ((False, "2", "Blue"), (True, "12", "Red, Blue")):
-        call = Call("AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": several}]})
+        call = ToolCall("AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": several}]})
         heard = f'=\\"{answer}\\"'
         claude.start(call)
-        assert claude.answer(claude.terminal.asks(), ",".join(digits)).returncode == 0
-        until(lambda heard=heard: claude.api.heard(heard) == 1, claude.terminal.text)
+        assert claude.answer(claude.terminal.wait_for_request(), ",".join(digits)).returncode == 0
+        until(lambda heard=heard: claude.api.count_in_last_turn(heard) == 1, claude.terminal.text)
         claude.wait_until_idle()
         claude.start(call)
         for key in (*digits, *("\x1b[B", "\x1b[B", "\x1b[B", "\r") * several):
             claude.press(key)
-        until(lambda heard=heard: claude.api.heard(heard) == 2, claude.terminal.text)
+        until(lambda heard=heard: claude.api.count_in_last_turn(heard) == 2, claude.terminal.text)
         claude.wait_until_idle()
     claude.start(call)
-    need, turns = claude.terminal.asks(), len(claude.turns())
+    need, turns = claude.terminal.wait_for_request(), len(claude.turns())
     assert claude.answer(need, "0").returncode == 0
     claude.wait_until_idle()
     assert len(claude.turns()) == turns
 
-    claude.start(Call("mcp__shop__form", {}))
+    claude.start(ToolCall("mcp__shop__form", {}))
     claude.terminal.reply("form", "Yes")
     until(lambda: any("fields: host" in need["text"] for need in claude.needs()), claude.needs)
     (need,) = claude.needs()
     assert (need["title"], need["answers"], bool(need["where"])) == ("Which database?", [], True)
     assert "in its terminal" in claude.answer(need, "1").stderr
     claude.press(ESCAPE)
-    until(lambda: claude.api.heard("form: cancel") and not claude.needs(), claude.needs)
+    until(lambda: claude.api.count_in_last_turn("form: cancel") and not claude.needs(), claude.needs)
 
 
 def delegate(claude, **more):
@@ -306,7 +308,7 @@ def delegate(claude, **more):
     call, has_run = program(claude, number)
     claude.api.calls[f"job {number}."] = call
     task = {"description": "Help", "prompt": f"job {number}.", "subagent_type": "general-purpose"}
-    return Call("Agent", task | more), call.arguments["command"], has_run
+    return ToolCall("Agent", task | more), call.arguments["command"], has_run
 
 
 @pytest.mark.parametrize("place", ["row", "tmux"])
@@ -339,13 +341,13 @@ def test_background_subagents_and_teammates_are_one_need_each_until_settled(star
 
     jobs = [delegate(claude), delegate(claude)]
     claude.start(jobs[0][0]._replace(beside=jobs[1][0]))
-    claude.terminal.shows("from the general-purpose agent")
+    claude.terminal.wait_for_text("from the general-purpose agent")
     listed(jobs[0][1], jobs[1][1])
     (_, _, first_has_run), (_, second, second_has_run) = sorted(
         jobs, key=lambda job: job[1] not in claude.terminal.text()
     )
     claude.press("3")
-    claude.terminal.shows(second)
+    claude.terminal.wait_for_text(second)
     until(lambda: listed(second)[0]["door"] != "hook", claude.needs)  # its hook ends as its dialog opens
     (need,) = listed(second)
     if need["answers"]:
@@ -377,9 +379,9 @@ def test_one_conversation_in_two_terminals_has_a_request_on_each_line(start_clau
     second = start_claude("tmux", "--continue")
     jobs = [program(first, 1), program(second, 2)]
     first.start(jobs[0][0])
-    first.terminal.asks("tool1")
+    first.terminal.wait_for_request("tool1")
     second.start(jobs[1][0])
-    need = second.terminal.asks("tool2")
+    need = second.terminal.wait_for_request("tool2")
     needs = first.needs()
     assert (len(needs), len({need["session"] for need in needs}), len({need["where"] for need in needs})) == (2, 1, 2)
     assert second.answer(need, "1").returncode == 0
@@ -388,7 +390,7 @@ def test_one_conversation_in_two_terminals_has_a_request_on_each_line(start_clau
     until(lambda: ["tool1" in need["text"] for need in first.needs()] == [True], first.needs)
     assert not jobs[0][1]()
     second.start(jobs[0][0])  # the same command: its end in one terminal settles nothing in the other
-    until(lambda: len(machine.asked()) == 2)
+    until(lambda: len(machine.answerable_requests()) == 2)
     second.press("1")
     until(jobs[0][1])
     second.wait_until_idle()

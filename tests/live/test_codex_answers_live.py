@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from tests.live.agent_setup import COLOURS
-from tests.live.fake_api import Call
+from tests.live.fake_api import ToolCall
 from tests.machine import until
-from tests.questions.conftest import events
+from tests.questions.conftest import read_event_log
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]
 everywhere = pytest.mark.parametrize("place", ["terminal", "row"])
@@ -34,18 +34,18 @@ class Codex:
         server = f"[mcp_servers.shop]\ncommand = '{sys.executable}'\nargs = {json.dumps(list(map(str, arguments)))}\n"
         config.write_text(FEATURES + config.read_text() + server)
         machine.start()
-        self.terminal = machine.row("codex") if place == "row" else machine.plain("codex")
-        self.terminal.becomes("idle")
+        self.terminal = machine.row("codex") if place == "row" else machine.start_in_tmux("codex")
+        self.terminal.wait_for_state("idle")
         self._serial = itertools.count()
 
     def turns(self):
-        return [request for request in self.api.asked if request.get("tools")]
+        return [request for request in self.api.requests if request.get("tools")]
 
     def needs(self):
         return [need for need in self.machine.ask("tui.needs")["needs"] if need["kind"] not in {"done", "finished"}]
 
     def describe(self):
-        return f"{self.needs()}\n{events(self.machine)[-900:]}\n{self.terminal.text()}"
+        return f"{self.needs()}\n{read_event_log(self.machine)[-900:]}\n{self.terminal.text()}"
 
     def prompt(self, text, call=None):
         """Type a prompt. Codex takes an Enter that follows too closely as a part of a paste, so it is repeated."""
@@ -57,7 +57,7 @@ class Codex:
             return any(text in json.dumps(turn["input"]) for turn in self.turns()[before:])
 
         self.terminal.type(text)
-        self.terminal.shows(f"› {text}")
+        self.terminal.wait_for_text(f"› {text}")
         until(lambda: time.sleep(0.4) or is_sent() or self.terminal.type("\r"), self.terminal.text)
         return before + 1
 
@@ -89,8 +89,8 @@ class Codex:
 
     def asks_again(self, call):
         turns = self.prompt(f"again {next(self._serial)}", call)
-        until(lambda: self.machine.asked() or len(self.turns()) > turns, self.describe)
-        asked = self.machine.asked()
+        until(lambda: self.machine.answerable_requests() or len(self.turns()) > turns, self.describe)
+        asked = self.machine.answerable_requests()
         if asked:
             self.machine.run("answer", asked[0]["id"], "0")
             until(lambda: len(self.turns()) > turns, self.terminal.text)
@@ -130,11 +130,11 @@ def codex(machine, set_up, place):
 
 def command(line, **rights):
     rights = rights or {"sandbox_permissions": "require_escalated", "justification": "for a test"}
-    return Call("exec_command", {"cmd": line, **rights})
+    return ToolCall("exec_command", {"cmd": line, **rights})
 
 
 def patch(path):
-    return Call(
+    return ToolCall(
         "exec_command", {"cmd": f"apply_patch <<'EOF'\n*** Begin Patch\n*** Add File: {path}\n+new\n*** End Patch\nEOF"}
     )
 
@@ -164,13 +164,13 @@ def test_questions_and_rights_do_what_the_same_digit_does_in_codex(machine, code
     def heard(pattern):
         return lambda _: " ".join(re.findall(pattern, codex.tool_output()))
 
-    question = Call("request_user_input", {"questions": [{"id": "colour", **COLOURS}]})
+    question = ToolCall("request_user_input", {"questions": [{"id": "colour", **COLOURS}]})
     labels = ["Red", "Blue", "None of the above"]
     codex.check(lambda _: question, heard("|".join([*labels, "declined"])), labels, refused="declined", repeats=False)
 
     def rights(number):
         wanted = {"file_system": {"write": [str(machine.home / f"granted{number}")]}}
-        return Call("permissions/request_permissions", {"permissions": wanted})
+        return ToolCall("permissions/request_permissions", {"permissions": wanted})
 
     grants = ["granted turn", "granted turn strict", "granted session", "turn"]
     codex.check(rights, heard("granted|turn|session|strict"), grants, refused="turn", repeats=False)
@@ -185,12 +185,12 @@ def test_mcp_requests_do_what_the_same_digit_does_in_codex(codex):
         return codex.mcp_log.read_text().split()[-1]
 
     outcomes = ["ran", "remembered", "remembered", "nothing"]
-    codex.check(lambda number: Call(f"mcp__shop/order{number}", {}), ordered, outcomes, refused="nothing")
+    codex.check(lambda number: ToolCall(f"mcp__shop/order{number}", {}), ordered, outcomes, refused="nothing")
     assert (codex.machine.home / ".codex/config.toml").read_text().count("tools.order") == 2
     replies = ["accept", "decline", "cancel"]
-    codex.check(lambda _: Call("mcp__shop/confirm", {}), last_reply, replies, refused="decline", repeats=False)
+    codex.check(lambda _: ToolCall("mcp__shop/confirm", {}), last_reply, replies, refused="decline", repeats=False)
 
-    codex.prompt("a form", Call("mcp__shop/survey", {}))
+    codex.prompt("a form", ToolCall("mcp__shop/survey", {}))
     need = codex.request("fields: note, size")
     assert (need["title"], need["answers"], need["words"], len(codex.needs())) == ("Please survey", [], None, 1)
     assert need["where"]
@@ -203,12 +203,12 @@ def test_mcp_requests_do_what_the_same_digit_does_in_codex(codex):
 def test_subagents_request_is_on_its_parents_line(machine, codex, place):
     for number, (digit, here) in enumerate([(3, True), (3, False), (1, True), (1, False)]):
         codex.api.calls[f"help {number}"] = command(f"touch s{number}")
-        codex.api.calls[f"delegate {number}"] = Call("multi_agent_v1/spawn_agent", {"message": f"help {number}"})
+        codex.api.calls[f"delegate {number}"] = ToolCall("multi_agent_v1/spawn_agent", {"message": f"help {number}"})
         codex.prompt(f"delegate {number}")
         need = codex.request()
         assert need["subagent"]
         assert (need["title"], len(codex.needs())) == (f"approve: touch s{number}", 1)
-        assert need["session"] == codex.terminal.becomes("blocked", f"touch s{number}")["session"]["session_id"]
+        assert need["session"] == codex.terminal.wait_for_state("blocked", f"touch s{number}")["session"]["session_id"]
         codex.answer(need, digit, here=here)
         if here and place == "terminal":  # Codex leaves the dialog open, and ignores a second, opposite answer
             codex.terminal.type("1" if digit == 3 else "3")
@@ -241,14 +241,14 @@ def test_plan_is_a_need_until_it_is_settled(codex, place):
         codex.answer(need, digit, here=here)
         until(lambda: MENU not in codex.terminal.text(), codex.terminal.text)
         if digit in {0, 3}:
-            codex.terminal.shows("Plan mode (")
+            codex.terminal.wait_for_text("Plan mode (")
             assert len(codex.turns()) == turns
         else:
             until(lambda turns=turns: len(codex.turns()) > turns, codex.terminal.text)
             conversation = json.dumps(codex.turns()[-1]["input"])
             assert re.search("Implement the plan|implement it", conversation)
             assert ("plan it" in conversation) == (digit == 1)
-            codex.terminal.shows("Done.")
+            codex.terminal.wait_for_text("Done.")
             until(lambda: "Plan mode (" not in codex.terminal.text(), codex.terminal.text)
 
 
@@ -257,8 +257,8 @@ def test_plan_is_a_need_until_it_is_settled(codex, place):
 def test_conversation_in_two_terminals_has_one_need_and_a_late_answer_is_too_late(machine, codex):
     codex.prompt("first", command("touch first"))
     need = codex.request()
-    second = machine.plain(f"codex resume {need['session']}")
-    second.shows("1. Yes")
+    second = machine.start_in_tmux(f"codex resume {need['session']}")
+    second.wait_for_text("1. Yes")
     assert [other["id"] for other in codex.needs()] == [need["id"]]
     until(lambda: codex.needs()[0]["where"].count("tmux"), codex.needs)
     time.sleep(0.6)
@@ -267,7 +267,7 @@ def test_conversation_in_two_terminals_has_one_need_and_a_late_answer_is_too_lat
     late = machine.do("answer_need", id=need["id"], numbers=[1])
     assert (late["good"], "too late" in late["sentence"].lower()) == (False, True), late
     codex.prompt("second", command("touch second"))
-    second.shows("touch second")
+    second.wait_for_text("touch second")
     codex.answer(codex.request(), 1, here=True)
     codex.rests()
     until(lambda: "1. Yes" not in second.text(), second.text)

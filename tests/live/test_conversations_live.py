@@ -34,16 +34,16 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
     ids = {topic: found(topic) for topic in TOPICS}
     assert found("hello") == [one for topic in reversed(TOPICS) for one in ids[topic]]
     machine.start()
-    screen = machine.plain("sot-tui")
+    screen = machine.start_in_tmux("sot-tui")
 
     def press(topic, key, answer=""):
-        screen.shows("new agent")
+        screen.wait_for_text("new agent")
         search_with_headless_runs(screen, topic)
-        screen.shows("1 found")
-        screen.shows(ids[topic][0][-12:])
+        screen.wait_for_text("1 found")
+        screen.wait_for_text(ids[topic][0][-12:])
         screen.type(key)
         if answer:
-            screen.shows("is already running in this folder")
+            screen.wait_for_text("is already running in this folder")
             screen.type(answer)
         until(lambda: "Conversations" not in screen.text(), screen.text)
 
@@ -51,14 +51,14 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
         """Say a word in a row, see what the model is sent, and return the conversations that have the word."""
         row = AgentInRow(machine, machine.ask("workspace.list")["workspaces"][place]["workspace_id"])
         if agent == "codex" and place:
-            row.becomes("blocked", "Folder access")
+            row.wait_for_state("blocked", "Folder access")
             row.answer("1")
-        row.shows(topic)
-        row.becomes("idle")
-        row.say(word)
-        until(lambda: api.heard(word), row.text)
-        assert [one for one in TOPICS if api.heard(one)] == [topic]
-        row.becomes("done")
+        row.wait_for_text(topic)
+        row.wait_for_state("idle")
+        row.submit_prompt(word)
+        until(lambda: api.count_in_last_turn(word), row.text)
+        assert [one for one in TOPICS if api.count_in_last_turn(one)] == [topic]
+        row.wait_for_state("done")
         return row, until(lambda: found(word))
 
     press("bandicoot", "\r")
@@ -87,16 +87,16 @@ def test_conversation_when_begun_above_the_state_root_then_it_goes_on_in_a_folde
     words = [*once.split(), "ibex"]
     subprocess.run(words, cwd=machine.folder, stdin=subprocess.DEVNULL, capture_output=True, check=True)
     machine.start()
-    screen = machine.plain("sot-tui")
-    screen.shows("new agent")
+    screen = machine.start_in_tmux("sot-tui")
+    screen.wait_for_text("new agent")
     search_with_headless_runs(screen, "ibex")
     until(lambda: "1 found" in (shown := screen.text()) and "enter resume" in shown, screen.text)
     screen.type("\r")
-    screen.shows("a folder of its own")
+    screen.wait_for_text("a folder of its own")
     screen.type("\r")
     row = AgentInRow(
         machine, until(lambda: machine.ask("workspace.list")["workspaces"], screen.text)[0]["workspace_id"]
     )
-    row.becomes("blocked")
+    row.wait_for_state("blocked")
     row.answer("2" if "claude" in once else "1")
-    row.shows("ibex")
+    row.wait_for_text("ibex")

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
 
 def say(terminal, words):
     terminal.type(words)
-    terminal.shows(words)
+    terminal.wait_for_text(words)
     time.sleep(0.3)  # to Codex an Enter right behind a text is a line of a paste
     terminal.press("Enter")
 
@@ -25,45 +25,45 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
     api = set_up(agent, trusted=False, hooks=True)
     terminal = open_dashboard(120, 40)
     terminal.press("n")
-    terminal.shows("^s start")
+    terminal.wait_for_text("^s start")
     terminal.press("BTab")
     terminal.type(str(machine.project))
-    terminal.shows(str(machine.project))
+    terminal.wait_for_text(str(machine.project))
     if agent == "codex":
         terminal.press("Tab", "Tab", "Right")
-        terminal.shows("● Codex")
+        terminal.wait_for_text("● Codex")
     terminal.press("C-s")
-    terminal.shows("1 needs you")
+    terminal.wait_for_text("1 needs you")
     terminal.answer("Trust this folder?", "2" if agent == "claude" else "1", confirm=True)
     if agent == "codex":
         terminal.answer("Trust all and continue", "2", confirm=True)
-    terminal.shows("Api Idle")
+    terminal.wait_for_text("Api Idle")
 
     terminal.press("Enter")
-    terminal.shows("back to the list")
+    terminal.wait_for_text("back to the list")
     say(terminal, "watch this turn")
-    until(lambda: "watch this turn" in json.dumps(api.asked))
+    until(lambda: "watch this turn" in json.dumps(api.requests))
     until(lambda: machine.entry().get("state") == "idle", terminal.text)
-    assert machine.listed()["counts"]["needs_you"] == 0, "a turn that was watched to its end is seen"
+    assert machine.list_json()["counts"]["needs_you"] == 0, "a turn that was watched to its end is seen"
 
     say(terminal, "please make one")
     terminal.press("C-]")
     terminal.answer("touch one", "1")
-    terminal.shows("Api Finished")
+    terminal.wait_for_text("Api Finished")
     assert (machine.project / "one").exists()
 
     terminal.press("Enter")
-    terminal.shows("back to the list")
+    terminal.wait_for_text("back to the list")
     terminal.tmux("resize-window", "-x", "80", "-y", "24")
     until(lambda: machine.ask("pty.screen", workspace_id=machine.entry()["workspace_id"]).get("rows") == 20)
     say(terminal, "/exit")
-    terminal.shows("a runs it again")
+    terminal.wait_for_text("a runs it again")
     terminal.press("F12", "a")  # until a pause or a leave key, keys count as meant for the closed terminal
-    terminal.shows("Run Api again?")
+    terminal.wait_for_text("Run Api again?")
     terminal.press("Enter")
-    terminal.shows("enter type")
+    terminal.wait_for_text("enter type")
     terminal.press("Enter")
-    terminal.shows(REPLY)
+    terminal.wait_for_text(REPLY)
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
@@ -71,8 +71,8 @@ def test_first_dashboard_when_a_session_runs_already_then_it_is_there_and_enter_
     machine, set_up, open_dashboard, agent
 ):
     set_up(agent)
-    machine.plain(f"{agent} 'please make one'").shows("1. Yes")
+    machine.start_in_tmux(f"{agent} 'please make one'").wait_for_text("1. Yes")
     terminal = open_dashboard()
-    terminal.shows("1 needs you")
+    terminal.wait_for_text("1 needs you")
     terminal.press("Space", "Enter")
-    terminal.shows("runs in tmux 0:0. To attach: tmux -S")  # the dashboard is in another tmux server
+    terminal.wait_for_text("runs in tmux 0:0. To attach: tmux -S")  # the dashboard is in another tmux server

@@ -11,7 +11,7 @@ from collections import Counter
 
 import pytest
 
-from tests.live.fake_api import SLOWLY
+from tests.live.fake_api import SLOW_PROMPT
 from tests.live.test_answers_live import both, command, everywhere, is_quiet
 from tests.live.test_notices_live import ESC, at_rest, notices
 from tests.machine import until
@@ -26,9 +26,9 @@ def test_two_answers_when_given_at_one_moment_then_one_counts_and_none_reaches_t
     """The terminal says yes and the list no; the next dialog follows at once, and has to wait for its own answer."""
     one, chance, won = session(agent, place), random.Random(place), Counter()
     one.api.script += [command(agent, f"touch -a n; echo {number}. >> ran") for number in range(2 * 5 * TIMES)]
-    one.say("begin")
+    one.submit_prompt("begin")
     for number in range(0, 2 * 5 * TIMES, 2):
-        need = one.asks(f"echo {number}.")
+        need = one.wait_for_request(f"echo {number}.")
         until(lambda number=number: f"echo {number}." in one.text() and "1. Yes" in one.text(), one.text)
         time.sleep(0.6)
         no = next(answer["number"] for answer in need["answers"] if answer["label"] == "No")
@@ -38,7 +38,7 @@ def test_two_answers_when_given_at_one_moment_then_one_counts_and_none_reaches_t
         time.sleep(chance.uniform(0, 0.03))
         said = machine.do("answer_need", id=need["id"], **refusal)
         key.join()
-        after = one.asks(f"echo {number + 1}.")
+        after = one.wait_for_request(f"echo {number + 1}.")
         one.type("\x15")  # a key that came too late is a draft, and a draft holds a dialog back
         time.sleep(0.3)
         assert not machine.do("answer_need", id=need["id"], numbers=[1])["good"]
@@ -66,24 +66,24 @@ class Day:
         assert notices(self.one) == self.told, self.one.text()
 
     def idle(self):
-        turns, began = len(self.one.api.asked), time.monotonic()
+        turns, began = len(self.one.api.requests), time.monotonic()
         self.machine.mail()
-        until(lambda: any(said.get("tools") for said in self.one.api.asked[turns:]), self.one.text)
-        self.waits.append(self.one.api.asked_at[turns] - began)
+        until(lambda: any(said.get("tools") for said in self.one.api.requests[turns:]), self.one.text)
+        self.waits.append(self.one.api.request_times[turns] - began)
         self.heard()
         return 1
 
     def draft(self):
         self.one.type("half a thought")
         self.idle()
-        self.one.shows("half a thought")
-        assert not self.one.api.heard("half a thought")
+        self.one.wait_for_text("half a thought")
+        assert not self.one.api.count_in_last_turn("half a thought")
         self.one.type("\x15")
         return 1
 
     def dialog(self):
-        self.one.say("make one")
-        need = self.one.asks()
+        self.one.submit_prompt("make one")
+        need = self.one.wait_for_request()
         count = self.burst()
         time.sleep(1)
         assert self.machine.do("answer_need", id=need["id"], numbers=[1])["good"], "its dialog was answered"
@@ -91,17 +91,17 @@ class Day:
         return count
 
     def turn(self):
-        self.one.api.open.clear()
-        self.one.say("think it over")
+        self.one.api.replies_allowed.clear()
+        self.one.submit_prompt("think it over")
         until(lambda: self.machine.entry().get("floor"))
         count = self.burst()
-        self.one.api.open.set()
+        self.one.api.replies_allowed.set()
         self.heard()
         return count
 
     def escape(self):
         self.one.api.streaming.clear()
-        self.one.say(SLOWLY)
+        self.one.submit_prompt(SLOW_PROMPT)
         until(self.one.api.streaming.is_set)
         count = self.burst()
         self.one.type(ESC)
@@ -109,18 +109,18 @@ class Day:
         time.sleep(2.5)
         assert notices(self.one) == self.told, "a turn began after an Esc"
         self.one.type("\x15")
-        self.one.say("go on")
+        self.one.submit_prompt("go on")
         self.heard()
         return count
 
     def clear(self, words="/clear"):
         self.machine.run("poll")
         before = self.one.line()["session"]["session_id"]
-        self.one.say(words)
+        self.one.submit_prompt(words)
         until(lambda: self.sessions() - {before, *self.old}, self.one.text)
         time.sleep(1)
-        self.one.say("hello again")
-        until(lambda: self.one.api.heard("hello again") and not notices(self.one), self.one.text)
+        self.one.submit_prompt("hello again")
+        until(lambda: self.one.api.count_in_last_turn("hello again") and not notices(self.one), self.one.text)
         until(lambda: not self.machine.entry().get("floor"))
         time.sleep(50 if self.agent == "codex" else 0)  # its notices wait until the thread that was left is closed
         self.told, self.old = 0, self.sessions()

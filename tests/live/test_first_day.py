@@ -27,7 +27,7 @@ def user(machine, set_up, commands, agent):
     api = set_up(agent, trusted=False)
     terminal = Shell(machine, commands)
     yield NewUser(terminal, agent, api)
-    api.open.set()
+    api.replies_allowed.set()
     terminal.tmux("kill-server")
 
 
@@ -39,31 +39,33 @@ def test_first_day(user, machine, agent):
     user.start_agent(TASK)
     user.answer("Trust this folder?", TRUST[agent], confirm=True)
     user.answer("touch one", "1")
-    screen.shows("Finished")
+    screen.wait_for_text("Finished")
     assert (machine.project / "one").exists()
     user.expect_prompts()
 
-    api.open.clear()  # the second turn lasts until the user is back
+    api.replies_allowed.clear()  # the second turn lasts until the user is back
     user.prompt("now explain it,\nin two lines and auf Französisch")
     user.expect_prompts()
     user.prompt("then tidy up")
-    screen.shows("1 queued")
+    screen.wait_for_text("1 queued")
 
     user.quit_dashboard()
     user.open_dashboard()
-    screen.shows("1 queued")
+    screen.wait_for_text("1 queued")
     user.expect_prompts(queued=1)
-    api.open.set()
+    api.replies_allowed.set()
     user.expect_prompts()
-    screen.hides("queued")
-    screen.shows("Finished")
+    screen.wait_for_text_gone("queued")
+    screen.wait_for_text("Finished")
 
     user.end_agent()
     user.resume_agent()
     user.prompt("where were we?")
     user.expect_prompts()
-    screen.shows("Finished")
-    assert [api.heard(words) for words in (TASK, "now explain it", "then tidy up")] == [1, 1, 1], "one conversation"
+    screen.wait_for_text("Finished")
+    assert [api.count_in_last_turn(words) for words in (TASK, "now explain it", "then tidy up")] == [1, 1, 1], (
+        "one conversation"
+    )
 
     user.quit_dashboard()
     user.expect_prompts()
@@ -74,7 +76,7 @@ def tmux_user(machine, set_up, commands, agent):
     api = set_up(agent)
     terminal = AttachedShell(machine, commands)
     yield NewUser(terminal, agent, api)
-    api.open.set()
+    api.replies_allowed.set()
     terminal.close()
 
 
@@ -85,12 +87,12 @@ def test_first_day_with_a_session_in_plain_tmux(tmux_user, agent):
         user.set_up()  # it takes prompts from another terminal only through our plugin
 
     user.open_dashboard()
-    user.api.open.clear()  # the turn ends while the user looks at the dashboard
+    user.api.replies_allowed.clear()  # the turn ends while the user looks at the dashboard
     user.start_agent_in_tmux("work", "what is next?")
     user.expect_prompts()
-    screen.shows("1 working")
-    user.api.open.set()
-    screen.shows("1 needs you")
+    screen.wait_for_text("1 working")
+    user.api.replies_allowed.set()
+    screen.wait_for_text("1 needs you")
     screen.press("Space")
     screen.until(lambda: f"│   {REPLY}" in screen.text(), "the answer in the pane")
 
@@ -101,5 +103,5 @@ def test_first_day_with_a_session_in_plain_tmux(tmux_user, agent):
 
     user.go_to_agent()
     screen.until(lambda: screen.current_session() == "work", "the agent's own pane")
-    screen.hides("enter go to pane")
-    screen.shows("and after that?")
+    screen.wait_for_text_gone("enter go to pane")
+    screen.wait_for_text("and after that?")

@@ -41,19 +41,19 @@ def used(one):
 
 def stop(one, api):
     api.plan.used = 100
-    one.say("paint the fence")
-    one.becomes("limited", "limited until", limited_until=time.strftime("%FT%TZ", time.gmtime(api.plan.resets)))
+    one.submit_prompt("paint the fence")
+    one.wait_for_state("limited", "limited until", limited_until=time.strftime("%FT%TZ", time.gmtime(api.plan.resets)))
 
 
 @pytest.mark.parametrize(("agent", "place"), [("claude", "row"), ("codex", "row"), ("codex", "terminal")])
 def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subscribe, agent, place):
     api = subscribe(agent, statusLine=OWN)
     machine.start()
-    one = machine.row(agent) if place == "row" else machine.plain("codex --no-daemon")
-    one.becomes("idle")
-    one.say("hello")
-    one.becomes("done")
-    one.shows("\n     it's 1 é" if agent == "claude" else REPLY)
+    one = machine.row(agent) if place == "row" else machine.start_in_tmux("codex --no-daemon")
+    one.wait_for_state("idle")
+    one.submit_prompt("hello")
+    one.wait_for_state("done")
+    one.wait_for_text("\n     it's 1 é" if agent == "claude" else REPLY)
     until(lambda: used(one) == [61, 20] and one.line()["usage"]["model"], one.line)
     stop(one, api)
     until(lambda: machine.ask("tui.fleet")["counts"]["limited"])
@@ -65,14 +65,14 @@ def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subsc
 
 def test_claude_when_its_limit_dialog_is_open_then_limited_and_continued(machine, subscribe, topic):
     api, one = subscribe("claude", autoContinueAtUsageLimit=False), machine.row("claude")
-    one.becomes("idle")
+    one.wait_for_state("idle")
     stop(one, api)
-    one.shows("limit to reset")
-    until(lambda: one.becomes("limited")["age_s"] > 15)  # its hook would have pushed a dialog by now
-    assert len(until(lambda: [push for push in topic.got if push.body != REPLY])) == 1
+    one.wait_for_text("limit to reset")
+    until(lambda: one.wait_for_state("limited")["age_s"] > 15)  # its hook would have pushed a dialog by now
+    assert len(until(lambda: [push for push in topic.requests if push.body != REPLY])) == 1
     api.plan.used = 5
     until(lambda: machine.do("continue_limited", early=True)["good"], one.text)
-    one.becomes("done")
+    one.wait_for_state("done")
 
 
 def test_claude_when_outside_a_row_then_its_own_line_looks_the_same_and_its_limit_is_known(machine, subscribe):
@@ -80,8 +80,8 @@ def test_claude_when_outside_a_row_then_its_own_line_looks_the_same_and_its_limi
     for installs in (False, True):
         if installs:
             machine.run("hooks", "install", "--usage")
-        one = machine.plain("claude")
-        one.shows("it's 1 é")
+        one = machine.start_in_tmux("claude")
+        one.wait_for_text("it's 1 é")
         lines += [line for line in one.tmux("capture-pane", "-pe").splitlines() if "it's" in line]
         if not installs:
             one.tmux("kill-server")
@@ -92,21 +92,21 @@ def test_claude_when_outside_a_row_then_its_own_line_looks_the_same_and_its_limi
 
 def test_claude_when_moved_to_another_account_then_it_goes_on_in_its_conversation(machine, subscribe, open_dashboard):
     api, one = subscribe("claude"), machine.row("claude")
-    one.becomes("idle")
-    one.say("hello")
-    first = one.becomes("done")["session"]["session_id"]
-    one.say("/clear")
+    one.wait_for_state("idle")
+    one.submit_prompt("hello")
+    first = one.wait_for_state("done")["session"]["session_id"]
+    one.submit_prompt("/clear")
     until(lambda: one.line()["session"]["session_id"] != first, one.text)
     stop(one, api)
     until(lambda: used(one) == [100, 20], one.line)
     talk, api.plan.used = one.line()["session"]["session_id"], 5
     terminal = open_dashboard(120, 40)
     for words, keys in (("U account", ["U"]), ("default (now)", ["Enter"]), ("Move Api to work?", ["Right", "Enter"])):
-        terminal.shows(words)
+        terminal.wait_for_text(words)
         terminal.press(*keys)
-    one.shows("❯ continue")
-    one.becomes("done")
-    assert api.heard("paint the fence")
+    one.wait_for_text("❯ continue")
+    one.wait_for_state("done")
+    assert api.count_in_last_turn("paint the fence")
     (file,) = machine.home.glob(f".claude-auth/work/projects/*/{talk}.jsonl")
     until(lambda: '"content":"continue"' in file.read_text())
 
@@ -120,20 +120,20 @@ def test_twenty_when_they_meet_the_limit_then_one_need_one_push_and_all_go_on(ma
     for root in known["projects"]:
         (machine.folder / root).mkdir()
         rows.append(AgentInRow(machine, machine.do("create_row", label="", root=root, agent="claude")["row"]))
-        rows[-1].becomes("idle")
-    api.open.clear()
+        rows[-1].wait_for_state("idle")
+    api.replies_allowed.clear()
     for one in rows:
-        one.say("paint the fence")
-        one.becomes("working")
+        one.submit_prompt("paint the fence")
+        one.wait_for_state("working")
     api.plan.used, api.plan.resets = 100, int(time.time()) + 90
-    api.open.set()
+    api.replies_allowed.set()
     for one in rows:
-        one.becomes("limited")
-    assert [need["kind"] for need in machine.listed()["needs_you"]] == ["limited"]
+        one.wait_for_state("limited")
+    assert [need["kind"] for need in machine.list_json()["needs_you"]] == ["limited"]
     until(lambda: time.time() > api.plan.resets - 40)
-    rows[0].becomes("limited", "can continue")
+    rows[0].wait_for_state("limited", "can continue")
     said = machine.do("continue_limited")
     assert said["good"], said
     for one in rows:
-        one.becomes("done")
-    assert len([push for push in topic.got if push.body != REPLY]) == 1
+        one.wait_for_state("done")
+    assert len([push for push in topic.requests if push.body != REPLY]) == 1

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from sot_tui.session.announced_mail import NOTICE
-from tests.live.fake_api import REPLY, SLOWLY, Call
+from tests.live.fake_api import REPLY, SLOW_PROMPT, ToolCall
 from tests.machine import until
 
 pytestmark = pytest.mark.live
@@ -19,7 +19,7 @@ QUIET_SECS = 4.0
 
 
 def notices(one):
-    return one.api.heard(NOTICE) + one.api.heard(AT_THE_END)
+    return one.api.count_in_last_turn(NOTICE) + one.api.count_in_last_turn(AT_THE_END)
 
 
 def at_rest(one):
@@ -39,8 +39,8 @@ def at_rest(one):
 def test_mail_when_the_session_is_idle_asks_or_was_stopped_then_each_batch_is_told_once(machine, session, words):
     one = session(*words.split())
     one.api.calls.pop("run comm-poll.sh", None)
-    one.say("hello")
-    until(lambda: one.api.heard("hello"))
+    one.submit_prompt("hello")
+    until(lambda: one.api.count_in_last_turn("hello"))
     at_rest(one)
     draft = "" if "--no-daemon" in words else "half a thought"  # `codex queue` waits for a draft to go
     one.type(draft)
@@ -48,27 +48,27 @@ def test_mail_when_the_session_is_idle_asks_or_was_stopped_then_each_batch_is_to
     until(lambda: notices(one) == 1, lambda: one.text() + machine.run("explain", "@Api-box"))
     at_rest(one)
     assert "once its turn is over" in machine.run("explain", "@Api-box")
-    one.say(", make one")
-    one.shows("1. Yes")
-    assert one.api.heard(f"{draft}, make one")
+    one.submit_prompt(", make one")
+    one.wait_for_text("1. Yes")
+    assert one.api.count_in_last_turn(f"{draft}, make one")
     machine.mail()
     time.sleep(QUIET_SECS)
     one.type("1")
     until(lambda: notices(one) == 2, one.text)
     at_rest(one)
-    one.say(SLOWLY)
+    one.submit_prompt(SLOW_PROMPT)
     until(one.api.streaming.is_set)
     machine.mail()
     for _ in range(2 if "copilot" in words else 1):
         time.sleep(0.4)
         one.type(ESC)
     at_rest(one)
-    turns = len(one.api.asked)
+    turns = len(one.api.requests)
     time.sleep(QUIET_SECS)
-    assert (len(one.api.asked), notices(one)) == (turns, 2)
+    assert (len(one.api.requests), notices(one)) == (turns, 2)
     one.type("\x15")
-    one.say("make one more")
-    one.shows("1. Yes")
+    one.submit_prompt("make one more")
+    one.wait_for_text("1. Yes")
     time.sleep(0.6)
     one.type("1")
     until(lambda: notices(one) == 3, one.text)
@@ -85,22 +85,22 @@ def test_row_when_a_draft_holds_the_typed_line_back_then_the_bell_rings_after_a_
     assert not notices(row)
     until(lambda: notices(row), row.text)
     at_rest(row)
-    row.shows("half a thought")
-    turns = len(row.api.asked)
+    row.wait_for_text("half a thought")
+    turns = len(row.api.requests)
     row.type("\x15")
     time.sleep(2 * QUIET_SECS)
-    assert len(row.api.asked) == turns
+    assert len(row.api.requests) == turns
 
 
 def test_gemini_when_its_next_turn_begins_then_it_is_told(machine, set_up):
     api = set_up("gemini", hooks=True)
     row = machine.row("gemini")
     row.answer("1")
-    row.shows("Type your message")
-    row.becomes("idle")
+    row.wait_for_text("Type your message")
+    row.wait_for_state("idle")
     machine.mail()
-    row.say("hello")
-    until(lambda: api.heard(NOTICE), row.text)
+    row.submit_prompt("hello")
+    until(lambda: api.count_in_last_turn(NOTICE), row.text)
 
 
 def test_sandbox_when_the_rules_stand_then_only_the_bare_verbs_get_out(machine, session, monkeypatch):
@@ -112,11 +112,11 @@ def test_sandbox_when_the_rules_stand_then_only_the_bare_verbs_get_out(machine, 
     fake.chmod(0o755)
     lines = ("sot-tui join --name own", "X=1 sot-tui join --name no", "./sot-tui join", "sot-tui leave")
     for number, line in enumerate(lines, 1):
-        one.api.calls[f"step {number}"] = Call("exec_command", {"cmd": line, "login": False})
-        one.say(f"step {number}")
-        until(lambda number=number: one.api.heard("function_call_output") == number, one.text)
+        one.api.calls[f"step {number}"] = ToolCall("exec_command", {"cmd": line, "login": False})
+        one.submit_prompt(f"step {number}")
+        until(lambda number=number: one.api.count_in_last_turn("function_call_output") == number, one.text)
         time.sleep(1)
-    assert (bool(machine.entry("own")), bool(machine.entry("no"))) == (True, False), one.api.asked[-1]["input"][-14:]
+    assert (bool(machine.entry("own")), bool(machine.entry("no"))) == (True, False), one.api.requests[-1]["input"][-14:]
     assert not config.with_suffix(".toml.out").exists()
     assert (machine.home / "of-the-starter").read_text().startswith("Api-box")
 
@@ -124,33 +124,33 @@ def test_sandbox_when_the_rules_stand_then_only_the_bare_verbs_get_out(machine, 
 def test_bell_when_the_folder_changes_or_another_session_speaks_then_it_still_rings_for_its_own(machine, session):
     one = session("claude")
     (machine.project / "below").mkdir()
-    one.api.calls["go below"] = Call("Bash", {"command": "cd below"})
-    one.say("go below")
-    one.becomes("done")
-    other = machine.plain("claude --permission-mode default hello")
-    other.shows(REPLY)
+    one.api.calls["go below"] = ToolCall("Bash", {"command": "cd below"})
+    one.submit_prompt("go below")
+    one.wait_for_state("done")
+    other = machine.start_in_tmux("claude --permission-mode default hello")
+    other.wait_for_text(REPLY)
     time.sleep(QUIET_SECS)
     machine.mail()
-    one.shows("New mail")
+    one.wait_for_text("New mail")
     until(lambda: notices(one))
-    one.say("/clear")
+    one.submit_prompt("/clear")
     time.sleep(QUIET_SECS)
     assert "New mail" not in one.text() + other.text()
-    one.say(SLOWLY)
+    one.submit_prompt(SLOW_PROMPT)
     until(one.api.streaming.is_set)
-    one.shows(REPLY)
+    one.wait_for_text(REPLY)
     one.type(ESC)
-    one.shows("Interrupted")
+    one.wait_for_text("Interrupted")
     machine.mail()
-    one.say("/clear")
+    one.submit_prompt("/clear")
     time.sleep(QUIET_SECS)
     assert "New mail" not in one.text()
 
 
 def test_codex_when_its_terminal_is_closed_then_no_turn_begins_and_the_handle_is_free_later(machine, session):
     one = session("codex")
-    one.say("hello")
-    one.becomes("done")
+    one.submit_prompt("hello")
+    one.wait_for_state("done")
     one.tmux("kill-server")
     time.sleep(1)
     machine.mail()

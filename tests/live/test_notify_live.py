@@ -23,7 +23,7 @@ def test_claude_when_its_turn_ends_then_one_push_with_its_answer_under_a_name_of
     )
     assert REPLY in ran.stdout, ran
     assert topic.bodies == [REPLY]
-    assert topic.got[0].headers["title"].startswith("Api · ")
+    assert topic.requests[0].headers["title"].startswith("Api · ")
     log = f"{os.environ['XDG_STATE_HOME']}/steward/notify/notify-decisions.jsonl"
     with open(log, encoding="utf-8") as file:
         entries = [json.loads(line) for line in file]

@@ -10,9 +10,9 @@ import pytest
 from sot_tui.notify.phone import listener
 from sot_tui.notify.settings import PushTarget
 from tests.machine import until
-from tests.questions.conftest import claude, events, start
-from tests.questions.ntfy_server import TOPIC, Phone, labels
-from tests.questions.question_sessions import COMMAND, Member
+from tests.questions.conftest import claude, read_event_log, start_daemon
+from tests.questions.ntfy_server import TOPIC, Phone, button_labels
+from tests.questions.question_sessions import COMMAND, QuestionSession
 from tests.questions.test_phone import run_request
 
 __all__ = ["claude"]
@@ -57,7 +57,7 @@ def ntfy(tmp_path, monkeypatch):
 def phone(ntfy, machine):
     ntfy.start()
     machine.run("notify", "answers", "on")
-    start(machine)
+    start_daemon(machine)
     machine.do("set_away", away=True)
     return Phone(ntfy.url)
 
@@ -69,51 +69,51 @@ def output(*words):
 
 @pytest.mark.quick
 def test_permissions_when_tapped_confirmed_or_answered_at_the_desk_then_each_push_is_cleared(phone, machine, claude):
-    hook, push = run_request(claude, "npm test"), phone.gets("npm test")
-    assert labels(push)[:2] == ["Yes", "No"]
+    hook, push = run_request(claude, "npm test"), phone.wait_for_push("npm test")
+    assert button_labels(push)[:2] == ["Yes", "No"]
     phone.tap(push, "Yes")
     assert hook.decision()["behavior"] == "allow"
-    phone.loses(push)
+    phone.wait_for_removal(push)
 
-    hook, push = run_request(claude, "npm publish"), phone.gets("npm publish")
-    assert labels(push)[:2] == ["Allow…", "No"]
+    hook, push = run_request(claude, "npm publish"), phone.wait_for_push("npm publish")
+    assert button_labels(push)[:2] == ["Allow…", "No"]
     phone.tap(push, "Allow…")
-    confirming = phone.gets("Really allow")
-    phone.loses(push)
-    assert not hook.is_over()
+    confirming = phone.wait_for_push("Really allow")
+    phone.wait_for_removal(push)
+    assert not hook.has_finished()
     phone.tap(confirming, "Confirm")
     assert hook.decision()["behavior"] == "allow"
-    phone.loses(confirming)
+    phone.wait_for_removal(confirming)
 
-    hook, push = run_request(claude, "rm -r build"), phone.gets("rm -r build")
-    assert all(label.startswith("No") for label in labels(push))
-    machine.run("answer", machine.asked()[0]["id"], "1")
+    hook, push = run_request(claude, "rm -r build"), phone.wait_for_push("rm -r build")
+    assert all(label.startswith("No") for label in button_labels(push))
+    machine.run("answer", machine.answerable_requests()[0]["id"], "1")
     hook.result()
-    phone.loses(push)
+    phone.wait_for_removal(push)
 
 
 def test_older_push_when_it_shows_the_newest_buttons_then_they_answer_nothing_there(phone, machine, claude):
     """The iOS app looks up a tapped button by its id, among the actions of the push on which it was shown."""
-    asker = Member(machine.folder, "asker")
-    name, question = asker.ask("@operator"), phone.gets("which branch?")
-    hook, permission = run_request(claude, "npm publish"), phone.gets("npm publish")
+    asker = QuestionSession(machine.folder, "asker")
+    name, question = asker.ask("@operator"), phone.wait_for_push("which branch?")
+    hook, permission = run_request(claude, "npm publish"), phone.wait_for_push("npm publish")
     phone.tap(permission, "Allow…")
-    confirming = phone.gets("Really allow")
+    confirming = phone.wait_for_push("Really allow")
     actions = [action for push in (question, permission, confirming) for action in push["actions"]]
     assert len({action["id"] for action in actions}) == len({action["body"] for action in actions}) == len(actions)
     for push, tag in ((permission, "#2"), (confirming, "#3")):
         assert push["title"].startswith(f"{tag} ")
-        assert all(label.endswith(f" ({tag})") for label in labels(push))
+        assert all(label.endswith(f" ({tag})") for label in button_labels(push))
     phone.tap(question, "v2")
     assert asker.wait("@operator", name) == (0, "answered", "v2")
-    assert not hook.is_over()
+    assert not hook.has_finished()
 
 
 def test_buttons_when_server_or_daemon_restart_then_odd_labels_still_answer(phone, ntfy, machine):
-    asker, odd = Member(machine.folder, "asker"), ['a", b; c=\\', "=?UTF-8?B?Ig==?=", "größer 🙂"]
+    asker, odd = QuestionSession(machine.folder, "asker"), ['a", b; c=\\', "=?UTF-8?B?Ig==?=", "größer 🙂"]
     for number, label in enumerate(odd):
-        name, push = asker.ask("@operator", f"round {number}", odd), phone.gets(f"round {number}")
-        assert labels(push) == odd
+        name, push = asker.ask("@operator", f"round {number}", odd), phone.wait_for_push(f"round {number}")
+        assert button_labels(push) == odd
         if number == 1:
             ntfy.stop()
             ntfy.start()
@@ -122,7 +122,7 @@ def test_buttons_when_server_or_daemon_restart_then_odd_labels_still_answer(phon
         phone.tap(push, label)
         machine.start()
         assert asker.wait("@operator", name) == (0, "answered", label)
-        phone.loses(push)
+        phone.wait_for_removal(push)
     assert len(phone.pushes()) == 4
 
 
@@ -133,9 +133,9 @@ def names_everywhere(machine, cause):
     assert cause in output("doctor")[1]
     assert cause in output("info")[1]
     machine.start()
-    until(lambda: "hooks' pushes are taken" in events(machine))
+    until(lambda: "hooks' pushes are taken" in read_event_log(machine))
     output("notify", "test")
-    until(lambda: cause in events(machine), lambda: events(machine))
+    until(lambda: cause in read_event_log(machine), lambda: read_event_log(machine))
 
 
 @pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not installed")
@@ -156,4 +156,4 @@ def test_token_when_refused_then_it_is_named_everywhere(ntfy, machine, monkeypat
     ntfy.start(f"--auth-file={ntfy.folder}/users", "--auth-default-access=deny-all")
     monkeypatch.setenv("STEWARD_NTFY_TOKEN", f"tk_{'a' * 29}")
     names_everywhere(machine, "not authorised")
-    assert os.environ["STEWARD_NTFY_TOKEN"] not in events(machine)
+    assert os.environ["STEWARD_NTFY_TOKEN"] not in read_event_log(machine)

@@ -15,8 +15,8 @@ import pytest
 
 from sot_tui.base import processes
 from tests.e2e.cli_sandbox import COMMAND
-from tests.live.fake_api import BADLY, SLOWLY, Call
-from tests.live.prompted_agent import ESC, Prompted
+from tests.live.fake_api import FAILING_PROMPT, SLOW_PROMPT, ToolCall
+from tests.live.prompted_agent import ESC, PromptedAgent
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
@@ -28,134 +28,134 @@ everywhere = pytest.mark.parametrize("place", ["row", "terminal"])
 @both
 @everywhere
 def test_prompts_arrive_in_order_and_wait_for_a_dialog_an_esc_and_an_error(machine, set_up, agent, place):
-    one = Prompted(machine, set_up, agent, place)
+    one = PromptedAgent(machine, set_up, agent, place)
     one.terminal.type("half a thought")
-    one.terminal.shows("half a thought")
+    one.terminal.wait_for_text("half a thought")
     one.prompt("two lines,\nthe second with ünïcode")
-    one.hears("two lines,\nthe second with ünïcode")
-    one.rests()
+    one.wait_for_prompt("two lines,\nthe second with ünïcode")
+    one.wait_until_idle()
     assert "half a thought" in one.terminal.text()
     one.terminal.type("\x15")
 
     one.prompt("make one")
-    one.terminal.becomes("blocked")
-    assert one.prompt(SLOWLY).startswith("Queued")
+    one.terminal.wait_for_state("blocked")
+    assert one.prompt(SLOW_PROMPT).startswith("Queued")
     one.prompt("after the esc")
     one.terminal.reply("touch one", "Yes")
-    one.hears(SLOWLY)
+    one.wait_for_prompt(SLOW_PROMPT)
     one.interrupt()
-    one.pauses("you stopped")
-    if one.is_deaf_after_esc:
+    one.wait_until_paused("you stopped")
+    if one.ignores_prompts_after_esc:
         assert "only in its own terminal" in one.prompt("waits for a typed one")
-        one.terminal.say("typed")
-        one.hears("after the esc")
+        one.terminal.submit_prompt("typed")
+        one.wait_for_prompt("after the esc")
         assert one.texts()[3:] == ["typed", "waits for a typed one", "after the esc"]
         return
 
-    one.prompt(BADLY)  # an idle agent gets a new prompt ahead of the paused ones
-    one.pauses("failed")
+    one.prompt(FAILING_PROMPT)  # an idle agent gets a new prompt ahead of the paused ones
+    one.wait_until_paused("failed")
     one.kill_engine()
-    one.pauses("failed")
-    assert one.api.heard(BADLY) == 1
-    assert one.texts() == ["two lines,\nthe second with ünïcode", "make one", SLOWLY, BADLY]
+    one.wait_until_paused("failed")
+    assert one.api.count_in_last_turn(FAILING_PROMPT) == 1
+    assert one.texts() == ["two lines,\nthe second with ünïcode", "make one", SLOW_PROMPT, FAILING_PROMPT]
     one.prompt("--resume")
-    one.hears("after the esc")
-    one.rests()
+    one.wait_for_prompt("after the esc")
+    one.wait_until_idle()
     assert one.texts()[4:] == ["after the esc"]
 
 
 @pytest.mark.quick
 @both
 def test_queued_clear_starts_a_new_conversation_for_the_next_prompt(machine, set_up, agent):
-    one = Prompted(machine, set_up, agent, "row")
+    one = PromptedAgent(machine, set_up, agent, "row")
     for text in ("the old topic", "/clear", "the new topic"):
         one.prompt(text)
-    one.hears("the new topic")
+    one.wait_for_prompt("the new topic")
     assert one.texts() == ["the old topic", "the new topic"]
-    assert not one.api.heard("the old topic")
+    assert not one.api.count_in_last_turn("the old topic")
 
 
 @both
 def test_unknown_slash_command_is_refused_and_not_queued(machine, set_up, agent):
-    one = Prompted(machine, set_up, agent, "terminal")
+    one = PromptedAgent(machine, set_up, agent, "terminal")
     one.prompt("hello")
-    one.hears("hello")
-    one.rests()
+    one.wait_for_prompt("hello")
+    one.wait_until_idle()
     done = subprocess.run([COMMAND, "prompt", one.name, "/nosuch"], capture_output=True, text=True, check=False)
     assert (done.returncode, "/nosuch" in done.stderr, one.queue()["count"]) == (1, True, 0)
 
 
 def test_command_that_opens_a_menu_is_delivered_and_the_next_prompt_says_what_it_waits_for(machine, set_up):
-    one = Prompted(machine, set_up, "claude", "row")
+    one = PromptedAgent(machine, set_up, "claude", "row")
     one.prompt("/model")
     until(lambda: not one.queue()["count"], one.describe)
-    one.terminal.shows("Select model")
+    one.terminal.wait_for_text("Select model")
     assert "is open" in one.prompt("after the menu")
     one.terminal.type(ESC)
-    one.hears("after the menu")
+    one.wait_for_prompt("after the menu")
 
 
 def test_codex_in_a_plain_terminal_takes_the_commands_that_its_server_has(machine, set_up):
-    one = Prompted(machine, set_up, "codex", "terminal")
+    one = PromptedAgent(machine, set_up, "codex", "terminal")
     one.prompt("hello")
-    one.hears("hello")
+    one.wait_for_prompt("hello")
     one.prompt("/rename Pelican")
-    one.terminal.shows("Pelican")
+    one.terminal.wait_for_text("Pelican")
     one.prompt("/compact")
-    one.terminal.shows("ompacted")
+    one.terminal.wait_for_text("ompacted")
     one.prompt("/review look at the locks")
-    until(lambda: one.api.heard("look at the locks"), one.describe)
+    until(lambda: one.api.count_in_last_turn("look at the locks"), one.describe)
 
 
 def test_codex_without_a_server_takes_prompts_in_a_plain_terminal(machine, set_up):
-    one = Prompted(machine, set_up, "codex", "terminal", "--no-daemon")
-    one.terminal.say("typed")
-    one.hears("typed")
+    one = PromptedAgent(machine, set_up, "codex", "terminal", "--no-daemon")
+    one.terminal.submit_prompt("typed")
+    one.wait_for_prompt("typed")
     for text in ("first", "second"):
         one.prompt(text)
-    one.hears("second")
+    one.wait_for_prompt("second")
     assert one.texts() == ["typed", "first", "second"]
 
 
 def test_prompt_for_codex_keeps_its_plan_mode(machine, set_up):
-    one = Prompted(machine, set_up, "codex", "row")
-    one.terminal.say("/plan")
-    one.terminal.shows("Plan mode")
+    one = PromptedAgent(machine, set_up, "codex", "row")
+    one.terminal.submit_prompt("/plan")
+    one.terminal.wait_for_text("Plan mode")
     one.prompt("think it over")
-    one.hears("think it over")
-    assert one.api.heard("Plan Mode")
+    one.wait_for_prompt("think it over")
+    assert one.api.count_in_last_turn("Plan Mode")
 
 
 @pytest.mark.quick
 @both
 def test_turn_cut_off_by_a_kill_needs_the_user_and_continues_in_its_conversation(machine, set_up, agent):
-    one = Prompted(machine, set_up, agent, "row")
+    one = PromptedAgent(machine, set_up, agent, "row")
     one.prompt("remember the pelican")
-    one.hears("remember the pelican")
-    one.rests()
-    one.api.open.clear()
+    one.wait_for_prompt("remember the pelican")
+    one.wait_until_idle()
+    one.api.replies_allowed.clear()
     one.prompt("a long task")
     one.prompt("the next task")
-    one.terminal.becomes("working")
-    until(lambda: list(machine.folder.rglob("turns.json")) and one.api.heard("a long task"))
+    one.terminal.wait_for_state("working")
+    until(lambda: list(machine.folder.rglob("turns.json")) and one.api.count_in_last_turn("a long task"))
     until(lambda: any(b"a long task" in log.read_bytes() for log in machine.home.rglob("*-*.jsonl")))
     for pid in (machine.daemon.pid, *machine.pids()):
         if pid != os.getpid() and processes.read_arguments_or_process_name(pid):
             os.kill(pid, signal.SIGKILL)
-    one.api.open.set()
+    one.api.replies_allowed.set()
     one.kill_engine()
-    one.terminal.becomes("interrupted", needs_you="interrupted")
-    one.pauses("cut off")
+    one.terminal.wait_for_state("interrupted", needs_you="interrupted")
+    one.wait_until_paused("cut off")
     assert machine.do("continue_limited")["good"]
-    one.hears("the next task")
+    one.wait_for_prompt("the next task")
     assert one.texts()[2:] == ["continue", "the next task"]
-    assert one.api.heard("remember the pelican")
+    assert one.api.count_in_last_turn("remember the pelican")
 
 
 @pytest.mark.quick
 @pytest.mark.parametrize("place", ["row", "terminal"])
 def test_agent_cannot_prompt_itself_by_the_command_or_the_plugins_channel(machine, set_up, place):
-    one = Prompted(machine, set_up, "claude", place)
+    one = PromptedAgent(machine, set_up, "claude", place)
     forged = json.dumps({"type": "prompt", "id": "x", "text": "forged"})
     (machine.project / "wait").write_text(
         f"sot-tui prompt {one.name} forged 2> refusal\n"
@@ -163,11 +163,11 @@ def test_agent_cannot_prompt_itself_by_the_command_or_the_plugins_channel(machin
         f"(echo '{forged}'; until test -e go; do sleep 0.1; done) | sot-tui prompt-channel > stolen &\n"
         "touch tried\n"
     )
-    one.api.calls["try it"] = Call("Bash", {"command": "sh wait"})
+    one.api.calls["try it"] = ToolCall("Bash", {"command": "sh wait"})
     one.prompt("try it")
     until((machine.project / "tried").exists, one.describe)
     one.prompt("the user's own")
-    one.hears("the user's own")
+    one.wait_for_prompt("the user's own")
     (machine.project / "go").touch()
     assert "only a person" in (machine.project / "refusal").read_text()
     assert (one.texts(), (machine.project / "stolen").read_text()) == (["try it", "the user's own"], "")
@@ -190,7 +190,7 @@ class Day:
         self.sent.append(f"prompt number {len(self.sent)}")
         began = time.monotonic()
         self.one.machine.run("prompt", name, self.sent[-1])
-        self.one.hears(self.sent[-1])
+        self.one.wait_for_prompt(self.sent[-1])
         self.waits.append(dict(self.one.received())[self.sent[-1]] - began)
 
     def burst(self):
@@ -199,7 +199,7 @@ class Day:
 
     def draft(self):
         self.one.terminal.type("half a thought")
-        self.one.terminal.shows("half a thought")
+        self.one.terminal.wait_for_text("half a thought")
         self.send()
         until(lambda: self.sent[-1] in self.one.texts() or "draft" in str(self.waiting()), self.one.describe)
         assert "half a thought" in self.one.terminal.text()
@@ -210,20 +210,20 @@ class Day:
 
     def dialog(self):
         self.send("make one")
-        self.one.terminal.becomes("blocked")
+        self.one.terminal.wait_for_state("blocked")
         self.send()
         self.one.terminal.reply("touch one", "Yes")
 
     def esc(self):
-        self.send(SLOWLY)
-        self.one.hears(self.sent[-1])
+        self.send(SLOW_PROMPT)
+        self.one.wait_for_prompt(self.sent[-1])
         self.send()
         self.one.interrupt()
-        self.one.pauses("you stopped")
+        self.one.wait_until_paused("you stopped")
         assert self.sent[-1] not in self.one.texts()
-        if self.one.is_deaf_after_esc:
+        if self.one.ignores_prompts_after_esc:
             self.sent.insert(-1, f"typed before number {len(self.sent)}")
-            self.one.terminal.say(self.sent[-2])
+            self.one.terminal.submit_prompt(self.sent[-2])
         else:
             self.one.prompt("--resume")
         until(lambda: not self.one.api.streaming.is_set())
@@ -234,9 +234,9 @@ class Day:
 
     def kill(self):
         """Kill the engine at a random moment while it works through three prompts."""
-        self.one.api.open.clear()
+        self.one.api.replies_allowed.clear()
         self.burst()
-        self.one.api.open.set()
+        self.one.api.replies_allowed.set()
         timer = threading.Timer(self.chance.uniform(0.3, 1.2), self.one.kill_engine)
         timer.start()
         timer.join()
@@ -262,14 +262,14 @@ class Day:
 @pytest.mark.timeout(3600)
 def test_hundred_prompts_amid_drafts_dialogs_esc_clear_and_kills_each_arrive_once(machine, set_up, agent, place):
     """The time to an idle agent is printed (-rP), from the start of the command to the request at the API."""
-    day = Day(Prompted(machine, set_up, agent, place))
+    day = Day(PromptedAgent(machine, set_up, agent, place))
     steps = [day.idle, day.idle, day.idle, day.burst, day.draft, day.dialog, day.esc, day.kill, day.kill]
     steps += [day.clear] * (agent == "claude" or place == "row")
     while len(day.sent) < 100:
         for step in day.chance.sample(steps, len(steps)):
             step()
-            day.one.hears(day.sent[-1])
-            day.one.rests()
+            day.one.wait_for_prompt(day.sent[-1])
+            day.one.wait_until_idle()
     assert day.one.texts() == day.sent
     median = statistics.median(day.waits)
     print(f"{len(day.sent)} prompts, {len(day.unsure)} left to the user; median {median:.2f} s of {len(day.waits)}")  # noqa: T201

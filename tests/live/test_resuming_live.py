@@ -32,9 +32,9 @@ def at_rest(row):
 
 
 def prompt(row, api, text):
-    row.say(text)
+    row.submit_prompt(text)
     # An agent that is still starting ignores Enter.
-    until(lambda: time.sleep(1) or text in json.dumps(api.asked) or row.type("\r"), row.text)
+    until(lambda: time.sleep(1) or text in json.dumps(api.requests) or row.type("\r"), row.text)
     at_rest(row)
 
 
@@ -45,20 +45,20 @@ def test_agent_when_its_terminal_is_killed_then_mode_arguments_and_newest_conver
     machine.write(".gemini/trustedFolders.json", {str(machine.project): "TRUST_FOLDER"})
     row = machine.row("none", agent, *words.split())
     if agent == "copilot":
-        row.becomes("blocked", "trust")
+        row.wait_for_state("blocked", "trust")
         row.answer("2")
-    row.shows({"gemini": "Type your message", "copilot": "/ commands", "opencode": "ctrl+p"}.get(agent, ""))
+    row.wait_for_text({"gemini": "Type your message", "copilot": "/ commands", "opencode": "ctrl+p"}.get(agent, ""))
     at_rest(row)
     prompt(row, api, "first talk")
     row.type("\x1a")
     time.sleep(2)  # an agent drops what is typed while it hands the terminal back
     row.type("\x15")  # for Gemini CLI it means undo, which brings the prompt back
-    row.say(clear)
+    row.submit_prompt(clear)
     until(lambda: "first talk" not in row.text(), row.text)
     time.sleep(1)
     if plan_mode:
         row.type(SHIFT_TAB)
-        row.shows(plan_mode)
+        row.wait_for_text(plan_mode)
     prompt(row, api, "second talk")
     time.sleep(2)  # the agents write their files a moment after a turn
 
@@ -74,7 +74,7 @@ def test_agent_when_its_terminal_is_killed_then_mode_arguments_and_newest_conver
             os.kill(pid, signal.SIGKILL)
     machine.start()
 
-    row.shows("second talk")
-    row.shows(plan_mode)
+    row.wait_for_text("second talk")
+    row.wait_for_text(plan_mode)
     assert "first talk" not in row.text()
     assert words.split()[0] in machine.do("resume_line", row=row.id)["text"].split()

@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.session.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.live.fake_api import BADLY, REFUSAL, REPLY, SLOWLY
+from tests.live.fake_api import FAILING_PROMPT, REFUSAL, REPLY, SLOW_PROMPT
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
@@ -33,9 +33,9 @@ def ready(machine, set_up):
         row = machine.row(agent)
         row.api = api
         if agent == "codex":
-            row.becomes("blocked", "Hooks need review", needs_you="blocked")
+            row.wait_for_state("blocked", "Hooks need review", needs_you="blocked")
             row.answer("2")
-        row.becomes("idle", evidence="report")
+        row.wait_for_state("idle", evidence="report")
         return row
 
     return start
@@ -50,12 +50,12 @@ def test_trust_when_asked_at_the_start_then_it_needs_you_gets_no_wake_and_is_ans
 ):
     api = set_up(agent, trusted=False)
     row = machine.row(agent)
-    row.becomes("blocked", words, needs_you="blocked")
+    row.wait_for_state("blocked", words, needs_you="blocked")
     assert f"[blocked] {words}" in machine.run("list")
     machine.mail()
     why = "dialog open" if agent == "claude" else "codex: never typed into"
     until(lambda: f"not told of its messages: {why}" in machine.run("explain", "@Api-box"))
-    assert not api.asked
+    assert not api.requests
     row.answer(key)
     until(lambda: row.line()["state"] in {"idle", "done", "working"}, row.text)
 
@@ -64,37 +64,37 @@ def test_claude_when_it_ended_at_the_question_of_trust_then_it_begins_anew(machi
     set_up("claude", trusted=False)
     row = machine.row("claude")
     row.answer("1")
-    row.becomes("ended")
-    assert "--resume" not in row.again()
-    row.becomes("blocked", "trust this folder")
+    row.wait_for_state("ended")
+    assert "--resume" not in row.restart()
+    row.wait_for_state("blocked", "trust this folder")
 
 
 @quick
 def test_permission_when_the_session_has_a_name_then_it_is_blocked_and_answered(machine, ready):
     row = ready("claude")
-    row.say("/rename parser work")
-    row.shows("parser work ─")
-    row.say("please make one")
-    row.becomes("blocked", "approve Bash: touch one", needs_you="blocked")
+    row.submit_prompt("/rename parser work")
+    row.wait_for_text("parser work ─")
+    row.submit_prompt("please make one")
+    row.wait_for_state("blocked", "approve Bash: touch one", needs_you="blocked")
     row.answer("1")
-    row.becomes("done")
+    row.wait_for_state("done")
     assert (machine.project / "one").exists()
     machine.do("clear_done", handle="Api-box")
     machine.stop()
     machine.start()
-    row.becomes("idle", evidence="report")
+    row.wait_for_state("idle", evidence="report")
 
 
 @quick
 def test_auto_mode_when_it_cannot_check_then_that_and_the_permission_without_numbers_are_answered(machine, ready):
     row = ready("claude", auto=True)
-    row.say("please run the tests")
-    row.becomes("blocked", "Auto mode can't check actions", needs_you="blocked")
+    row.submit_prompt("please run the tests")
+    row.wait_for_state("blocked", "Auto mode can't check actions", needs_you="blocked")
     row.answer("1")
-    row.becomes("blocked", "approve Bash: python3")
+    row.wait_for_state("blocked", "approve Bash: python3")
     assert row.dialog()["labels"] == ["No", "Yes"]
     row.answer("2")
-    row.becomes("done")
+    row.wait_for_state("done")
     assert (machine.project / "tested").exists()
 
 
@@ -102,40 +102,40 @@ def test_auto_mode_when_it_cannot_check_then_that_and_the_permission_without_num
 @both
 def test_turn_when_interrupted_refused_or_declined_then_it_is_idle(machine, ready, agent):
     row = ready(agent)
-    row.say("please make one")
-    row.becomes("blocked", "touch one")
+    row.submit_prompt("please make one")
+    row.wait_for_state("blocked", "touch one")
     row.answer(row.dialog()["keys"][-1])
-    row.becomes("idle", needs_you=None)
+    row.wait_for_state("idle", needs_you=None)
     until(lambda: "dialog" not in machine.entry())
-    row.say("please ask me")
-    row.becomes("blocked", "Which colour shall it be?")
+    row.submit_prompt("please ask me")
+    row.wait_for_state("blocked", "Which colour shall it be?")
     row.dialog()
     row.type(ESC)
-    row.becomes("idle", needs_you=None)
-    row.say(SLOWLY)
+    row.wait_for_state("idle", needs_you=None)
+    row.submit_prompt(SLOW_PROMPT)
     until(row.api.streaming.is_set)
-    row.becomes("working")
+    row.wait_for_state("working")
     row.type(ESC)
-    row.becomes("idle", needs_you=None)
+    row.wait_for_state("idle", needs_you=None)
     assert not (machine.project / "one").exists()
 
 
 @both
 def test_question_when_answered_from_the_list_then_the_agent_has_that_answer(ready, agent):
     row = ready(agent)
-    row.say("please ask me")
-    row.becomes("blocked", "Which colour shall it be?")
+    row.submit_prompt("please ask me")
+    row.wait_for_state("blocked", "Which colour shall it be?")
     row.answer("2")
-    row.becomes("done")
-    row.shows("→ Blue" if agent == "claude" else "answer: Blue")
+    row.wait_for_state("done")
+    row.wait_for_text("→ Blue" if agent == "claude" else "answer: Blue")
 
 
 @quick
 @both
 def test_turn_when_the_api_refuses_then_it_is_an_error_with_its_words_and_one_push(topic, ready, agent):
     row = ready(agent)
-    row.say(BADLY)
-    row.becomes("error", REFUSAL, needs_you="error")
+    row.submit_prompt(FAILING_PROMPT)
+    row.wait_for_state("error", REFUSAL, needs_you="error")
     until(lambda: sum(REFUSAL in body for body in topic.bodies) == 1, lambda: topic.bodies)
 
 
@@ -146,38 +146,39 @@ def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once
     machine, topic, ready, prompt, words
 ):
     row = ready("claude")
-    row.say(f"please {prompt}")
-    row.becomes("working", words)
-    row.shows("still running" if words else "Waiting for 1 background agent")
-    row.becomes("working", words, done=True, turn_by=None)
+    row.submit_prompt(f"please {prompt}")
+    row.wait_for_state("working", words)
+    row.wait_for_text("still running" if words else "Waiting for 1 background agent")
+    row.wait_for_state("working", words, done=True, turn_by=None)
     machine.mail()
     until(
-        lambda: "numbers please" in json.dumps(row.api.asked), lambda: machine.run("explain", "@Api-box") + row.text()
+        lambda: "numbers please" in json.dumps(row.api.requests),
+        lambda: machine.run("explain", "@Api-box") + row.text(),
     )
-    row.becomes("working", turn_by=None)
+    row.wait_for_state("working", turn_by=None)
     assert not topic.bodies
     (machine.project / "go").touch()
-    row.becomes("done")
+    row.wait_for_state("done")
     until(lambda: len(topic.bodies) == 1, lambda: topic.bodies)
 
 
 @quick
 def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_tools_result_tells_it_as_no_problem(machine, ready):
     row = ready("claude")
-    row.say("please wait for go")
-    row.becomes("working", "Running the test suite")
+    row.submit_prompt("please wait for go")
+    row.wait_for_state("working", "Running the test suite")
     machine.mail()
     until(lambda: "not told of its messages" in machine.run("explain", "@Api-box"))
     assert WAKE_LINE not in row.text()
     (machine.project / "go").touch()
-    until(lambda: row.api.heard(NOTICE), row.text)
-    row.becomes("done")
+    until(lambda: row.api.count_in_last_turn(NOTICE), row.text)
+    row.wait_for_state("done")
     assert "reported a problem" not in row.text()
 
 
 def test_mail_when_an_answer_comes_slowly_then_nothing_is_typed_into_the_turn(machine, ready):
     row = ready("claude")
-    row.say(SLOWLY)
+    row.submit_prompt(SLOW_PROMPT)
     until(row.api.streaming.is_set)
     machine.mail()
     while row.api.streaming.is_set():
@@ -188,9 +189,9 @@ def test_mail_when_an_answer_comes_slowly_then_nothing_is_typed_into_the_turn(ma
 def test_codex_when_told_to_run_the_script_by_its_name_then_it_finds_it(machine, ready):
     row = ready("codex")
     machine.mail()
-    row.say("please run comm-poll.sh")
+    row.submit_prompt("please run comm-poll.sh")
     row.answer("1")
-    until(lambda: "numbers please" in json.dumps(row.api.asked), row.text)
+    until(lambda: "numbers please" in json.dumps(row.api.requests), row.text)
 
 
 @quick
@@ -199,32 +200,32 @@ def test_agent_when_killed_in_its_turn_then_it_has_crashed_and_takes_up_its_last
     machine, topic, ready, agent
 ):
     row = ready(agent)
-    row.say("before the clear")
-    until(lambda: "before the clear" in json.dumps(row.api.asked))
-    first = row.becomes("done")["session"]["session_id"]
-    row.say("/clear")
+    row.submit_prompt("before the clear")
+    until(lambda: "before the clear" in json.dumps(row.api.requests))
+    first = row.wait_for_state("done")["session"]["session_id"]
+    row.submit_prompt("/clear")
     until(lambda: (row.line()["session"] or {}).get("session_id") not in {first, None}, row.text)
-    row.say(f"remember this and {SLOWLY}")
+    row.submit_prompt(f"remember this and {SLOW_PROMPT}")
     until(row.api.streaming.is_set)
-    session = row.becomes("working")["session"]
+    session = row.wait_for_state("working")["session"]
     until(
         lambda: any(
             "remember this" in path.read_text() for path in machine.home.rglob(f"*{session['session_id']}.jsonl")
         )
     )
     os.kill(session["pid"], signal.SIGKILL)
-    row.becomes("ended", "crashed", needs_you="crashed")
+    row.wait_for_state("ended", "crashed", needs_you="crashed")
     until(lambda: any("crashed" in body for body in topic.bodies))
     machine.mail()
     assert "1 unread, and the agent has ended" in machine.run("explain", "@Api-box")
-    assert f"resume {session['session_id']}" in row.again()
-    row.shows("remember this")
+    assert f"resume {session['session_id']}" in row.restart()
+    row.wait_for_text("remember this")
 
 
 @both
 def test_dialog_when_taller_than_its_terminal_then_only_the_whole_of_it_is_answered(machine, ready, agent):
     row = ready(agent)
-    row.say("please long one")
+    row.submit_prompt("please long one")
     part = row.dialog()
     assert part["cut"]
     assert not machine.do("answer_dialog", row=row.id, key="1", seen=part["lines"])["good"]
@@ -238,19 +239,19 @@ def test_dialog_when_taller_than_its_terminal_then_only_the_whole_of_it_is_answe
 def test_shell_when_an_agent_is_started_and_killed_in_it_then_it_is_a_shell_again(machine, set_up):
     set_up("claude", hooks=True)
     row = machine.row("none")
-    row.becomes("shell", "at its prompt")
-    row.say("claude --permission-mode default 'please make one'")
-    os.kill(row.becomes("blocked", "approve Bash: touch one")["session"]["pid"], signal.SIGKILL)
-    row.becomes("shell", "at its prompt", needs_you=None)
+    row.wait_for_state("shell", "at its prompt")
+    row.submit_prompt("claude --permission-mode default 'please make one'")
+    os.kill(row.wait_for_state("blocked", "approve Bash: touch one")["session"]["pid"], signal.SIGKILL)
+    row.wait_for_state("shell", "at its prompt", needs_you=None)
 
 
 def test_codex_when_a_plain_one_has_started_the_shared_server_then_its_row_starts(machine, set_up):
     set_up("codex")
-    machine.plain("codex").becomes("idle", evidence="server")
+    machine.start_in_tmux("codex").wait_for_state("idle", evidence="server")
     row = machine.row("codex")
-    row.becomes("idle", evidence="report")
-    row.say("hello there")
-    row.becomes("done")
+    row.wait_for_state("idle", evidence="report")
+    row.submit_prompt("hello there")
+    row.wait_for_state("done")
 
 
 @pytest.mark.parametrize("agent", ["gemini", "copilot", "opencode", "pi"])
@@ -258,27 +259,27 @@ def test_other_agent_when_in_a_row_then_its_state_is_true_and_its_dialogs_are_an
     set_up(agent)
     row = machine.row(agent)
     if agent in {"gemini", "copilot"}:
-        row.becomes("blocked", "trust")
+        row.wait_for_state("blocked", "trust")
         row.answer("1" if agent == "gemini" else "2")
-        row.shows("Type your message" if agent == "gemini" else "/ commands")
-    row.becomes("idle")
-    row.shows("Anthropic" if agent == "opencode" else "")  # until it has a model it ignores Enter
-    row.say(SLOWLY)
-    row.becomes("working")
-    assert row.becomes("done", REPLY)["title"]
+        row.wait_for_text("Type your message" if agent == "gemini" else "/ commands")
+    row.wait_for_state("idle")
+    row.wait_for_text("Anthropic" if agent == "opencode" else "")  # until it has a model it ignores Enter
+    row.submit_prompt(SLOW_PROMPT)
+    row.wait_for_state("working")
+    assert row.wait_for_state("done", REPLY)["title"]
     until(lambda: machine.ask("tui.fleet")["counts"]["done"])
     machine.do("clear_done", handle=row.line()["handle"])
-    row.becomes("idle", REPLY)
+    row.wait_for_state("idle", REPLY)
     if agent != "pi":
-        row.say("please make one")
-        row.becomes("blocked", needs_you="blocked")
+        row.submit_prompt("please make one")
+        row.wait_for_state("blocked", needs_you="blocked")
         row.answer("1")
         until((machine.project / "one").exists, row.text)
-        row.becomes("done")
+        row.wait_for_state("done")
     if agent in {"gemini", "opencode"}:
-        row.say("please ask me")
-        row.becomes("blocked", "Which colour")
+        row.submit_prompt("please ask me")
+        row.wait_for_state("blocked", "Which colour")
         row.answer("2")
-        row.becomes("done")
-    assert ("--resume" if agent in {"gemini", "copilot"} else "--session") in row.again()
-    row.shows(SLOWLY if agent == "pi" else "touch one")
+        row.wait_for_state("done")
+    assert ("--resume" if agent in {"gemini", "copilot"} else "--session") in row.restart()
+    row.wait_for_text(SLOW_PROMPT if agent == "pi" else "touch one")

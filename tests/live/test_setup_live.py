@@ -10,7 +10,7 @@ from sot_tui.agents import catalog
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from tests.e2e.cli_sandbox import COMMAND
-from tests.live.fake_api import Call
+from tests.live.fake_api import ToolCall
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
@@ -24,7 +24,9 @@ def _program_first(machine, monkeypatch):  # noqa: ARG001
 
 
 def escalated(command):
-    return Call("exec_command", {"cmd": command, "sandbox_permissions": "require_escalated", "justification": "mail"})
+    return ToolCall(
+        "exec_command", {"cmd": command, "sandbox_permissions": "require_escalated", "justification": "mail"}
+    )
 
 
 @pytest.mark.quick
@@ -35,13 +37,13 @@ def test_claude_when_nothing_is_installed_then_it_reads_its_mail_and_a_namesake_
     machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
     machine.write("../Api/comm-poll.sh", "#!/bin/sh\ntouch namesake-ran\n").chmod(0o755)
     monkeypatch.setenv("PATH", ".", prepend=":")
-    api.calls["you have mail"] = Call("Bash", {"command": "comm-poll.sh"})
+    api.calls["you have mail"] = ToolCall("Bash", {"command": "comm-poll.sh"})
     row = machine.row("claude")
-    row.becomes("idle", needs_you=None)
-    assert not api.asked
+    row.wait_for_state("idle", needs_you=None)
+    assert not api.requests
     machine.mail()
-    until(lambda: api.heard(MAIL), row.text)
-    assert api.heard("sot-comm")
+    until(lambda: api.count_in_last_turn(MAIL), row.text)
+    assert api.count_in_last_turn("sot-comm")
     assert not (machine.project / "namesake-ran").exists()
     assert not (machine.home / ".claude/skills").exists()
 
@@ -51,13 +53,13 @@ def test_codex_when_nothing_is_installed_then_it_reads_its_mail_and_asks_for_any
     api = set_up("codex")
     api.calls |= {"You have new mail": escalated("sot-tui poll"), "and more": escalated("sot-tui poll && touch x")}
     row = machine.row("codex")
-    row.becomes("idle")
+    row.wait_for_state("idle")
     machine.mail(row.line()["handle"])
-    until(lambda: api.heard(MAIL), row.text)
-    assert api.heard("sot-comm/SKILL.md")
+    until(lambda: api.count_in_last_turn(MAIL), row.text)
+    assert api.count_in_last_turn("sot-comm/SKILL.md")
     until(lambda: row.line()["state"] in {"idle", "done"}, row.text)
-    row.say("and more")
-    row.asks("touch x")
+    row.submit_prompt("and more")
+    row.wait_for_request("touch x")
     assert not (machine.project / "x").exists()
 
 
@@ -66,10 +68,10 @@ def test_codex_when_the_user_has_a_rule_about_the_poll_then_it_asks(machine, set
     machine.write(".codex/rules/mine.rules", 'prefix_rule(pattern=["sot-tui"], decision="prompt")')
     api.calls["You have new mail"] = escalated("sot-tui poll")
     row = machine.row("codex")
-    row.becomes("idle")
+    row.wait_for_state("idle")
     machine.mail(row.line()["handle"])
     row.reply("sot-tui poll", "stop the turn")
-    assert not api.heard(MAIL)
+    assert not api.count_in_last_turn(MAIL)
 
 
 @pytest.mark.parametrize("words", [None, ("hooks", "install"), ("hooks", "install", "--notify"), ("setup", "--yes")])
@@ -94,13 +96,13 @@ def test_claude_when_set_up_then_a_plain_session_joins_reads_mail_and_leaves(mac
     (machine.home / ".claude").mkdir(exist_ok=True)
     machine.run("setup", "--yes")
     machine.start()
-    api.script.append(Call("Bash", {"command": "sot-tui poll"}))
-    session = machine.plain("claude --permission-mode default")
-    session.becomes("idle", handle="Api-term-box")
+    api.script.append(ToolCall("Bash", {"command": "sot-tui poll"}))
+    session = machine.start_in_tmux("claude --permission-mode default")
+    session.wait_for_state("idle", handle="Api-term-box")
     until(lambda: "the plugin does not run" not in machine.run("doctor"))
     machine.mail("Api-term-box")
-    until(lambda: api.heard(MAIL), session.text)
-    session.say("/exit")
+    until(lambda: api.count_in_last_turn(MAIL), session.text)
+    session.submit_prompt("/exit")
     until(lambda: not machine.entry("Api-term-box"), session.text)
     machine.run("setup", "--remove", "--yes")
     assert not (machine.home / ".claude/skills").exists(), list((machine.home / ".claude/skills").rglob("*"))

@@ -14,7 +14,7 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
 from sot_tui.wake import dialog, input_box
 from sot_tui.wake.prompt import read_screen_lines
-from tests.live.fake_api import BADLY, REPLY, SLOWLY
+from tests.live.fake_api import FAILING_PROMPT, REPLY, SLOW_PROMPT
 from tests.live.received_prompts import prompts_received
 from tests.machine import until
 from tests.rows.real_rows import supervised
@@ -114,7 +114,7 @@ async def test_model_gets_the_text_that_was_typed(typed, agent, machine):
 
     assert await typed.prompt(NEW_CONVERSATION.get(agent, "/clear")) == DeliveryResult(DeliveryStatus.DELIVERED)
     assert await typed.receives("a new topic") == "a new topic"
-    assert not typed.api.heard("two lines")
+    assert not typed.api.count_in_last_turn("two lines")
     assert len(prompts_received(typed.api)) == len(TEXTS) + 2 + (agent not in {"copilot", "pi"})
 
 
@@ -159,14 +159,14 @@ def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machi
 
     prompt("the first task")
     if agent in {"gemini", "copilot"}:
-        row.becomes("blocked")
+        row.wait_for_state("blocked")
         row.answer("1")
-    row.shows(REPLY)
+    row.wait_for_text(REPLY)
 
     row.type("half a thought")
-    row.shows("half a thought")
+    row.wait_for_text("half a thought")
     until(lambda: line()["state"] != "working", describe)
-    assert "draft" in prompt(SLOWLY)
+    assert "draft" in prompt(SLOW_PROMPT)
     prompt("after the esc")
     row.type("\x15")
     until(lambda: api.streaming.is_set() and row.text().count(REPLY) > 1, describe)
@@ -174,13 +174,13 @@ def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machi
     for _ in range(2 if agent in {"copilot", "opencode"} else 1):
         row.type("\x1b[27u" if agent in {"copilot", "opencode"} else "\x1b")
     pauses("you stopped")
-    assert heard() == ["the first task", SLOWLY]
+    assert heard() == ["the first task", SLOW_PROMPT]
 
-    prompt(BADLY)  # an idle agent gets a new prompt ahead of the paused ones
+    prompt(FAILING_PROMPT)  # an idle agent gets a new prompt ahead of the paused ones
     pauses("failed")
     prompt("--resume")
     for text in (NEW_CONVERSATION.get(agent, "/clear"), "a new topic"):
         prompt(text)
     until(lambda: "a new topic" in heard(), describe)
-    assert heard() == ["the first task", SLOWLY, BADLY, "after the esc", "a new topic"]
-    assert not api.heard("the first task")
+    assert heard() == ["the first task", SLOW_PROMPT, FAILING_PROMPT, "after the esc", "a new topic"]
+    assert not api.count_in_last_turn("the first task")

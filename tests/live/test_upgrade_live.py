@@ -47,10 +47,10 @@ def test_upgrade_in_place_when_agents_wait_then_list_prompt_and_answer_just_work
         made = machine.ask("workspace.create", label=agent, project_root=str(folders[agent]), agent=agent)
         rows[agent] = AgentInRow(machine, made["workspace_id"])
     for row in rows.values():
-        row.becomes("idle")
+        row.wait_for_state("idle")
         time.sleep(2)  # agents drop the keys of their first moment
-        row.say("please make one")
-    until(lambda: len(machine.asked()) == 2, lambda: "\n".join(row.text() for row in rows.values()))
+        row.submit_prompt("please make one")
+    until(lambda: len(machine.answerable_requests()) == 2, lambda: "\n".join(row.text() for row in rows.values()))
 
     def agent_pids():
         programs = {pid: " ".join(processes.read_arguments_or_process_name(pid)[:2]) for pid in machine.pids()}
@@ -74,5 +74,5 @@ def test_upgrade_in_place_when_agents_wait_then_list_prompt_and_answer_just_work
         run("answer", need["id"], "1")
     for agent in AGENTS:
         until((folders[agent] / "one").exists, rows[agent].text)
-        until(lambda agent=agent: "and now the docs" in str(apis[agent].asked), rows[agent].text)
+        until(lambda agent=agent: "and now the docs" in str(apis[agent].requests), rows[agent].text)
     assert before <= agent_pids()

@@ -3,26 +3,26 @@
 import time
 
 
-class Plan:
+class UsagePlan:
     """It says nothing until `resets` is set."""
 
     used, resets = 61, 0
 
-    def is_spent(self):
+    def is_exhausted(self):
         return self.used >= 100 and time.time() < self.resets
 
     def headers(self):
         week = self.resets + 3 * 86400
         used, resets = (self.used, self.resets) if time.time() < self.resets else (1, self.resets + 18000)
-        claude = {"status": "rejected" if self.is_spent() else "allowed", "representative-claim": "five_hour"}
+        claude = {"status": "rejected" if self.is_exhausted() else "allowed", "representative-claim": "five_hour"}
         claude |= {"reset": resets, "5h-utilization": used / 100, "5h-reset": resets}
         claude |= {"7d-utilization": 0.2, "7d-reset": week}
         codex = {"primary-used-percent": used, "primary-window-minutes": 300, "primary-reset-at": resets}
         codex |= {"secondary-used-percent": 20, "secondary-window-minutes": 10080, "secondary-reset-at": week}
-        both = (("anthropic-ratelimit-unified", claude), ("x-codex", codex)) if self.resets else ()
-        return {f"{prefix}-{name}": value for prefix, said in both for name, value in said.items()}
+        groups = (("anthropic-ratelimit-unified", claude), ("x-codex", codex)) if self.resets else ()
+        return {f"{prefix}-{name}": value for prefix, fields in groups for name, value in fields.items()}
 
     def refusal(self, api):
         kind = "rate_limit_error" if api == "messages" else "usage_limit_reached"
         error = {"type": kind, "message": "Try again later.", "plan_type": "plus", "resets_at": self.resets}
-        return self.is_spent() and {"type": "error", "error": error}
+        return self.is_exhausted() and {"type": "error", "error": error}

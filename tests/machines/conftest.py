@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from tests import preloaded
-from tests.answers.scripted_claude import Claude
+from tests.answers.scripted_claude import ScriptedClaude
 from tests.e2e.cli_sandbox import COMMAND
 from tests.second_machine import other_machines
 
@@ -22,10 +22,10 @@ def atlas(other_machines):
 def claude(atlas):
     """Return an idle, scripted Claude Code on atlas, whose daemon runs."""
     atlas.start()
-    agent = Claude(atlas)
+    agent = ScriptedClaude(atlas)
     with subprocess.Popen(agent.command, cwd=atlas.project, env=atlas.env) as process:
         try:
-            agent.becomes("idle")
+            agent.set_status("idle")
             yield agent
         finally:
             process.kill()
@@ -36,11 +36,11 @@ def laptop(monkeypatch):
     """Return a function that runs `sot-tui` on this machine."""
     monkeypatch.setenv("SOT_SELF_HOST", "lap")
 
-    def run(*words, code=0, below=()):
-        command = [*below, COMMAND, *words]
-        done = preloaded.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-        assert done.returncode == code, done
-        assert "internal error" not in done.stderr
-        return done
+    def run(*args, code=0, below=()):
+        command = [*below, COMMAND, *args]
+        result = preloaded.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        assert result.returncode == code, result
+        assert "internal error" not in result.stderr
+        return result
 
     return run

@@ -51,7 +51,7 @@ async def test_client_when_the_link_is_cut_then_keeps_the_agents_refuses_command
         states = []
         client.subscribe_to_changes(lambda: states.append(client.status.state))
         viewer = await client.open_viewer(row)
-        atlas.cut()
+        atlas.disconnect()
         await eventually(lambda: "No route to host" in client.status.reason)
         assert (client.status.state, client.fleet.stance) == (ConnectionState.LOST, EngineRole.VIEWER)
         assert row in client.fleet.rows
@@ -59,7 +59,7 @@ async def test_client_when_the_link_is_cut_then_keeps_the_agents_refuses_command
         refused = await client.run_command(SetAwayMode(away=True))
         assert not refused.good
         assert "atlas is not connected" in refused.sentence
-        atlas.mend()
+        atlas.reconnect()
         client.reconnect_now()
         await eventually(lambda: client.status.is_connected)
         assert not client.fleet.away

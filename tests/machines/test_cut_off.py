@@ -43,7 +43,7 @@ async def test_answer_when_the_machine_is_back_at_once_then_the_result_is_the_tr
         assert outcome.good is (lost == "reply"), outcome
         if lost == "request":
             assert outcome.sentence == "the connection was lost before this reached atlas; nothing was answered"
-            assert not hook.is_over()
+            assert not hook.has_finished()
             assert (await client.run_command(AnswerAgentRequest(need, (1,)))).good
     assert hook.decision()["behavior"] == "allow"
     assert atlas.events().count("over ssh") == 1
@@ -67,7 +67,7 @@ async def test_command_when_the_machine_stays_away_then_a_notice_follows(atlas, 
         assert "you will be told" in (await client.run_command(SetAwayMode(away=True))).sentence
         if restart:
             await asyncio.to_thread(subprocess.run, [f"{BIN}/sotd", "stop"], env=atlas.env, check=True)
-        atlas.mend()
+        atlas.reconnect()
         client.reconnect_now()
         await eventually(lambda: notices)
         assert [(notice.ran, words in notice.text) for notice in notices] == [(ran, True)]
@@ -82,7 +82,7 @@ def test_subcommand_when_it_is_cut_off_then_its_exit_code_says_whether_it_was_ap
     assert not (atlas.folder / "fault").exists()
     if lost == "request":
         assert "before your answer arrived; nothing was done" in done.stderr
-        assert not hook.is_over()
+        assert not hook.has_finished()
     else:
         assert hook.decision()["behavior"] == "allow"
 

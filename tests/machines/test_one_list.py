@@ -11,15 +11,15 @@ from sot_tui.screens.list.columns import AgentNameAndTitle
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminal_tab import build_terminal_tab_title_and_status
 from sot_tui.wire.machines import stored
-from tests.screens.real_engine import joined, put
+from tests.screens.real_engine import joined_dashboard, put_entries
 
 pytestmark = pytest.mark.e2e
 
 
 @asynccontextmanager
 async def dashboard(comm_home, *, only="", **local_agents):
-    put(comm_home, **local_agents)
-    async with joined(comm_home, (120, 30)) as opened:
+    put_entries(comm_home, **local_agents)
+    async with joined_dashboard(comm_home, (120, 30)) as opened:
         state = opened.app.window_state
         state.connections = MachineConnections(
             state, get_current_comm_home(), os.environ, opened.app.post_fleet_changed, why_not_user=lambda *_: ""
@@ -54,7 +54,7 @@ async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_
     await ask_on(atlas, "which branch?")
     async with dashboard(comm_home, api={"state": "working"}) as opened:
         await opened.until(lambda: opened.lines.line_keys[:2] == ("@atlas/api", "api"), "the remote need comes first")
-        await opened.until(lambda: "1 needs you" in opened.says("#top"))
+        await opened.until(lambda: "1 needs you" in opened.widget_text("#top"))
         assert "api@atlas" in opened.screen_text()
         tab = build_terminal_tab_title_and_status(opened.app.window_state)
         assert (tab.title, tab.status.state) == ("sot box: 1 needs you, 1 working", "blocked")
@@ -74,10 +74,12 @@ async def test_remote_terminal_is_live_and_is_typed_into_again_after_an_outage(c
         await opened.until(lambda: opened.nav.pane.view.is_live, "it is live")
         await opened.pilot.press("enter", *"ping", "enter")
         await opened.until(lambda: opened.screen_text().count("ping") == 2, "the echo")
-        atlas.cut()
+        atlas.disconnect()
         await opened.until(lambda: not opened.nav.is_typing_into_agent_terminal, "typing stops")
-        atlas.mend()
-        await opened.until(lambda: opened.nav.pane.view.is_live and "offline" not in opened.says("#top"), "it is back")
+        atlas.reconnect()
+        await opened.until(
+            lambda: opened.nav.pane.view.is_live and "offline" not in opened.widget_text("#top"), "it is back"
+        )
         opened.nav.terminal.enter_terminal()
         await opened.pilot.press(*"pong", "enter")
         await opened.until(lambda: opened.screen_text().count("pong") == 2, "the echo")
@@ -86,28 +88,32 @@ async def test_remote_terminal_is_live_and_is_typed_into_again_after_an_outage(c
 async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_kept_here(comm_home, atlas):
     await run(atlas, "join", "--name", "api")
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: "@atlas/api" in opened.lines.line_keys and "Nobody needs you" in opened.says("#top"))
+        await opened.until(
+            lambda: "@atlas/api" in opened.lines.line_keys and "Nobody needs you" in opened.widget_text("#top")
+        )
         opened.nav.select("@atlas/api")
         await opened.pilot.press("r")
         await opened.until(lambda: opened.app.screen is not opened.nav, "the dialog")
-        atlas.cut()
-        await opened.until(lambda: "atlas offline for" in opened.says("#top"), "the top bar names it")
+        atlas.disconnect()
+        await opened.until(lambda: "atlas offline for" in opened.widget_text("#top"), "the top bar names it")
         await opened.pilot.press(*"keep me", "ctrl+s")
-        assert "atlas offline" in opened.says("#compose-live")
+        assert "atlas offline" in opened.widget_text("#compose-live")
         await opened.pilot.press("escape")
-        await opened.until(lambda: opened.app.screen is opened.nav and "1 draft" in opened.says("#top"), "the list")
-        assert "Nobody" not in opened.says("#top")
+        await opened.until(
+            lambda: opened.app.screen is opened.nav and "1 draft" in opened.widget_text("#top"), "the list"
+        )
+        assert "Nobody" not in opened.widget_text("#top")
         assert "nobody" not in opened.app.title
         assert " as of " in opened.line_of("@atlas/api")
         assert build_terminal_tab_title_and_status(opened.app.window_state).status.state != "idle"
         await opened.pilot.press("x")
-        await opened.until(lambda: "Nothing was sent" in opened.says("#message"), "the refusal")
+        await opened.until(lambda: "Nothing was sent" in opened.widget_text("#message"), "the refusal")
         assert opened.app.screen is opened.nav
 
         drafts = opened.app.window_state.drafts
         await opened.until(lambda: drafts.list_unsent()[0].stored, "it is on this machine's disk")
-        atlas.mend()
-        await opened.until(lambda: "offline" not in opened.says("#top"), "it reconnects by itself")
+        atlas.reconnect()
+        await opened.until(lambda: "offline" not in opened.widget_text("#top"), "it reconnects by itself")
         assert await drafts.send_draft(drafts.list_unsent()[0])
         assert inbox(atlas.folder / "comm").count("keep me") == 1
 
@@ -120,9 +126,9 @@ async def test_x_removes_the_marked_agents_of_both_machines(comm_home, atlas):
             opened.nav.select(key)
             await opened.pilot.press("plus")
         await opened.pilot.press("x")
-        await opened.until(lambda: "@atlas" in opened.says("#confirm-lines"), "the confirmation")
+        await opened.until(lambda: "@atlas" in opened.widget_text("#confirm-lines"), "the confirmation")
         await opened.pilot.press("left", "enter")
-        await opened.until(lambda: opened.says("#message") == "Removed 2 agents", "the result")
+        await opened.until(lambda: opened.widget_text("#message") == "Removed 2 agents", "the result")
         await opened.until(lambda: not {f"@atlas/row:{row}", "gone"} & set(opened.lines.line_keys), "both are gone")
 
 
@@ -145,7 +151,7 @@ async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_ma
 
 async def test_window_on_one_machine_lists_no_local_agent_and_acts_there(comm_home, atlas):
     async with dashboard(comm_home, only="atlas", shop={"state": "blocked"}) as opened:
-        await opened.until(lambda: not opened.lines.line_keys and "Nobody needs you" in opened.says("#top"))
+        await opened.until(lambda: not opened.lines.line_keys and "Nobody needs you" in opened.widget_text("#top"))
         assert opened.nav.selection.selected_agent_machine_state.machine == "atlas"
         await ask_on(atlas, "which branch?")
         await opened.until(lambda: opened.lines.line_keys == ("@atlas/api",))

@@ -35,7 +35,7 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
         await opened.until(lambda: "On atlas: Merge work into main" in opened.screen_text())
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: "Ask it to fix" in opened.screen_text())
-        assert str(atlas.home) in opened.says("#merge-facts")
+        assert str(atlas.home) in opened.widget_text("#merge-facts")
 
         (atlas.home / "mended").touch()
         await opened.pilot.press("ctrl+s")

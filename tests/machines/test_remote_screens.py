@@ -54,7 +54,7 @@ async def test_conversation_of_a_remote_agent_is_shown_and_followed(comm_home, a
         opened.nav.select(remote.prefix_key_with_machine(next(iter(remote.fleet.sessions))))
         await sees(opened, "reply 199.")
         assert opened.nav.pane.conversation._remote, "both machines share this disk, so the path would open here too"
-        claude.becomes("busy")
+        claude.set_status("busy")
         append(log, answer("still at it"))
         await sees(opened, "still at it")
         opened.nav.pane.conversation.search("first question")
@@ -91,7 +91,7 @@ async def test_history_of_another_machine_is_searched_previewed_and_resumed_ther
         assert "--resume one" in starts()[0]
         assert opened.nav.selection.selected_entry.machine == "atlas"
 
-        atlas.cut()
+        atlas.disconnect()
         await sees(opened, "atlas offline")
         opened.nav.action_history()
         await sees(opened, "Conversations on atlas  not available")
@@ -139,7 +139,9 @@ async def test_hooks_and_pushes_are_set_up_on_the_selected_agents_machine_only(c
         monkeypatch.setattr(set_up, "SERVER", server.url)
         async with dashboard(comm_home) as opened:
             opened.app.window_state.home = get_current_comm_home()
-            await opened.until(lambda: "@atlas/api" in opened.lines.line_keys and "offline" not in opened.says("#top"))
+            await opened.until(
+                lambda: "@atlas/api" in opened.lines.line_keys and "offline" not in opened.widget_text("#top")
+            )
             opened.nav.select("@atlas/api")
             await opened.pilot.press("H")
             await sees(opened, "Set up your other terminals on atlas?")

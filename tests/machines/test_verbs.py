@@ -96,14 +96,14 @@ def test_needs_and_answer_when_an_agent_asks_there_then_only_the_user_answers_it
     assert listed["counts"]["needs_you"] == 1
     assert "blocked" in laptop("wait", "api@atlas", code=4).stdout
     assert "only a person" in laptop("answer", need["id"], "1", code=1, below=AS_AN_AGENT).stderr
-    assert not hook.is_over()
+    assert not hook.has_finished()
     laptop("answer", need["id"], "1")
     assert hook.decision()["behavior"] == "allow"
     assert "by a command on lap, over ssh" in atlas.events()
     log = Path(paths.events_log_path(os.environ)).read_text()
     assert "refused: it runs below" in log
     assert log.count("answer_need for atlas") == 2
-    claude.becomes("idle")
+    claude.set_status("idle")
     until(lambda: "blocked" not in laptop("--on", "atlas", "list").stdout)
     assert "@api@atlas: done" in laptop("--on", "atlas", "wait", "api").stdout
 
@@ -113,11 +113,11 @@ def test_answer_when_the_ssh_session_there_runs_below_an_agent_then_that_machine
     need = wait_for_permission(laptop)
     atlas.set_login(CLAUDECODE="1")
     assert "only a person" in laptop("answer", need["id"], "1", code=1).stderr
-    assert not hook.is_over()
+    assert not hook.has_finished()
 
 
 def test_listings_when_a_machine_is_down_then_they_say_so_and_never_report_calm(atlas, laptop):
-    atlas.cut()
+    atlas.disconnect()
     done = laptop("needs")
     assert done.stdout == "nothing is known about atlas; nobody else needs you\n"
     assert "No route to host" in done.stderr

@@ -11,7 +11,7 @@ from uuid import uuid4
 import pytest
 
 from sot_tui.agents import codex
-from tests.answers.scripted_claude import Claude, Scripted, written
+from tests.answers.scripted_claude import ScriptedClaude, ScriptedProcess, wait_for_file_text
 from tests.macos.test_guards import run, simulated
 
 pytestmark = pytest.mark.e2e
@@ -39,12 +39,12 @@ def start():
 
 
 def test_agent_in_a_terminal_of_ours_joins_and_is_listed_once(any_system):
-    machine, claude = any_system, Claude(any_system)
+    machine, claude = any_system, ScriptedClaude(any_system)
     row = machine.row("none", *claude.command)
-    claude.becomes("waiting")
+    claude.set_status("waiting")
     code, _, error = claude.start(machine.commands / "sot-tui", "join").result()
     assert code == 0, error
-    listed = machine.listed()
+    listed = machine.list_json()
     assert listed["sessions"] == []
     assert [
         (agent["row"], agent["session"]["session_id"]) for agent in listed["agents"] if agent["state"] != "you"
@@ -52,12 +52,12 @@ def test_agent_in_a_terminal_of_ours_joins_and_is_listed_once(any_system):
 
 
 def test_agent_that_another_agent_started_is_not_listed_and_cannot_join(any_system, start):
-    machine, outer, inner = any_system, Claude(any_system), Claude(any_system)
+    machine, outer, inner = any_system, ScriptedClaude(any_system), ScriptedClaude(any_system)
     start(*outer.command, cwd=machine.project)
     outer.start(*inner.command)
-    outer.becomes("busy")
-    inner.becomes("busy")
-    assert [session["pid"] for session in machine.listed()["sessions"]] == [outer.pid]
+    outer.set_status("busy")
+    inner.set_status("busy")
+    assert [session["pid"] for session in machine.list_json()["sessions"]] == [outer.pid]
     assert "started inside claude's session" in inner.start(machine.commands / "sot-tui", "join").result()[2]
 
 
@@ -68,7 +68,7 @@ def test_session_file_of_a_dead_claude_is_ignored_when_its_pid_is_reused(mac):
         session = {"sessionId": "s", "status": "waiting", "pidDomain": "darwin"}
         session["procStart"] = time.asctime(time.gmtime(written_start))
         mac.write(f".claude/sessions/{os.getpid()}.json", session)
-        assert len(mac.listed()["sessions"]) == count
+        assert len(mac.list_json()["sessions"]) == count
 
 
 def test_codex_thread_is_listed_while_its_process_holds_the_lock(mac, start):
@@ -76,13 +76,13 @@ def test_codex_thread_is_listed_while_its_process_holds_the_lock(mac, start):
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     process = start("codex", "-IS", "-c", HOLD_THREAD, lock, executable=sys.executable, cwd=mac.project, **pipes)
     process.stdout.readline()
-    assert [(session["agent"], session["pid"]) for session in mac.listed()["sessions"]] == [("codex", process.pid)]
+    assert [(session["agent"], session["pid"]) for session in mac.list_json()["sessions"]] == [("codex", process.pid)]
     process.communicate()
-    assert mac.listed()["sessions"] == []
+    assert mac.list_json()["sessions"] == []
 
 
 def test_second_codex_on_the_shared_server_gets_its_own_address(any_system, start):
-    machine, server = any_system, Scripted(any_system, "codex")
+    machine, server = any_system, ScriptedProcess(any_system, "codex")
     start(*server.command, codex.SERVER, codex.SHARED, cwd=machine.project)
     for thread in (uuid4(), uuid4()):
         machine.write(f".codex/{codex.LOCKS}/{thread}.lock", "")
@@ -99,7 +99,7 @@ def test_spawned_agent_gets_the_environment_of_the_command_and_not_of_the_daemon
     machine.start()
     monkeypatch.setenv("FROM_TERMINAL", "yes")
     machine.run("spawn", str(machine.project), "--agent", "claude")
-    assert written(output) == "yes,\n"
+    assert wait_for_file_text(output) == "yes,\n"
 
 
 def test_input_that_a_hung_agent_has_not_read_is_counted(any_system):

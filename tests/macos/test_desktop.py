@@ -20,7 +20,7 @@ from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.screens import actions
 from sot_tui.screens.messages import editor
 from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
-from tests.screens.list.scenes import cockpit, press
+from tests.screens.list.scenes import open_scene, press
 from tests.screens.terminal.test_key_order import burst, typed
 from tests.unit.engine.test_engine_home import until
 
@@ -48,7 +48,7 @@ async def test_editor_when_it_stops_and_there_is_no_waitid_then_it_is_resumed(mo
 async def test_copy_when_on_a_mac_then_pbcopy_gets_the_text_but_not_over_ssh(install, tmp_path, monkeypatch):
     install("pbcopy", '{ echo "$LC_ALL"; cat; } >> "$0.got"')
     monkeypatch.delenv("SSH_TTY", raising=False)
-    async with cockpit({"a": "o"}) as window:
+    async with open_scene({"a": "o"}) as window:
         with monkeypatch.context() as patch:
             patch.setattr(sys, "platform", "darwin")
             patch.setenv("SSH_CONNECTION", "remote")
@@ -65,7 +65,7 @@ def test_keys_when_one_needs_fn_then_its_action_has_another():
 
 
 async def test_page_keys_when_pressed_without_fn_then_the_list_moves():
-    async with cockpit(dict.fromkeys("abc", "o")) as window:
+    async with open_scene(dict.fromkeys("abc", "o")) as window:
         await press(window, "ctrl+f")
         assert window.lines.selected_key == "operator-box"  # the last line
         await press(window, "ctrl+b")
@@ -74,7 +74,7 @@ async def test_page_keys_when_pressed_without_fn_then_the_list_moves():
 
 @pytest.mark.parametrize(("platform", "agent_gets"), [("darwin", ""), ("linux", "^\\")])
 async def test_ctrl_backslash_when_typed_in_a_terminal_then_only_a_mac_keeps_it(monkeypatch, platform, agent_gets):
-    async with cockpit({"a": "o"}) as window:
+    async with open_scene({"a": "o"}) as window:
         await burst(window, "\rx")
         with monkeypatch.context() as patch:
             patch.setattr(sys, "platform", platform)
@@ -158,7 +158,7 @@ def test_daemon_when_a_joined_agent_is_live_then_a_mac_needs_it(monkeypatch, pla
 
 
 async def test_help_when_ctrl_g_is_pressed_in_a_form_then_it_opens_and_closes():
-    async with cockpit({"a": "o"}) as window:
+    async with open_scene({"a": "o"}) as window:
         await press(window, "n")
         form = window.app.screen
         await press(window, "ctrl+g")

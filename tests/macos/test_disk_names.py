@@ -12,13 +12,13 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows import new_row
-from tests.e2e.cli_sandbox import Box
+from tests.e2e.cli_sandbox import CliSandbox
 
 
 @pytest.fixture
 def run_in(comm_home):
     """Return a function that runs a command in a project folder, as that project's own session."""
-    box = Box(comm_home.parent)
+    box = CliSandbox(comm_home.parent)
     ensure_comm_home(get_current_comm_home())
 
     def run(project, *words):

@@ -10,7 +10,13 @@ import sys
 import pytest
 
 from sot_tui.base import paths
-from tests.answers.scripted_claude import SILENT, Claude, Scripted, door_of, written
+from tests.answers.scripted_claude import (
+    SILENT,
+    ScriptedClaude,
+    ScriptedProcess,
+    answer_socket_path,
+    wait_for_file_text,
+)
 from tests.answers.test_answers import DIALOG, is_called, listening
 from tests.identity.test_person import ASK, LANE_HELLO, lane
 from tests.machine import AgentInRow, until
@@ -42,7 +48,7 @@ print(find_hidden_reason_to_keep_worktree(sys.argv[1], sys.argv[2:]), end="")
 
 
 def start_shell_row(machine):
-    shell = Scripted(machine, "bash")
+    shell = ScriptedProcess(machine, "bash")
     shell.row = machine.row("none", *shell.command).id
     return shell
 
@@ -59,7 +65,7 @@ def run_detached(shell, how, *command):
     """Run a command in a job that has left an agent's terminal and dropped its variable. Return the output."""
     output = shell.folder / "detached"
     shell.start("env", "-u", "SOT_WORKSPACE_ID", sys.executable, "-S", "-c", DETACH, how, output, *command)
-    result = written(output)
+    result = wait_for_file_text(output)
     output.unlink()
     return result
 
@@ -82,8 +88,8 @@ def test_only_the_user_answers_and_types_however_a_job_leaves_its_agent(any_syst
         assert "not_a_person" in run_detached(shell, how, *type_a_key), how
 
     # The user's terminal is younger than the agents, and its tmux server is detached too.
-    machine.plain(shlex.join([*map(str, answer[:-1]), "2"]))
-    row.shows("got 2")
+    machine.start_in_tmux(shlex.join([*map(str, answer[:-1]), "2"]))
+    row.wait_for_text("got 2")
 
 
 @simulated
@@ -142,9 +148,9 @@ def test_worktree_is_kept_if_the_working_folders_are_hidden(mac):
 
 @pytest.fixture
 def claude(mac):
-    session = Claude(mac)
+    session = ScriptedClaude(mac)
     with subprocess.Popen(session.command, cwd=mac.project) as process:
-        session.becomes("idle")
+        session.set_status("idle")
         yield session
         process.kill()
 
@@ -152,7 +158,7 @@ def claude(mac):
 def test_hook_trusts_the_engine_by_its_posix_lock(mac, claude):
     mac.start()
     hook = claude.ask()
-    mac.run("answer", until(mac.asked)[0]["id"], "1")
+    mac.run("answer", until(mac.answerable_requests)[0]["id"], "1")
     assert hook.decision()["behavior"] == "allow"
     ask = (
         "import sys; from sot_tui.base.process_backends.posix_lock import find_lock_holder_pid; "
@@ -169,15 +175,15 @@ def test_hook_trusts_the_engine_by_its_posix_lock(mac, claude):
 def test_hook_trusts_a_listener_without_a_posix_lock_only_if_it_is_an_earlier_engine(
     mac, claude, lock, recorded_pid, sent
 ):
-    door_of(mac).parent.mkdir(parents=True)
-    with listening(door_of(mac)) as listener, open(paths.daemon_lock_path(os.environ), "w") as file:
+    answer_socket_path(mac).parent.mkdir(parents=True)
+    with listening(answer_socket_path(mac)) as listener, open(paths.daemon_lock_path(os.environ), "w") as file:
         print(recorded_pid(), file=file, flush=True)
         fcntl.flock(file, lock)
         hook = claude.ask()
         until(lambda: is_called(listener))
         with listener.accept()[0] as connection:
             assert connection.recv(1) == sent
-            claude.becomes("busy")
+            claude.set_status("busy")
             assert hook.result() == SILENT
 
 

@@ -6,10 +6,10 @@ import shutil
 
 from sot_tui.work import new_worktree
 from tests.e2e.verbs.test_worktrees import Repository
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 LONG_AGO = "2001-01-01T00:00:00Z"
-KILLER = """\
+KILL_SCRIPT = """\
 read -r count <"$0.count"; echo $((count + 1)) >"$0.count"
 if [ "$count" = "$KILL_AT" ] || { [ -n "$KILL_ON" ] && case "$*" in *"$KILL_ON"*) ;; *) false;; esac; }; then
     exec 9<"$0"; flock 9; kill -9 $PPID
@@ -25,7 +25,7 @@ class Project(Repository):
         return self.tree(name)
 
     def report(self, name, **facts):
-        put(self.box.comm, **{name: {"root": str(self.tree(name)), "state": "idle", **facts}})
+        put_entries(self.box.comm, **{name: {"root": str(self.tree(name)), "state": "idle", **facts}})
 
     def write(self, at, files):
         for name, text in files.items():
@@ -37,36 +37,36 @@ class Project(Repository):
         self.git("add", "--force", "--", *files, at=at)
         self.git("commit", "-qm", f"Write {' '.join(files)}", at=at)
 
-    def merge(self, name, *words, code=0, **environ):
-        return " ".join("".join(self.run("merge", f"@{name}", *words, code=code, **environ)).split())
+    def merge(self, name, *args, code=0, **environ):
+        return " ".join("".join(self.run("merge", f"@{name}", *args, code=code, **environ)).split())
 
     def tip(self, name):
         return self.git("rev-parse", name).strip()
 
-    def picture(self):
+    def snapshot(self):
         """Return all that a merge which did not happen must leave as it is."""
         return self.refs(), self.git("ls-files", "--stage"), files_in(self.work.parent)
 
-    def program(self, name, text):
+    def write_program(self, name, text):
         """Write a program, and return a PATH that finds it first."""
         folder = self.box.comm.parent / "bin"
         self.write(folder, {name: f"#!/bin/sh\n{text}\n"})
         (folder / name).chmod(0o755)
         return f"{folder}:{os.environ['PATH']}"
 
-    def before_git(self, text):
-        return self.program("git", f'{text}\nexec {shutil.which("git")} "$@"')
+    def wrap_git(self, text):
+        return self.write_program("git", f'{text}\nexec {shutil.which("git")} "$@"')
 
-    def killed(self, *words, **environ):
+    def run_and_kill(self, *args, **environ):
         """Run a command, kill it as it starts a certain git, wait for that git, and return the exit code."""
-        env, shim = {**self.box.env, "PATH": self.before_git(KILLER), **environ}, self.box.comm.parent / "bin/git"
+        env, shim = {**self.box.env, "PATH": self.wrap_git(KILL_SCRIPT), **environ}, self.box.comm.parent / "bin/git"
         shim.with_suffix(".count").write_text("0\n")
-        code = self.box.run(*words, env=env)[0]
+        code = self.box.run(*args, env=env)[0]
         with shim.open() as running:
             fcntl.flock(running, fcntl.LOCK_EX)
         return code
 
-    def trip_wires(self):
+    def install_git_triggers(self):
         """Have git run $AT_FILE as it checks out a file z*, and $AT_REF just before main moves."""
         hook = "hooks/reference-transaction"
         moves = '#!/bin/sh\nif [ "$1" = prepared ] && grep -q " refs/heads/main$"; then eval "$AT_REF"; fi\n'
@@ -76,16 +76,16 @@ class Project(Repository):
             "config", "filter.wire.smudge", 'grep -q no-overwrite-ignore /proc/$PPID/cmdline && eval "$AT_FILE"; cat'
         )
 
-    def unlock(self):
+    def remove_git_locks(self):
         """Do what git asks of a person after it has crashed."""
         for lock in self.work.glob(".git/**/*.lock"):
             lock.unlink()
 
 
 def files_in(folder):
-    found = {}
+    contents = {}
     for parent, folders, names in os.walk(folder):
         folders[:] = set(folders) - {".git"}
         for path in (folder / parent / name for name in names if name != ".git"):
-            found[path] = path.read_bytes()
-    return found
+            contents[path] = path.read_bytes()
+    return contents

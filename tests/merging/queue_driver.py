@@ -67,7 +67,7 @@ class KillSwitch:
 [ -e {self._orders} ] || exec {shutil.which("git")} "$@"
 {shutil.which("git")} "$@"; code=$?
 echo >>{self._orders}.count; eval "$(cat {self._orders} 2>&-)"; exit $code"""
-        monkeypatch.setenv("PATH", project.before_git(shim))
+        monkeypatch.setenv("PATH", project.wrap_git(shim))
         machine.start()
 
     def arm(self, condition, *, worker):

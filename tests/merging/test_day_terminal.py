@@ -4,7 +4,7 @@ import pytest
 
 from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import AgentInRow, until
-from tests.screens.mail_fixtures import lines_of
+from tests.screens.mail_fixtures import read_inbox
 
 pytestmark = pytest.mark.e2e
 
@@ -21,19 +21,19 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     def turn(name, command):
         mark = f"turn {len(made.read_text().split())} of {name} is over"
         rows[name].type(f"{command}; git add -A; git commit -qm '{name} works'; clear; echo {mark}\r")
-        rows[name].shows(mark)
-        rows[name].becomes("idle")
+        rows[name].wait_for_text(mark)
+        rows[name].wait_for_state("idle")
 
     def select(name):
         terminal.press("g", *"j" * list(rows).index(name))
         terminal.until(lambda: any(one[:1] == "▌" and name in one[:38] for one in terminal.text().split("\n")), name)
 
     def mail(name):
-        return until(lambda: lines_of(comm_home, f"alpha-wt-{name}-box"))[-1]["msg"]
+        return until(lambda: read_inbox(comm_home, f"alpha-wt-{name}-box"))[-1]["msg"]
 
     def merged(name, how):
-        terminal.shows(f"{how} wt/{name} into main. Removed its worktree and branch")
-        terminal.hides(f"alpha/{name}")
+        terminal.wait_for_text(f"{how} wt/{name} into main. Removed its worktree and branch")
+        terminal.wait_for_text_gone(f"alpha/{name}")
         del rows[name]
 
     made, rows = machine.write("commits", ""), {}
@@ -52,34 +52,34 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
         started = machine.do("create_row", label="", root=str(project.work), agent="robin", worktree=name)
         rows[name] = AgentInRow(machine, started["row"])
         if name == "cart":
-            rows[name].shows("[y/N]")
+            rows[name].wait_for_text("[y/N]")
             rows[name].type("y\r")
-        rows[name].shows("set up with the key")
+        rows[name].wait_for_text("set up with the key")
     turn("cart", "echo 'RATE = 2' >price.py")
     turn("docs", "echo draft >guide; git add guide; git commit -qm draft; git reset -q HEAD~; echo final >guide")
     turn("tax", "echo 'RATE = 3' >price.py")
     terminal.press("G")  # the one that asked about the set-up stays on top until the cursor leaves it
-    terminal.shows("3 inactive")
+    terminal.wait_for_text("3 inactive")
 
     # The changes, a comment, and a second round that shows only what is new.
     select("cart")
     terminal.press("f")
-    terminal.shows("RATE = 2")
+    terminal.wait_for_text("RATE = 2")
     terminal.press("j", "c")
-    terminal.shows("add comment")
+    terminal.wait_for_text("add comment")
     terminal.send("Please test this\r")
-    terminal.shows("^s send")
+    terminal.wait_for_text("^s send")
     terminal.press("C-s")
     assert all(words in mail("cart") for words in ("price.py", "RATE = 2", "Please test this"))
     terminal.press("Escape")
-    terminal.shows("3 inactive")
+    terminal.wait_for_text("3 inactive")
     turn("cart", f"{COMMAND} poll; echo 'assert RATE' >test.py")
-    terminal.shows("3 inactive")
+    terminal.wait_for_text("3 inactive")
     terminal.press("f")
-    terminal.shows("assert RATE")
-    assert not terminal.says("RATE = 2")
+    terminal.wait_for_text("assert RATE")
+    assert not terminal.has_text("RATE = 2")
     terminal.press("M")
-    terminal.shows("Ends alpha/cart")
+    terminal.wait_for_text("Ends alpha/cart")
     terminal.press("C-s")
     merged("cart", "Merged")
 
@@ -87,20 +87,20 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     select("docs")
     terminal.press("M")
     terminal.click("○ squash")
-    terminal.shows("refs/sot-tui/merged/wt/docs")
+    terminal.wait_for_text("refs/sot-tui/merged/wt/docs")
     terminal.click("Squash", beside="Cancel")
     merged("docs", "Squashed")
 
     # A conflict goes back to its agent.
     select("tax")
     terminal.press("M")
-    terminal.shows("Conflicts price.py")
+    terminal.wait_for_text("Conflicts price.py")
     terminal.press("C-s", "r")
-    terminal.shows("Sent the task to alpha/tax as a message")
+    terminal.wait_for_text("Sent the task to alpha/tax as a message")
     turn("tax", f"{mail('tax').split('`')[1]}; echo 'RATE = 5' >price.py")
-    terminal.shows("1 inactive")
+    terminal.wait_for_text("1 inactive")
     terminal.press("M")
-    terminal.shows("Conflicts None")
+    terminal.wait_for_text("Conflicts None")
     terminal.press("Right", "Enter")
     merged("tax", "Merged")
 

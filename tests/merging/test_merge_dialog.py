@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.machine import AgentInRow, until
-from tests.screens.mail_fixtures import lines_of
-from tests.screens.real_engine import joined
+from tests.screens.mail_fixtures import read_inbox
+from tests.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -15,7 +15,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         project.git("config", "sot-tui.check", check)
         opened.nav.select("a")
         await opened.pilot.press("M")
-        await opened.until(lambda: "1 commit, 1 file, +1 -0" in opened.says("#merge-facts"))
+        await opened.until(lambda: "1 commit, 1 file, +1 -0" in opened.widget_text("#merge-facts"))
 
     async def closed():
         await opened.until(lambda: opened.app.screen is opened.nav)
@@ -23,13 +23,13 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
     project.agent("a", {"[b]x": "x\n"})
     project.report("a")
     before = project.tip("main")
-    async with joined(comm_home, (50, 20)) as opened:
+    async with joined_dashboard(comm_home, (50, 20)) as opened:
         await opens("echo $$; exec sleep 600")
         assert "Write [b]x" in opened.screen_text()
         assert opened.app.focused.id == "merge-back"
         await opened.pilot.press("right", "enter", "enter")
-        await opened.until(lambda: opened.says("#merge-facts").isdigit())
-        pid = int(opened.says("#merge-facts"))
+        await opened.until(lambda: opened.widget_text("#merge-facts").isdigit())
+        pid = int(opened.widget_text("#merge-facts"))
         await opened.pilot.press("escape")
         await opened.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
 
@@ -38,7 +38,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await opened.until(lambda: "Ask it to fix" in opened.screen_text() and " 100 " in opened.screen_text())
         await opened.pilot.click("#merge-reply")
         await closed()
-        assert lines_of(comm_home, "a")[0]["msg"].endswith("> 99\n> 100")
+        assert read_inbox(comm_home, "a")[0]["msg"].endswith("> 99\n> 100")
         assert project.tip("main") == before
 
         await opens(f"git -C {project.work} config sot-tui.check 'echo other'; echo broken; false")
@@ -64,19 +64,19 @@ def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(pro
     def again():
         assert machine.do("end_row", row=row.id, remove=False)["good"]
         assert machine.do("resume_row", row=row.id)["good"]
-        row.shows("agent runs")
+        row.wait_for_text("agent runs")
 
     project.git("config", "sot-tui.setup", "echo x >>../runs; test -e ../mended")
     machine.start()
     command = ["sh", "-c", "echo agent runs; exec cat"]
     made = machine.do("create_row", label="", root=str(project.work), agent="none", command=command, worktree="a")
     row, beside = AgentInRow(machine, made["row"]), project.tree("a").parent
-    row.shows("[y/N]")
-    row.becomes("blocked")
+    row.wait_for_text("[y/N]")
+    row.wait_for_state("blocked")
     assert "test -e ../mended" in row.text()
     assert not (beside / "runs").exists()
     row.type("y\r")
-    row.becomes("ended", "crashed")
+    row.wait_for_state("ended", "crashed")
     (beside / "mended").touch()
     again()
     again()

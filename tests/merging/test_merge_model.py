@@ -128,7 +128,7 @@ def ours(project, dice, kind, words):
         step = dice.choice(
             ["", "--no-edit", "unpack-objects", "--no-overwrite-ignore", "update-ref", "worktree remove"]
         )
-        return project.killed(*words, KILL_ON=step, KILL_AT="" if step else str(dice.randrange(170)))
+        return project.run_and_kill(*words, KILL_ON=step, KILL_AT="" if step else str(dice.randrange(170)))
     if kind == "full":
         subprocess.run(["sh", "-c", fill], check=True)
         with suppress(FileNotFoundError):
@@ -137,7 +137,7 @@ def ours(project, dice, kind, words):
     code = project.box.run(*words, env={**project.box.env, wire: trip.get(kind, "")})[0]
     filler.unlink(missing_ok=True)
     if kind in trip:
-        project.unlock()
+        project.remove_git_locks()
         note = project.work / ".git/sot-tui-merge"
         if note.exists() and note.read_text().startswith(project.tip("main")):  # nothing could repair it until now
             assert kind != "git killed"
@@ -182,7 +182,7 @@ def judged(project, dice, kind, name, names):
 )
 def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, seed, steps):
     dice, seen, kinds, names = random.Random(seed), Counter(), THEIRS | OURS, ["", "", ""]
-    small.trip_wires()
+    small.install_git_triggers()
     small.save(small.work, {".worktreeinclude": "env.o\n"})
     small.write(small.work, {"env.o": "brought\n"})
     small.git("config", "sot-tui.made", "made.o")
@@ -214,9 +214,9 @@ def test_merge_when_killed_at_each_git_then_as_it_was_or_merged(project, method)
         if not name:
             project.agent(name := f"a{step}")
             project.commit(f"main{step}")
-        before, tip = project.picture(), project.tip(f"wt/{name}")
-        code = project.killed("merge", f"@{name}", method, KILL_AT=str(step))
-        if project.picture() != before:
+        before, tip = project.snapshot(), project.tip(f"wt/{name}")
+        code = project.run_and_kill("merge", f"@{name}", method, KILL_AT=str(step))
+        if project.snapshot() != before:
             assert (project.git("show", f"main:{name}"), project.git("status", "-s")) == (f"{name}\n", "")
             merged = project.tip("main")
             if project.tree(name).exists():

@@ -192,7 +192,7 @@ def test_queue_when_another_process_asks_then_the_check_gets_that_process_enviro
     machine.start()
     send = "from tests.machine import Machine; from tests.merging.queue_driver import enqueue; "
     send += "enqueue(Machine.__new__(Machine), 'a')"
-    environ = os.environ | {"PATH": project.program("only-on-the-callers-path", "true")}
+    environ = os.environ | {"PATH": project.write_program("only-on-the-callers-path", "true")}
     subprocess.run([os.path.dirname(COMMAND) + "/python", "-c", send], env=environ, check=True)
     assert states(wait_for_batch(machine, read_merges(machine)[0]["batch"])) == {"a": "merged"}
 
@@ -215,9 +215,9 @@ def test_queue_when_the_hosting_dashboard_closes_then_a_daemon_finishes_it(proje
     until(lambda: machine.ask("ping"))
     batch = enqueue(machine, "a", "b")
     first_check = wait_for_check(gate)
-    terminal.shows("(1 of 2) · L shows the queue")
+    terminal.wait_for_text("(1 of 2) · L shows the queue")
     terminal.press("q")
-    terminal.shows("The merge queue continues")
+    terminal.wait_for_text("The merge queue continues")
     wait_until_gone(first_check)
     gate.touch()
     assert states(wait_for_batch(machine, batch)) == {"a": "merged", "b": "merged"}
@@ -225,6 +225,6 @@ def test_queue_when_the_hosting_dashboard_closes_then_a_daemon_finishes_it(proje
 
 def test_status_read_when_it_has_not_become_git_yet_then_it_holds_no_worktree(project, monkeypatch, tmp_path):
     """A landing makes the engine read every worktree, just as the merge asks whether a process uses one."""
-    monkeypatch.setenv("PATH", project.before_git(f"pwd -P >{tmp_path}/cwd"))
+    monkeypatch.setenv("PATH", project.wrap_git(f"pwd -P >{tmp_path}/cwd"))
     assert GitReader(str(project.work)).read_output_text("rev-parse", "HEAD") == project.tip("main")
     assert (tmp_path / "cwd").read_text() == "/\n"

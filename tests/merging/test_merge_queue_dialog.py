@@ -5,8 +5,8 @@ import pytest
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.fleet.merges import MergeState
 from sot_tui.work import changes
-from tests.screens.mail_fixtures import lines_of
-from tests.screens.real_engine import joined
+from tests.screens.mail_fixtures import read_inbox
+from tests.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -42,14 +42,14 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
     start = project.tip("main")
     assert project.git("-c", f"alias.check=!{CHECK}", "check", at=project.tree("b5")) == ""
 
-    async with joined(comm_home, (120, 40)) as opened:
+    async with joined_dashboard(comm_home, (120, 40)) as opened:
         await mark_and_plan(opened, work)
         await sees(opened, "wt/b1 conflicts with main", "wt/b7 conflicts with main")
         await opened.pilot.press("ctrl+s")
         for count in range(1, 11):
             await opened.until(lambda n=count: sum(not item.is_pending for item in opened.fleet.merges.values()) >= n)
         await sees(opened, "7 merged, 3 not merged", "r sends this prompt")
-        assert not any(lines_of(comm_home, name) for name in work)
+        assert not any(read_inbox(comm_home, name) for name in work)
 
         await opened.pilot.press("escape")
         await sees(opened, "7 merged, 3 not merged · L shows why")
@@ -58,7 +58,7 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
         await sees(opened, "7 merged, 3 asked to fix")
         assert "wt/b7 into main" in opened.screen_text()
 
-    prompts = {name: lines[0]["msg"] for name in work if (lines := lines_of(comm_home, name))}
+    prompts = {name: lines[0]["msg"] for name in work if (lines := read_inbox(comm_home, name))}
     assert list(prompts) == ["b1", "b5", "b7"]
     assert "- left" in prompts["b1"]
     assert "- right" in prompts["b7"]
@@ -77,7 +77,7 @@ async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_
     project.agent("b", {"same": "b\n"})
     project.git("config", "sot-tui.check", "echo pid $$; exec sleep 600")
     before = project.tip("main")
-    async with joined(comm_home, (80, 24)) as opened:
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
         await mark_and_plan(opened, "ab")
         await sees(opened, "Will conflict after a")
         await opened.pilot.press("ctrl+s")
@@ -102,7 +102,7 @@ async def test_dialog_when_leftovers_are_committed_and_rebased_onto_another_targ
     project.commit("fix")
     project.git("switch", "-q", "main")
     before = project.tip("release")
-    async with joined(comm_home, (80, 24)) as opened:
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")
         await sees(opened, "Merge wt/a into main")
@@ -130,7 +130,7 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
     project.write(project.agent("a"), {"shop.py": "a\n"})
     project.git("reset", "-q", "main", at=project.tree("a"))
     project.agent("b", {"shop.py": "b\n"})
-    async with joined(comm_home, (120, 50), reads_git=True) as opened:
+    async with joined_dashboard(comm_home, (120, 50), reads_git=True) as opened:
         for name in "ab":
             opened.nav.select(name)
             await opened.pilot.press("plus")
@@ -158,7 +158,7 @@ async def test_plan_when_uncommitted_work_is_too_large_to_try_then_conflicts_are
     with (project.agent("a") / "large").open("wb") as file:
         file.truncate(changes.MAX_FILE_BYTES + 1)
     project.agent("b")
-    async with joined(comm_home, (120, 50)) as opened:
+    async with joined_dashboard(comm_home, (120, 50)) as opened:
         await mark_and_plan(opened, "ab")
         await opened.pilot.press("S")
         await sees(opened, "Conflicts are not known, because a was not tried")
@@ -170,31 +170,31 @@ async def test_queue_when_the_only_failure_is_handed_back_then_the_cursor_stays_
     project.agent("b")
     project.report("a")
     project.git("config", "sot-tui.check", "test ! -e bad")
-    async with joined(comm_home, (80, 24)) as opened:
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
         await mark_and_plan(opened, "ab")
         await opened.pilot.press("ctrl+s")
         await sees(opened, "1 merged, 1 not merged", "r sends this prompt")
         await opened.pilot.press("r")
         await sees(opened, "1 merged, 1 asked to fix", "wt/a into main")
-        assert "undo" not in opened.says("#keys")
+        assert "undo" not in opened.widget_text("#keys")
 
 
 async def test_dialog_when_it_opens_then_an_earlier_message_stays_out_of_it(comm_home):
-    async with joined(comm_home, (80, 24)) as opened:
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
         state = opened.app.window_state
         state.show_success("Answered shop")
         await opened.pilot.press("L")
         await sees(opened, "Merge queue")
-        assert opened.says("#message").strip() == ""
+        assert opened.widget_text("#message").strip() == ""
         state.show_success("Cancelled")
-        assert opened.says("#message") == "Cancelled"
+        assert opened.widget_text("#message") == "Cancelled"
 
 
 async def test_start_form_when_a_worktree_has_no_agent_then_it_is_offered(project, comm_home, monkeypatch):
     project.run("worktree-new", "left", "--no-row")
     project.git("worktree", "add", "-q", "--detach", str(project.work.parent / "foreign"))
     monkeypatch.chdir(project.work)
-    async with joined(comm_home, (120, 40)) as opened:
+    async with joined_dashboard(comm_home, (120, 40)) as opened:
         await opened.pilot.press("n", "shift+tab")
         offered = [str(project.work), str(project.tree("left"))]
         await opened.until(lambda: list(opened.app.screen.query_one("#spawn-known").line_keys) == offered)

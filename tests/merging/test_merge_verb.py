@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.work import git
 from tests.merging.project import LONG_AGO
-from tests.screens.mail_fixtures import lines_of
+from tests.screens.mail_fixtures import read_inbox
 
 pytestmark = pytest.mark.e2e
 
@@ -19,7 +19,7 @@ LINES = "".join(f"line {number}\n" for number in range(30))
 
 @pytest.mark.parametrize("old", [False, True], ids=["merge-tree", "temporary index"])
 def test_conflict_when_found_then_nothing_is_touched_and_it_is_a_task(project, old):
-    path = {"PATH": project.before_git('case "$*" in *--write-tree*) exit 129;; esac')} if old else {}
+    path = {"PATH": project.wrap_git('case "$*" in *--write-tree*) exit 129;; esac')} if old else {}
     odd = "-ä \x1b]0;x\a\n"
     project.save(project.work, {"long": LINES})
     tree = project.agent("a", {odd: "theirs", "long": f"{LINES}more\n"})
@@ -27,10 +27,10 @@ def test_conflict_when_found_then_nothing_is_touched_and_it_is_a_task(project, o
     project.save(project.work, {odd: "ours"})
     project.box.join()
     project.report("a")
-    before = project.picture()
+    before = project.snapshot()
     assert "Conflicts -ä ␛]0;x␇␊ " in project.merge("a", "--ask-agent", code=1, **path)
-    assert project.picture() == before
-    assert "`git merge main`" in lines_of(project.box.comm, "a")[0]["msg"]
+    assert project.snapshot() == before
+    assert "`git merge main`" in read_inbox(project.box.comm, "a")[0]["msg"]
     project.save(tree, {odd: "ours"})
     assert "Merged wt/a into main. Its folder stays: @a is running there" in project.merge("a", **path)
     assert (project.work / "moved").read_text() == f"{LINES}more\n"
@@ -61,9 +61,9 @@ def test_squash_when_its_ref_is_taken_then_that_is_not_overwritten_and_the_branc
 
 def test_target_when_it_is_held_then_who_and_what_next(project):
     def refused(words):
-        before = project.picture()
+        before = project.snapshot()
         assert words in project.merge("a", code=1)
-        assert project.picture() == before
+        assert project.snapshot() == before
 
     project.agent("a", {"x.o": "tracked here", "one": "edited"})
     project.report("boss", root=str(project.work), state="working", floor="user")
@@ -124,7 +124,7 @@ def test_include_when_the_branch_has_a_link_there_then_nothing_is_written_throug
 
 
 def test_merge_when_refused_or_not_agreed_to_then_one_sentence(project):
-    tree, before = project.agent("a"), project.picture()
+    tree, before = project.agent("a"), project.snapshot()
     assert "choose one of" in project.merge("a", "--squash", "--pr", code=2)
     assert "no agent is called @b" in project.merge("b", code=1)
     assert "no branch main~0" in project.merge("a", "--into", "main~0", code=1)
@@ -133,7 +133,7 @@ def test_merge_when_refused_or_not_agreed_to_then_one_sentence(project):
     assert b"Cancelled" in project.box.run("merge", "@a", stdin=theirs, stdout=theirs, stderr=subprocess.PIPE)[2]
     os.close(ours)
     os.close(theirs)
-    assert project.picture() == before
+    assert project.snapshot() == before
     project.git("switch", "-q", "--detach", at=tree)
     assert "detached" in project.merge("a", code=1)
 
@@ -141,14 +141,14 @@ def test_merge_when_refused_or_not_agreed_to_then_one_sentence(project):
 @pytest.mark.skipif(not os.path.isdir("/proc/self"), reason="the trip wire looks at /proc")
 def test_git_when_killed_halfway_then_its_files_are_taken_back_but_no_edit(project):
     project.agent("a", {"new/a": "a", "one": "changed", "z": "z"})
-    project.trip_wires()
-    before = project.picture()
+    project.install_git_triggers()
+    before = project.snapshot()
     for wire in ({"AT_FILE": "kill $PPID"}, {"AT_REF": "exit 1"}):
         project.merge("a", code=1, **wire)
-        assert project.picture() == before
-    assert project.killed("merge", "@a", AT_FILE="kill -9 $(ps -o ppid= $PPID) $PPID")
+        assert project.snapshot() == before
+    assert project.run_and_kill("merge", "@a", AT_FILE="kill -9 $(ps -o ppid= $PPID) $PPID")
     assert "index.lock" in project.merge("a", code=1)
-    project.unlock()
+    project.remove_git_locks()
     project.write(project.work, {"one": "change"})
     assert "uncommitted changes" in project.merge("a", code=1)
     assert (project.git("status", "-s"), (project.work / "one").read_text()) == (" M one\n", "change")
@@ -157,7 +157,7 @@ def test_git_when_killed_halfway_then_its_files_are_taken_back_but_no_edit(proje
 @pytest.mark.skipif(not shutil.which("flock"), reason="needs flock")
 def test_merge_when_it_outlived_us_and_the_person_went_back_then_their_files_are_theirs(project):
     project.agent("a")
-    assert project.killed("merge", "@a", KILL_ON="--ff-only")
+    assert project.run_and_kill("merge", "@a", KILL_ON="--ff-only")
     assert project.tip("main") == project.tip("wt/a")
     project.git("reset", "--soft", "HEAD~")
     assert "uncommitted changes" in project.merge("a", code=1)

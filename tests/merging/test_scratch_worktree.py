@@ -34,9 +34,9 @@ def test_check_when_branches_pass_only_alone_or_with_a_forgotten_file_then_they_
     project.write(project.agent("c", {"uses.sh": "cat forgotten"}), {"forgotten": "never added"})
     project.agent("d")
     project.git("config", "sot-tui.check", "touch cache.o; for f in *.sh; do sh $f || exit; done")
-    before = project.picture()
+    before = project.snapshot()
     predicted = project.merge("a", "@b", "@c", "@d", "--dry-run", "--check", code=1)
-    assert project.picture() == before
+    assert project.snapshot() == before
     said = project.merge("a", "@b", "@c", "@d", code=1)
     for text in (predicted, said):
         assert [name for name in "abcd" if f"wt/{name}: The check failed" in text] == ["b", "c"]
@@ -195,9 +195,9 @@ def test_leftovers_when_committed_then_a_refusal_keeps_the_index_and_staged_text
     project.git("add", "a", at=tree)
     project.write(tree, {"a": "final", "dir/new": "new"})
     write_hook(project, "pre-commit", '[ -z "$REFUSE" ]')
-    before = project.picture()
+    before = project.snapshot()
     assert "can be merged" in project.merge("a", "--commit", "--dry-run")
-    assert project.picture() == before
+    assert project.snapshot() == before
     assert "pre-commit hook refused" in project.merge("a", "--commit", code=1, REFUSE="yes")
     assert project.git("status", "-s", at=tree) == "MM a\n?? dir/\n"
 

@@ -18,14 +18,14 @@ def test_undo_when_repeated_then_each_merge_is_taken_back_with_its_worktree_and_
     project.write(project.work, {"one": "staged"})
     project.git("add", "one")
     project.write(project.work, {"one": "edited"})
-    before = project.picture()[1:], project.git("branch", "-v")
+    before = project.snapshot()[1:], project.git("branch", "-v")
     for name, method in zip("abc", ("--merge", "--squash", "--rebase"), strict=True):
         project.merge(name, method)
     assert "only the last can be undone" in undo(project, "@a", code=1)
     assert "Undo the rebase of wt/c into main" in undo(project, "@c", "--dry-run")
     for name in "cba":
         assert f"Its branch and {project.tree(name)} are back" in undo(project)
-    assert (project.picture()[1:], project.git("branch", "-v")) == before
+    assert (project.snapshot()[1:], project.git("branch", "-v")) == before
     assert "There is no merge to undo" in undo(project, code=1)
     assert not project.git("for-each-ref", "refs/sot-tui/merged")
     assert "Removed its worktree and branch" in project.merge("b", "--squash")
@@ -33,9 +33,9 @@ def test_undo_when_repeated_then_each_merge_is_taken_back_with_its_worktree_and_
 
 def test_undo_when_the_merge_is_pushed_built_on_or_edited_then_it_is_refused(project, tmp_path):
     def refused(words):
-        before = project.picture()
+        before = project.snapshot()
         assert words in undo(project, code=1)
-        assert project.picture() == before
+        assert project.snapshot() == before
 
     project.git("clone", "-q", "--bare", ".", str(tmp_path))
     project.git("remote", "add", "origin", str(tmp_path))
@@ -65,9 +65,9 @@ def test_undo_when_killed_with_its_git_then_the_next_one_repairs_the_files(proje
     project.agent("a", {"one": "new", "z": "new"})
     old = project.tip("main")
     project.merge("a", "--keep")
-    project.trip_wires()
-    assert project.killed("merge", "--undo", AT_FILE="kill -9 $(ps -o ppid= $PPID) $PPID")
-    project.unlock()
+    project.install_git_triggers()
+    assert project.run_and_kill("merge", "--undo", AT_FILE="kill -9 $(ps -o ppid= $PPID) $PPID")
+    project.remove_git_locks()
     assert project.git("status", "-s")
     undo(project)
     assert (project.tip("main"), project.git("status", "-s")) == (old, "")

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 @pytest.fixture
-def topic() -> Iterator[ntfy.Ntfy]:
+def topic() -> Iterator[ntfy.ScriptedNtfy]:
     with ntfy.serving() as served:
         yield served
 

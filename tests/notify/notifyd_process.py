@@ -20,7 +20,7 @@ from tests.e2e.cli_sandbox import COMMAND
 ANSWERS = {frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected")}
 ACCEPTED, DUPLICATE, REJECTED = (frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected"))
 DEADLINE_SECS = 60
-PATIENT = (
+LONG_TIMEOUT_COMMAND = (
     sys.executable,
     "-c",
     (
@@ -30,7 +30,7 @@ PATIENT = (
 )
 """The command, but it waits for a daemon's answer: after 250 ms on a busy machine it would push by itself (NAK-07)."""
 _STRING = rb'"(?:[^"\\]|\\.)*"'
-_TOLD = re.compile(
+_EXPECTED_LOG_LINE = re.compile(
     rb'msg="notify frame rejected" reason=(?:invalid_frame|read_deadline)'
     rb'|msg="notify ack failed" reason=write'
     rb'|msg="notify (?:frame accepted|frame accepted degraded|frame duplicate|send failed)"'
@@ -41,14 +41,14 @@ _TOLD = re.compile(
 class Notifyd:
     """A daemon that runs; what it says on stderr is looked at line by line and not kept."""
 
-    def __init__(self, url: str, words: tuple[str, ...] = (), **more: str) -> None:
+    def __init__(self, url: str, words: tuple[str, ...] = (), **variables: str) -> None:
         # No program composes, unless a test names one.
-        environ = {**os.environ, "STEWARD_NTFY_URL": url, "STEWARD_HELPER_BIN": "", **more}
+        environ = {**os.environ, "STEWARD_NTFY_URL": url, "STEWARD_HELPER_BIN": "", **variables}
         self.path = f"{os.environ['XDG_RUNTIME_DIR']}/steward/notifyd.sock"
         self.lines = 0
-        self.strange: list[bytes] = []
+        self.unexpected_lines: list[bytes] = []
         """Lines that are none of the fixed ones."""
-        self.secrets: list[bytes] = []
+        self.leaked_lines: list[bytes] = []
         """Lines with a word that stands in no log."""
         self.process = preloaded.popen(
             [COMMAND, "notifyd", *words], env=environ, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
@@ -56,29 +56,29 @@ class Notifyd:
         self._reader = Thread(target=self._read)
         self._reader.start()
         while self.process.poll() is None:
-            with socket.socket(socket.AF_UNIX) as peer:
-                if peer.connect_ex(self.path) == 0:
-                    say(peer, b"\n")
-                    assert heard(peer) == REJECTED
+            with socket.socket(socket.AF_UNIX) as connection:
+                if connection.connect_ex(self.path) == 0:
+                    send_bytes(connection, b"\n")
+                    assert read_reply(connection) == REJECTED
                     break
             time.sleep(0.01)
 
-    def asked(self) -> socket.socket:
+    def connect(self) -> socket.socket:
         """Return a connection; whoever asks for it closes it."""
-        peer = socket.socket(socket.AF_UNIX)
+        connection = socket.socket(socket.AF_UNIX)
         try:
-            peer.connect(self.path)  # without a time of its own, which would refuse to wait for a full queue
+            connection.connect(self.path)  # without a time of its own, which would refuse to wait for a full queue
         except OSError:
-            peer.close()
+            connection.close()
             raise
-        peer.settimeout(DEADLINE_SECS)
-        return peer
+        connection.settimeout(DEADLINE_SECS)
+        return connection
 
     def answer(self, data: bytes) -> bytes:
         """Return all that it says to some bytes, until it hangs up."""
-        with self.asked() as peer:
-            say(peer, data)
-            return heard(peer)
+        with self.connect() as connection:
+            send_bytes(connection, data)
+            return read_reply(connection)
 
     def resident_kb(self) -> int:
         """Return how much memory the process holds now."""
@@ -107,21 +107,21 @@ class Notifyd:
             for line in stream:
                 self.lines += 1
                 if b"SECRET" in line:
-                    self.secrets.append(line)
-                if not _TOLD.fullmatch(line.rstrip(b"\n")):
-                    self.strange.append(line)
+                    self.leaked_lines.append(line)
+                if not _EXPECTED_LOG_LINE.fullmatch(line.rstrip(b"\n")):
+                    self.unexpected_lines.append(line)
 
 
-def say(peer: socket.socket, data: bytes) -> None:
+def send_bytes(connection: socket.socket, data: bytes) -> None:
     """Send bytes to a daemon that may have its line already and be gone: then they are nobody's."""
     with suppress(BrokenPipeError, ConnectionResetError):
-        peer.sendall(data)
+        connection.sendall(data)
 
 
-def heard(peer: socket.socket, until: bytes = b"") -> bytes:
+def read_reply(connection: socket.socket, until: bytes = b"") -> bytes:
     """Return what a daemon said, up to `until` or its end; that it left bytes unread is told by a reset, at the end."""
-    said = b""
+    reply = b""
     with suppress(ConnectionResetError):
-        while not (until and until in said) and (part := peer.recv(4096)):
-            said += part
-    return said
+        while not (until and until in reply) and (part := connection.recv(4096)):
+            reply += part
+    return reply

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 
-class Got(NamedTuple):
+class ReceivedRequest(NamedTuple):
     """One request as it came."""
 
     path: str
@@ -19,40 +19,40 @@ class Got(NamedTuple):
     body: str
 
 
-class Ntfy:
+class ScriptedNtfy:
     """The topic: answers from its script, then 200; `0` closes the connection without an answer, `-1` stays mute."""
 
     def __init__(self) -> None:
         self.script: list[int] = []
         self.headers: dict[str, str] = {}
-        self.got: list[Got] = []
+        self.requests: list[ReceivedRequest] = []
         self.lock = Lock()
-        self.go = Event()
+        self.replies_allowed = Event()
         """Cleared, it holds every answer back until it is set."""
-        self.go.set()
-        self.over = Event()
+        self.replies_allowed.set()
+        self.shutting_down = Event()
         self.url = ""
 
     @property
     def bodies(self) -> list[str]:
-        return [got.body for got in self.got]
+        return [got.body for got in self.requests]
 
 
 @contextmanager
-def serving() -> Iterator[Ntfy]:
+def serving() -> Iterator[ScriptedNtfy]:
     """Serve a topic on a port of this machine."""
-    topic = Ntfy()
+    topic = ScriptedNtfy()
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", "0"))).decode()
             headers = {name.lower(): value.encode("latin-1").decode() for name, value in self.headers.items()}
             with topic.lock:
-                topic.got.append(Got(self.path, headers, body))
+                topic.requests.append(ReceivedRequest(self.path, headers, body))
                 status = topic.script.pop(0) if topic.script else 200
-            topic.go.wait(60)
+            topic.replies_allowed.wait(60)
             if status == -1:
-                topic.over.wait(60)
+                topic.shutting_down.wait(60)
             if status <= 0:
                 self.close_connection = True
                 return
@@ -76,8 +76,8 @@ def serving() -> Iterator[Ntfy]:
     try:
         yield topic
     finally:
-        topic.go.set()
-        topic.over.set()
+        topic.replies_allowed.set()
+        topic.shutting_down.set()
         server.shutdown()
         server.server_close()
         thread.join()

@@ -29,7 +29,7 @@ PI_TURN = NotifyEvent(
     goal_active=False,
 )
 STOP = PI_TURN._replace(harness="claude-code", source_event="Stop")
-ASKED = PI_TURN._replace(
+PERMISSION_REQUEST = PI_TURN._replace(
     harness="claude-code",
     kind="input",
     source_event="Notification",
@@ -39,8 +39,8 @@ ASKED = PI_TURN._replace(
     user="",
     assistant="",
 )
-ENDED = ASKED._replace(kind="cleanup", source_event="SessionEnd", notification_type="", message="")
-IDLE = ASKED._replace(kind="ignored", notification_type="idle_prompt")
+SESSION_END = PERMISSION_REQUEST._replace(kind="cleanup", source_event="SessionEnd", notification_type="", message="")
+IDLE = PERMISSION_REQUEST._replace(kind="ignored", notification_type="idle_prompt")
 
 
 def fields(event: NotifyEvent = PI_TURN, workspace: object = "earth:3", **top: object) -> dict[str, Any]:
@@ -48,12 +48,12 @@ def fields(event: NotifyEvent = PI_TURN, workspace: object = "earth:3", **top: o
     return {"event": event._asdict(), "workspace": workspace, **top}
 
 
-def line(said: object) -> bytes:
+def line(value: object) -> bytes:
     """Return a value as one line, lone surrogates as escapes."""
-    return json.dumps(said, separators=(",", ":")).encode() + b"\n"
+    return json.dumps(value, separators=(",", ":")).encode() + b"\n"
 
 
-def program(folder: Path, code: str) -> SummaryCommandConfig:
+def write_summary_program(folder: Path, code: str) -> SummaryCommandConfig:
     """Return a program that runs `code`, as one that composes."""
     path = folder / "composer"
     path.write_text(f"#!{sys.executable} -IS\nimport os, sys\n{code}\n")

@@ -18,13 +18,13 @@ def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshe
     claims = PushedTurnRegistry(clock)
     first = claims.reserve_turn_unless_duplicate(K)
     assert first
-    clock.pass_(23.9 * HOUR)
+    clock.advance(23.9 * HOUR)
     assert claims.reserve_turn_unless_duplicate(K) is None
-    clock.pass_(0.1 * HOUR)
+    clock.advance(0.1 * HOUR)
     second = claims.reserve_turn_unless_duplicate(K)
     assert second
     assert second != first
-    clock.pass_(24 * HOUR)
+    clock.advance(24 * HOUR)
     assert claims.reserve_turn_unless_duplicate(K)
 
 
@@ -35,14 +35,14 @@ def test_release_when_the_token_is_the_claims_own_then_the_key_is_free_with_a_ne
     first = claims.reserve_turn_unless_duplicate(K)
     assert first is not None
     claims.release_turn_for_retry(K, first)
-    clock.pass_(HOUR)
+    clock.advance(HOUR)
     second = claims.reserve_turn_unless_duplicate(K)
     assert second is not None
     claims.release_turn_for_retry(K, first)
     assert claims.reserve_turn_unless_duplicate(K) is None
-    clock.pass_(23.9 * HOUR)
+    clock.advance(23.9 * HOUR)
     assert claims.reserve_turn_unless_duplicate(K) is None
-    clock.pass_(0.1 * HOUR)
+    clock.advance(0.1 * HOUR)
     assert claims.reserve_turn_unless_duplicate(K)
 
 
@@ -53,7 +53,7 @@ def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_young
     keys = [K._replace(completion_id=str(number)) for number in range(10_001)]
     for key in keys[:2]:
         assert claims.reserve_turn_unless_duplicate(key)
-        clock.pass_(HOUR)
+        clock.advance(HOUR)
     assert claims.reserve_turn_unless_duplicate(keys[0]) is None
     for key in keys[2:]:
         assert claims.reserve_turn_unless_duplicate(key)

@@ -24,7 +24,7 @@ from sot_tui.notify.composer import (
 from sot_tui.notify.generated_text import is_valid_push_body, is_valid_session_label
 from sot_tui.notify.labels import SessionLabelStore
 from sot_tui.notify.push_wording import GeneratedPushText
-from tests.notify.sample_events import ASKED, PI_TURN, program
+from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, write_summary_program
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -54,16 +54,16 @@ def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are
     assert read_summary_command_config({"STEWARD_MODEL_ID": "月" * 86}) is None
     words = make_push_text_generator(None, SessionLabelStore(get_current_comm_home(), str(tmp_path / "base")))
     assert words(PI_TURN) == GeneratedPushText(error="invalid configuration")
-    assert words(ASKED) == GeneratedPushText()
+    assert words(PERMISSION_REQUEST) == GeneratedPushText()
     assert not (tmp_path / "base").exists()
 
 
 def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp_path: Path) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read() + repr(sys.argv[1:]).encode())\n"
-    assert composed(program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")) == GeneratedPushSummary(
-        "Tests pass."
-    )
+    assert composed(
+        write_summary_program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
+    ) == GeneratedPushSummary("Tests pass.")
     assert (tmp_path / "got").read_bytes() == (
         b'{"version":1,"operation":"compose","model":{"provider":"p","id":"m","thinking":"low"},'
         b'"input":{"user":"user","assistant":"assistant"},"label":{"current":"","refresh":false}}\n[]'
@@ -72,7 +72,7 @@ def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp
 
 def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_path: Path) -> None:
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read())\n"
-    model = program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
+    model = write_summary_program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
     got = SummaryCommandRunner(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
     assert got == GeneratedPushSummary("Tests pass.")
     assert (tmp_path / "got").read_bytes().endswith(b',"label":{"current":"Fix the parser","refresh":true}}\n')
@@ -80,7 +80,7 @@ def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_pat
 
 def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not_there(tmp_path: Path) -> None:
     code = "import json\nwords = '-'.join(name for name in os.environ if name.startswith(('STEWARD', 'LISTEN')))\n"
-    model = program(tmp_path, code + "print(json.dumps({'version': 1, 'ok': True, 'body': words}))")
+    model = write_summary_program(tmp_path, code + "print(json.dumps({'version': 1, 'ok': True, 'body': words}))")
     secrets = {"STEWARD_NTFY_URL": "u", "STEWARD_NTFY_TOKEN_FILE": "t", "LISTEN_FDS": "1", "STEWARD_KEPT": "k"}
     writer = SummaryCommandRunner(model, {**os.environ, **secrets}, SystemClock(), 30)
     assert writer.compose(PI_TURN) == GeneratedPushSummary("STEWARD_KEPT")
@@ -88,7 +88,7 @@ def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not
 
 def test_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
     assert encode_summary_request(SummaryCommandConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
-    model = program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
+    model = write_summary_program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
     got = SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
     assert got == GeneratedPushSummary(error="invalid compose request")
     assert SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN, "L" * 121).error == "invalid compose request"
@@ -228,7 +228,7 @@ def test_program_when_missing_then_unavailable() -> None:
 
 def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path) -> None:
     # A child that holds the pipe open, as the program does: both have to go before the pipe ends.
-    model = program(tmp_path, "os.fork()\nimport signal\nsignal.pause()")
+    model = write_summary_program(tmp_path, "os.fork()\nimport signal\nsignal.pause()")
     launch = tmp_path / "launch"
     launch.write_text(f'#!/bin/sh\nexec 9>"{tmp_path}/held"\nexec "{model.program}"\n')
     launch.chmod(0o755)
@@ -245,7 +245,7 @@ def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path
 def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "ran")
     code = f"open({str(tmp_path / 'ran')!r}, 'w').close()\nimport signal\nsignal.pause()"
-    model = program(tmp_path, code)
+    model = write_summary_program(tmp_path, code)
     writer = SummaryCommandRunner(model, os.environ, SystemClock(), 30)
     got: list[GeneratedPushSummary] = []
     thread = Thread(target=lambda: got.append(writer.compose(PI_TURN)))
@@ -264,8 +264,10 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
 )
 def test_program_when_it_floods_then_it_is_ended_at_once(tmp_path: Path, code: str) -> None:
     assert composers.OUTPUT_BYTES == 4096
-    assert composed(program(tmp_path, code)) == GeneratedPushSummary(error="invalid helper protocol")
+    assert composed(write_summary_program(tmp_path, code)) == GeneratedPushSummary(error="invalid helper protocol")
 
 
 def test_program_when_it_never_reads_then_its_answer_counts(tmp_path: Path) -> None:
-    assert composed(program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == GeneratedPushSummary("Tests pass.")
+    assert composed(write_summary_program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == GeneratedPushSummary(
+        "Tests pass."
+    )

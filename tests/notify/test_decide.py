@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.notify.decide import PushNotification, can_deduplicate_event, decide_push
 from sot_tui.notify.push_wording import build_push_for_hook_event, get_project_name_from_cwd
-from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP
+from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
 
 if TYPE_CHECKING:
     from sot_tui.notify.event import NotifyEvent
@@ -19,16 +19,28 @@ if TYPE_CHECKING:
     [
         (STOP._replace(agent_id="a"), ("silent", "", "agent context")),
         (STOP._replace(agent_type="a"), ("silent", "", "agent context")),
-        (ENDED._replace(agent_type="a"), ("silent", "", "agent context")),
-        (ASKED._replace(notification_type="elicitation_dialog", agent_type="a"), ("silent", "", "agent context")),
-        (ENDED, ("silent", "", "session end")),
+        (SESSION_END._replace(agent_type="a"), ("silent", "", "agent context")),
+        (
+            PERMISSION_REQUEST._replace(notification_type="elicitation_dialog", agent_type="a"),
+            ("silent", "", "agent context"),
+        ),
+        (SESSION_END, ("silent", "", "session end")),
         (STOP._replace(goal_active=True), ("silent", "", "goal active: deferring to built-in /goal")),
         (STOP, ("send", "done", "root completion")),
         (PI_TURN, ("send", "done", "root completion")),
-        (ASKED, ("send", "blocked", "permission prompt")),
-        (ASKED._replace(notification_type="elicitation_dialog"), ("send", "blocked", "elicitation dialog")),
-        (ASKED._replace(notification_type="elicitation_url_dialog"), ("send", "blocked", "elicitation dialog")),
-        (ASKED._replace(notification_type="agent_needs_input"), ("send", "blocked", "background session needs input")),
+        (PERMISSION_REQUEST, ("send", "blocked", "permission prompt")),
+        (
+            PERMISSION_REQUEST._replace(notification_type="elicitation_dialog"),
+            ("send", "blocked", "elicitation dialog"),
+        ),
+        (
+            PERMISSION_REQUEST._replace(notification_type="elicitation_url_dialog"),
+            ("send", "blocked", "elicitation dialog"),
+        ),
+        (
+            PERMISSION_REQUEST._replace(notification_type="agent_needs_input"),
+            ("send", "blocked", "background session needs input"),
+        ),
         (IDLE, ("silent", "", "unhandled notification type: idle_prompt")),
         (IDLE._replace(source_event="SubagentStop"), ("silent", "", "unhandled event: SubagentStop")),
     ],
@@ -66,7 +78,7 @@ def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: NotifyEve
     ],
 )
 def test_notice_when_an_input_says_nothing_then_what_it_needs(kind: str, body: str) -> None:
-    event = ASKED._replace(notification_type=kind, message="")
+    event = PERMISSION_REQUEST._replace(notification_type=kind, message="")
     assert build_push_for_hook_event(event, "blocked", "earth:3", "earth").body == body
 
 
@@ -79,7 +91,7 @@ def test_notice_when_a_completion_then_project_and_workspace_name_it() -> None:
     assert (
         build_push_for_hook_event(event, "done", "", "earth", label="Fix the parser").title == "Fix the parser · earth"
     )
-    needs = ASKED._replace(notification_type="agent_needs_input")
+    needs = PERMISSION_REQUEST._replace(notification_type="agent_needs_input")
     assert build_push_for_hook_event(needs, "blocked", "earth:3", "earth").title == "project · earth"
 
 
@@ -104,8 +116,8 @@ def test_notice_when_the_assistant_said_nothing_readable_then_turn_complete(said
         (PI_TURN._replace(session_id=""), False),
         (PI_TURN._replace(agent_id="a"), False),
         (STOP._replace(goal_active=True), False),
-        (ASKED, False),
-        (ENDED, False),
+        (PERMISSION_REQUEST, False),
+        (SESSION_END, False),
     ],
 )
 def test_is_claimable_when_any_event_then_only_named_completions_that_are_sent(

@@ -34,29 +34,29 @@ from sot_tui.notify import (
 )
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.decision_log import PushSendResult
-from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, PATIENT, Notifyd
+from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, LONG_TIMEOUT_COMMAND, Notifyd
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, settings as set_up
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     import pytest
 
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 DEADLINE_SECS = 60.0
 OPERATOR = "operator-box"
 
 
-def environ(topic: Ntfy | None, **more: str) -> dict[str, str]:
+def environ(topic: ScriptedNtfy | None, **more: str) -> dict[str, str]:
     url = {} if topic is None else {"STEWARD_NTFY_URL": topic.url}
     return {**os.environ, "SOT_SELF_HOST": "box", "SOT_COMM_TEST_HOST": "box", "STEWARD_HELPER_BIN": "", **url, **more}
 
 
-def engine(home: CommHome, topic: Ntfy | None) -> Engine:
+def engine(home: CommHome, topic: ScriptedNtfy | None) -> Engine:
     return Engine(home, environ(topic), tick_s=0.1)
 
 
@@ -142,7 +142,7 @@ def open_files() -> set[str]:
 
 async def test_engine_when_no_sender_is_configured_then_it_listens_nowhere(comm_home: Path) -> None:
     """An `accepted` must never swallow an event."""
-    async with engine(put(comm_home), None) as one:
+    async with engine(put_entries(comm_home), None) as one:
         await until(lambda: OPERATOR in one.fleet.agents, "the join")
         await until(one.serving.is_set, "the control socket, whose duty began before")
         assert not os.path.exists(path())
@@ -150,13 +150,13 @@ async def test_engine_when_no_sender_is_configured_then_it_listens_nowhere(comm_
 
 
 async def test_hook_when_the_engine_serves_then_it_is_sent_once_and_not_by_the_hook(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
-    async with engine(put(comm_home), topic) as one:
+    async with engine(put_entries(comm_home), topic) as one:
         await until_said(one, "the hooks' pushes are taken at")
         payload = {"session_id": "s", "hook_event_name": "Stop", "last_assistant_message": "built", "cwd": "/work/a"}
         hook = await asyncio.create_subprocess_exec(
-            *PATIENT, "notify", "--harness", "claude-code", stdin=subprocess.PIPE, env=environ(topic)
+            *LONG_TIMEOUT_COMMAND, "notify", "--harness", "claude-code", stdin=subprocess.PIPE, env=environ(topic)
         )
         await hook.communicate(json.dumps(payload).encode())
         await until(log, "the decision")
@@ -172,7 +172,7 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
     comm_home: Path,
 ) -> None:
     """The notifier's decisions also appear on the events screen."""
-    home, base = put(comm_home), settings.notify_state_dir(os.environ)
+    home, base = put_entries(comm_home), settings.notify_state_dir(os.environ)
     event = events.NotifyEvent(
         1, "claude-code", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False
     )
@@ -208,11 +208,11 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
 
 
 async def test_engine_when_a_notifyd_runs_then_says_so_and_takes_over_when_that_ends(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     daemon = await asyncio.to_thread(Notifyd, topic.url)
     try:
-        async with engine(put(comm_home), topic) as one:
+        async with engine(put_entries(comm_home), topic) as one:
             await until_said(one, "another notifyd is running: this engine serves no hooks until it ends")
             assert not one.fleet.faults
             assert server.read_socket_owner(CommHome(str(comm_home)), path()) == server.NotifySocketOwner(
@@ -224,31 +224,33 @@ async def test_engine_when_a_notifyd_runs_then_says_so_and_takes_over_when_that_
             assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == ACCEPTED
             assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == DUPLICATE
             await until(lambda: len(log()) > 1, "both decisions")
-            assert len(topic.got) == 2
+            assert len(topic.requests) == 2
     finally:
         daemon.kill()
 
 
 async def test_engine_when_it_ends_then_what_it_accepted_is_delivered_and_a_notifyd_can_begin(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
-    async with engine(put(comm_home), topic) as one:
+    async with engine(put_entries(comm_home), topic) as one:
         await until_said(one, "the hooks' pushes are taken at")
         topic.lock.acquire()  # the topic answers nobody
         for number in range(20):
             assert await asked(line(fields(PI_TURN._replace(completion_id=f"c{number}")))) == ACCEPTED
         asyncio.get_running_loop().call_later(0.3, topic.lock.release)
-    assert len(topic.got) == 20
+    assert len(topic.requests) == 20
     assert len(log()) == 20
     daemon = await asyncio.to_thread(Notifyd, topic.url)
     assert await asyncio.to_thread(daemon.end) == 0
 
 
-async def test_duty_when_its_folder_is_open_to_all_then_a_fault_that_heals(comm_home: Path, topic: Ntfy) -> None:
+async def test_duty_when_its_folder_is_open_to_all_then_a_fault_that_heals(
+    comm_home: Path, topic: ScriptedNtfy
+) -> None:
     folder = Path(path()).parent
     folder.mkdir(mode=0o777)
     folder.chmod(0o777)
-    async with engine(put(comm_home), topic) as one:
+    async with engine(put_entries(comm_home), topic) as one:
         await until(lambda: [each for each in one.fleet.faults if each.duty == "notify"], "the fault")
         (fault,) = one.fleet.faults
         assert "is no private folder" in fault.sentence
@@ -258,21 +260,21 @@ async def test_duty_when_its_folder_is_open_to_all_then_a_fault_that_heals(comm_
 
 
 async def test_socket_when_it_is_removed_then_it_is_made_anew(
-    comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
+    comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pushing, "SOCKET_CHECK_SECS", 0.05)
-    async with engine(put(comm_home), topic) as one:
+    async with engine(put_entries(comm_home), topic) as one:
         await until_said(one, "the hooks' pushes are taken at")
         os.unlink(path())
         await until(dials, "it listens again")
 
 
 async def test_sender_when_it_is_configured_later_then_the_hooks_are_served(
-    comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
+    comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(notifications, "SENDER_SECS", 0.05)
     secret = comm_home.parent / "topic"
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with Engine(home, environ(None, STEWARD_NTFY_URL_FILE=str(secret)), tick_s=0.1) as one:
         await until(one.serving.is_set, "the control socket, whose duty began before")
         assert not dials()
@@ -286,9 +288,9 @@ async def test_sender_when_it_is_configured_later_then_the_hooks_are_served(
 
 
 async def test_mail_when_it_comes_then_one_push_and_none_for_what_was_there_before_or_after_a_restart(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with engine(home, None) as one:
         await until(lambda: OPERATOR in one.fleet.agents, "the join")
         for number in range(20):
@@ -296,20 +298,20 @@ async def test_mail_when_it_comes_then_one_push_and_none_for_what_was_there_befo
     async with engine(home, topic):
         await until(lambda: is_begun(home), "the first look")
         mail(home, "please look")
-        await until(lambda: topic.got, "the push")
+        await until(lambda: topic.requests, "the push")
         await until(lambda: book(home)["waiting"] == [], "it is settled")
     assert topic.bodies == ["please look"]
-    assert topic.got[0].headers["title"].startswith("mail from @anna · ")
-    assert topic.got[0].headers["priority"] == "3"
+    assert topic.requests[0].headers["title"].startswith("mail from @anna · ")
+    assert topic.requests[0].headers["priority"] == "3"
     mail(home, "while nobody was there")
     mail(home, "to all", to="")
     async with engine(home, topic):
-        await until(lambda: len(topic.got) > 1, "the push of what came meanwhile")
+        await until(lambda: len(topic.requests) > 1, "the push of what came meanwhile")
         await until(lambda: book(home)["waiting"] == [], "it is settled")
     async with engine(home, topic) as one:
         await until(lambda: one.fleet.get_mail(OPERATOR).trust is MailCountStatus.COUNTED, "a look")
         mail(home, "the last")
-        await until(lambda: len(topic.got) > 2, "the last push")
+        await until(lambda: len(topic.requests) > 2, "the last push")
     assert topic.bodies == ["please look", "while nobody was there", "the last"]
     assert [(each["harness"], each["event"], each["reason"]) for each in log()] == [
         ("sot-tui", "Mail", "mail to the operator")
@@ -317,9 +319,9 @@ async def test_mail_when_it_comes_then_one_push_and_none_for_what_was_there_befo
 
 
 async def test_mail_when_the_engine_is_killed_while_it_sends_then_it_is_not_sent_twice(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with engine(home, topic):
         await until(lambda: is_begun(home), "the first look")
     topic.lock.acquire()
@@ -339,9 +341,9 @@ async def test_mail_when_the_engine_is_killed_while_it_sends_then_it_is_not_sent
 
 
 async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_restart(
-    comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
+    comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     topic.script = [403]
     async with engine(home, topic) as one:
         await until(lambda: is_begun(home), "the first look")
@@ -362,10 +364,10 @@ async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_rest
 
 
 async def test_mail_when_the_topic_asked_a_hooks_push_for_patience_then_it_waits_too(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     """A 429 fails immediately, and its Retry-After delays the next push."""
-    home = put(comm_home)
+    home = put_entries(comm_home)
     topic.script, topic.headers = [429], {"Retry-After": "3600"}
     async with engine(home, topic) as one:
         await until(lambda: is_begun(home), "the first look")
@@ -378,8 +380,10 @@ async def test_mail_when_the_topic_asked_a_hooks_push_for_patience_then_it_waits
     assert [each["tries"] for each in book(home)["waiting"]] == [1]
 
 
-async def test_mail_when_the_inbox_is_another_one_then_all_of_it_is_looked_at(comm_home: Path, topic: Ntfy) -> None:
-    home = put(comm_home)
+async def test_mail_when_the_inbox_is_another_one_then_all_of_it_is_looked_at(
+    comm_home: Path, topic: ScriptedNtfy
+) -> None:
+    home = put_entries(comm_home)
     async with engine(home, topic) as one:
         await until(lambda: OPERATOR in one.fleet.agents, "the join")
         for number in range(40):
@@ -387,19 +391,19 @@ async def test_mail_when_the_inbox_is_another_one_then_all_of_it_is_looked_at(co
         await until(lambda: one.fleet.get_mail(OPERATOR).total == 40, "all are counted")
         await until(lambda: (book(home).get("mail", {}).get(OPERATOR) or [[0]])[-1][0] == 40, "a look")
         await until(lambda: book(home)["waiting"] == [], "all are settled")
-    told = len(topic.got)
+    told = len(topic.requests)
     os.unlink(home.inbox_path(OPERATOR))
     for number in range(45):
         mail(home, f"new {number}")
     async with engine(home, topic):
-        await until(lambda: len(topic.got) > told, "the push")
-    assert topic.got[-1].headers["title"].startswith("45 messages · ")
+        await until(lambda: len(topic.requests) > told, "the push")
+    assert topic.requests[-1].headers["title"].startswith("45 messages · ")
 
 
 async def test_book_when_it_cannot_be_used_then_a_fault_nothing_is_sent_and_it_stays(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     kept = Path(os.environ["XDG_STATE_HOME"], "sot", "tui", pushing.RECORD_FILE)
     kept.parent.mkdir(parents=True, mode=0o700)
     kept.write_text("{")
@@ -410,11 +414,13 @@ async def test_book_when_it_cannot_be_used_then_a_fault_nothing_is_sent_and_it_s
         mail(home, "please look")
         await until(lambda: one.fleet.get_mail(OPERATOR).unread, "it is counted")
         assert kept.read_text() == "{"
-    assert topic.got == []
+    assert topic.requests == []
 
 
-async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(comm_home: Path, topic: Ntfy) -> None:
-    home = put(comm_home)
+async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(
+    comm_home: Path, topic: ScriptedNtfy
+) -> None:
+    home = put_entries(comm_home)
     set_up(f'quiet_hours = "{around_now(quiet_now=True)}"\n')
     async with engine(home, topic) as one:
         await until(lambda: is_begun(home), "the first look")
@@ -431,22 +437,22 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(comm
             "both held",
         )
         await until(lambda: book(home)["waiting"] == [], "it is settled")
-    assert topic.got == []
+    assert topic.requests == []
     set_up("")
     async with engine(home, topic) as one:
-        await until(lambda: topic.got, "the digest")
+        await until(lambda: topic.requests, "the digest")
         await until_said(one, "“2 notifications held back in quiet hours · ")
-    (digest,) = topic.got
+    (digest,) = topic.requests
     assert digest.headers["title"].startswith("2 notifications held back in quiet hours · ")
     assert "please look" in digest.body
     assert log()[-1]["reason"] == "quiet hours are over"
 
 
 async def test_quiet_hours_when_the_settings_change_then_they_count_without_a_restart(
-    comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
+    comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(quiet_queue, "RELEASE_SECS", 0.05)
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with engine(home, topic) as one:
         await until_said(one, "the hooks' pushes are taken at")
         set_up(f'quiet_hours = "{around_now(quiet_now=True)}"\n')
@@ -456,19 +462,19 @@ async def test_quiet_hours_when_the_settings_change_then_they_count_without_a_re
         assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == ACCEPTED
         await until(lambda: len(log()) > 1, "the second decision")
         assert log()[-1]["reason"].endswith("(held back: quiet hours)")
-        assert topic.got == []
+        assert topic.requests == []
         set_up("")
-        await until(lambda: topic.got, "the digest")
+        await until(lambda: topic.requests, "the digest")
         await until_said(one, "was pushed (quiet hours are over)")
-    assert [each.headers["title"].partition(" · ")[0] for each in topic.got] == [
+    assert [each.headers["title"].partition(" · ")[0] for each in topic.requests] == [
         "2 notifications held back in quiet hours"
     ]
 
 
 async def test_pushes_when_the_decision_log_cannot_be_written_then_said_and_sent_all_the_same(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     Path(settings.notify_state_dir(os.environ), decision_log.FILE_NAME).mkdir(parents=True)
     async with engine(home, topic) as one:
         await until(lambda: is_begun(home), "the first look")
@@ -479,7 +485,7 @@ async def test_pushes_when_the_decision_log_cannot_be_written_then_said_and_sent
 
 async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too(comm_home: Path) -> None:
     """A window that may not write is one that a person reads, too; the log is a file of this box."""
-    home, base = put(comm_home), settings.notify_state_dir(os.environ)
+    home, base = put_entries(comm_home), settings.notify_state_dir(os.environ)
     async with Engine(home, environ(None), read_only_reason="it may not", tick_s=0.1) as one:
         await until(one.decisions.is_set, "the first look at the log")
         assert one.fleet.stance is not EngineRole.HOST
@@ -491,13 +497,13 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
 
 
 async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_nothing_twice(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with engine(home, topic):
         await until(lambda: is_begun(home), "the first look")
         mail(home, "first")
-        await until(lambda: topic.got, "the push")
+        await until(lambda: topic.requests, "the push")
         daemon = await asyncio.create_subprocess_exec(SOTD, "run", env=environ(topic), stderr=subprocess.DEVNULL)
     try:
         mail(home, "second")
@@ -505,9 +511,9 @@ async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_
             lambda: server.read_socket_owner(home, path()) == server.NotifySocketOwner(daemon.pid, "daemon"),
             "the daemon serves",
         )
-        await until(lambda: len(topic.got) > 1, "the second push")
+        await until(lambda: len(topic.requests) > 1, "the second push")
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
-        await until(lambda: len(topic.got) > 2, "the turn's push")
+        await until(lambda: len(topic.requests) > 2, "the turn's push")
     finally:
         daemon.send_signal(signal.SIGTERM)
         assert await daemon.wait() == 0
@@ -516,7 +522,7 @@ async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_
 
 
 async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
-    comm_home: Path, topic: Ntfy, monkeypatch: pytest.MonkeyPatch
+    comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     binds, listen = threading.Event(), server.open_notify_socket
 
@@ -528,7 +534,7 @@ async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
         return bound
 
     monkeypatch.setattr(server, "open_notify_socket", slow)
-    home, loop = put(comm_home), asyncio.get_running_loop()
+    home, loop = put_entries(comm_home), asyncio.get_running_loop()
     pusher = _pusher(home, topic, Fleet())
     duty = asyncio.create_task(pusher.serve_hook_push_requests(lambda: None))
     await asyncio.wait({duty})
@@ -542,7 +548,7 @@ async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
 # -- the registry lock ------------------------------------------------------------------------------------------------
 
 
-def _pusher(home: CommHome, topic: Ntfy, fleet: Fleet) -> PushService:
+def _pusher(home: CommHome, topic: ScriptedNtfy, fleet: Fleet) -> PushService:
     return PushService(
         home,
         environ(topic),
@@ -554,7 +560,7 @@ def _pusher(home: CommHome, topic: Ntfy, fleet: Fleet) -> PushService:
     )
 
 
-async def two_rounds(home: CommHome, topic: Ntfy, fleet: Fleet) -> None:
+async def two_rounds(home: CommHome, topic: ScriptedNtfy, fleet: Fleet) -> None:
     """Have a notifier look at a fleet twice, as between a start and an end of the engine."""
     pusher = _pusher(home, topic, fleet)
     changed, rounds = asyncio.Event(), 0
@@ -572,8 +578,8 @@ async def two_rounds(home: CommHome, topic: Ntfy, fleet: Fleet) -> None:
     await pusher.close(1.0)
 
 
-async def test_lock_when_nobody_clears_it_then_one_push_over_a_restart(comm_home: Path, topic: Ntfy) -> None:
-    home = put(comm_home)
+async def test_lock_when_nobody_clears_it_then_one_push_over_a_restart(comm_home: Path, topic: ScriptedNtfy) -> None:
+    home = put_entries(comm_home)
     now = home.clock.now()
     wedged = RegistryLockState(
         RegistryLockPhase.HELD, "r", "lab pid 7 start 9", 200, verdict="not here", looks=3, looked_at=now
@@ -581,4 +587,4 @@ async def test_lock_when_nobody_clears_it_then_one_push_over_a_restart(comm_home
     fleet = Fleet(home=home.path, host="box", lock=wedged, mail={OPERATOR: InboxSummary(MailCountStatus.COUNTED)})
     for _ in range(2):
         await two_rounds(home, topic, fleet)
-    assert [one.body for one in topic.got] == ["Held by lab pid 7 start 9 for 3m: not here"]
+    assert [one.body for one in topic.requests] == ["Held by lab pid 7 start 9 for 3m: not here"]

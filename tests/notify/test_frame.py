@@ -9,7 +9,7 @@ import pytest
 from sot_tui.notify import event as events, socket_lines as frames
 from sot_tui.notify.event import NotifyEvent
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
+from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, fields, line
 
 STRINGS = [name for name in NotifyEvent._fields if name not in {"version", "goal_active"}]
 REFERENCE = (
@@ -44,7 +44,9 @@ def test_frame_when_encoded_then_it_is_the_reference_bytes() -> None:
     assert frames.encode_request_frame(NotifyRequestFrame(PI_TURN, "earth:3")) == REFERENCE
 
 
-@pytest.mark.parametrize("event", [PI_TURN, STOP, STOP._replace(goal_active=True), ASKED, ENDED, IDLE])
+@pytest.mark.parametrize(
+    "event", [PI_TURN, STOP, STOP._replace(goal_active=True), PERMISSION_REQUEST, SESSION_END, IDLE]
+)
 @pytest.mark.parametrize("dry_run", [False, True])
 def test_frame_when_any_legal_shape_then_it_comes_back(event: NotifyEvent, dry_run: bool) -> None:
     assert frames.decode_request_frame(
@@ -119,7 +121,7 @@ def test_version_when_not_the_integer_one_then_rejected(value: object) -> None:
 @pytest.mark.parametrize("half", [r"\ud800", r"\udfff", r"\uD83Dx", r"\ud83dA"])
 def test_string_when_half_a_surrogate_pair_then_rejected(name: str, half: str) -> None:
     """NFR-10: half of an escaped surrogate pair makes a request invalid."""
-    said = fields(ASKED if name == "message" else PI_TURN)
+    said = fields(PERMISSION_REQUEST if name == "message" else PI_TURN)
     said["event"][name] = "@@"
     refused(line(said).replace(b"@@", half.encode()))
 
@@ -176,14 +178,14 @@ def test_ignored_when_at_its_limits_then_accepted_and_a_longer_message_rejected(
         PI_TURN._replace(goal_active=True),
         PI_TURN._replace(notification_type="x"),
         STOP._replace(message="x"),
-        ASKED._replace(harness="pi"),
-        ASKED._replace(completion_id="x"),
-        ASKED._replace(user="x"),
-        ASKED._replace(notification_type="idle_prompt"),
-        ASKED._replace(message="**x**"),
-        ASKED._replace(goal_active=True),
-        ENDED._replace(message="x"),
-        ENDED._replace(notification_type="x"),
+        PERMISSION_REQUEST._replace(harness="pi"),
+        PERMISSION_REQUEST._replace(completion_id="x"),
+        PERMISSION_REQUEST._replace(user="x"),
+        PERMISSION_REQUEST._replace(notification_type="idle_prompt"),
+        PERMISSION_REQUEST._replace(message="**x**"),
+        PERMISSION_REQUEST._replace(goal_active=True),
+        SESSION_END._replace(message="x"),
+        SESSION_END._replace(notification_type="x"),
         STOP._replace(kind="ignored"),
         IDLE._replace(source_event="Stop", notification_type="", message=""),
         IDLE._replace(source_event=""),

@@ -13,8 +13,8 @@ import pytest
 
 from sot_tui.notify import decide, push_wording, server as servers, socket_lines as frames
 from sot_tui.notify.claims import make_finished_turn_key
-from tests.notify.notifyd_process import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, heard, say
-from tests.notify.sample_events import ASKED, IDLE, PI_TURN, STOP, fields, line
+from tests.notify.notifyd_process import ACCEPTED, ANSWERS, DUPLICATE, REJECTED, Notifyd, read_reply, send_bytes
+from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, STOP, fields, line
 from tests.notify.test_server import Daemon
 
 if TYPE_CHECKING:
@@ -23,11 +23,11 @@ if TYPE_CHECKING:
 
     from sot_tui.notify.claims import FinishedTurnKey
     from sot_tui.notify.event import NotifyEvent
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = pytest.mark.bytes
 
-LINES = [line(fields(event)) for event in (PI_TURN, STOP, ASKED, IDLE)] + [line(fields(dry_run=True))]
+LINES = [line(fields(event)) for event in (PI_TURN, STOP, PERMISSION_REQUEST, IDLE)] + [line(fields(dry_run=True))]
 PIECES = [
     b"\xff", b"\x00", b"\\ud800", b"null", b"{}", b"[", b'"', b"\n", b",", b"1e9", b"true", b'"version":1,',
     b"\xed\xa0\x80", b" ",
@@ -73,7 +73,7 @@ def around(limit: int, name: str) -> Iterator[tuple[bytes, bytes]]:
                 yield line({**fields(), "event": {**event._asdict(), name: value}}), answer
 
 
-def test_daemon_when_a_field_is_of_every_length_around_its_limit_then_taken_up_to_it(topic: Ntfy) -> None:
+def test_daemon_when_a_field_is_of_every_length_around_its_limit_then_taken_up_to_it(topic: ScriptedNtfy) -> None:
     """NFR-19, NFR-20: each field is accepted up to its byte limit and rejected beyond it."""
     daemon = Notifyd(topic.url)
     try:
@@ -84,7 +84,7 @@ def test_daemon_when_a_field_is_of_every_length_around_its_limit_then_taken_up_t
         daemon.kill()
 
 
-def test_daemon_when_the_texts_are_of_every_length_around_their_budget_then_they_share_it(topic: Ntfy) -> None:
+def test_daemon_when_the_texts_are_of_every_length_around_their_budget_then_they_share_it(topic: ScriptedNtfy) -> None:
     """NFR-17: the two texts together must fit in 8192 bytes."""
     daemon = Notifyd(topic.url)
     try:
@@ -100,7 +100,7 @@ def test_daemon_when_the_texts_are_of_every_length_around_their_budget_then_they
         daemon.kill()
 
 
-def test_daemon_when_a_line_is_of_every_length_around_the_limit_then_taken_up_to_it(topic: Ntfy) -> None:
+def test_daemon_when_a_line_is_of_every_length_around_the_limit_then_taken_up_to_it(topic: ScriptedNtfy) -> None:
     """NFR-02: the 64 KiB limit on a request counts its newline."""
     daemon = Notifyd(topic.url)
     bare = line(fields(IDLE)).rstrip(b"\n")
@@ -120,7 +120,7 @@ def test_daemon_when_a_line_is_of_every_length_around_the_limit_then_taken_up_to
 # -- in pieces, slowly, and by halves ---------------------------------------------------------------------------------
 
 
-def test_daemon_when_a_line_is_split_at_every_byte_then_it_is_one_request(topic: Ntfy) -> None:
+def test_daemon_when_a_line_is_split_at_every_byte_then_it_is_one_request(topic: ScriptedNtfy) -> None:
     """NFR-03: the newline ends a request, even if the connection stays open."""
     daemon = Notifyd(topic.url)
     whole = line(fields(IDLE._replace(cwd="/é/完/😀")))
@@ -128,41 +128,43 @@ def test_daemon_when_a_line_is_split_at_every_byte_then_it_is_one_request(topic:
         for first in range(1, len(whole), 100):
             with ExitStack() as stack:
                 places = range(first, min(first + 100, len(whole)))
-                peers = [stack.enter_context(daemon.asked()) for _ in places]
+                peers = [stack.enter_context(daemon.connect()) for _ in places]
                 # All first parts, then all second ones: by then the first have been read.
                 for peer, at in zip(peers, places, strict=True):
                     peer.sendall(whole[:at])
                 for peer, at in zip(peers, places, strict=True):
                     peer.sendall(whole[at:])
-                assert {heard(peer) for peer in peers} == {ACCEPTED}
+                assert {read_reply(peer) for peer in peers} == {ACCEPTED}
     finally:
         daemon.kill()
 
 
-def test_daemon_when_a_client_says_one_byte_at_a_time_then_it_is_one_request(topic: Ntfy) -> None:
+def test_daemon_when_a_client_says_one_byte_at_a_time_then_it_is_one_request(topic: ScriptedNtfy) -> None:
     daemon = Notifyd(topic.url)
     whole = line(fields(PI_TURN))
     try:
-        with daemon.asked() as peer:
+        with daemon.connect() as peer:
             for at in range(len(whole)):
                 peer.sendall(whole[at : at + 1])
-            assert heard(peer) == ACCEPTED
+            assert read_reply(peer) == ACCEPTED
         assert daemon.end() == 0
     finally:
         daemon.kill()
     assert topic.bodies == ["assistant"]
 
 
-def test_daemon_when_clients_half_close_at_any_byte_then_rejected_and_after_the_line_accepted(topic: Ntfy) -> None:
+def test_daemon_when_clients_half_close_at_any_byte_then_rejected_and_after_the_line_accepted(
+    topic: ScriptedNtfy,
+) -> None:
     """NAK-06: an unfinished line is rejected, so nothing is done with it."""
     daemon = Notifyd(topic.url)
     whole = line(fields(PI_TURN))
     try:
         for at in range(len(whole) + 1):
-            with daemon.asked() as peer:
+            with daemon.connect() as peer:
                 peer.sendall(whole[:at])
                 peer.shutdown(socket.SHUT_WR)
-                assert heard(peer) == (ACCEPTED if at == len(whole) else REJECTED), at
+                assert read_reply(peer) == (ACCEPTED if at == len(whole) else REJECTED), at
     finally:
         daemon.kill()
     assert topic.bodies == ["assistant"]
@@ -172,35 +174,35 @@ def test_daemon_when_a_client_never_stops_dripping_then_rejected_at_the_read_dea
     """NFR-04: a client that stalls in mid-line is timed out."""
     served = Daemon(room, read_secs=0.3)
     try:
-        with served.asked(b'{"event":') as peer:
-            say(peer, b" ")
+        with served.connect(b'{"event":') as peer:
+            send_bytes(peer, b" ")
             while not select.select([peer], [], [], 0.01)[0]:  # the pace of the drip
-                say(peer, b" ")
-            assert heard(peer) == REJECTED
+                send_bytes(peer, b" ")
+            assert read_reply(peer) == REJECTED
     finally:
         served.end()
     assert served.logged == ['msg="notify frame rejected" reason=read_deadline']
 
 
 def test_daemon_when_more_clients_dawdle_than_it_serves_then_the_others_wait_and_it_holds_no_more(
-    topic: Ntfy,
+    topic: ScriptedNtfy,
 ) -> None:
     daemon = Notifyd(topic.url)
     at_rest = min(daemon.open_files() for _ in range(20_000))  # its start may still have a file open
     dawdling = []
     try:
         for _ in range(servers.MAX_CONNECTIONS):
-            peer = daemon.asked()
+            peer = daemon.connect()
             peer.sendall(b"{")
             dawdling.append(peer)
         while daemon.open_files() < at_rest + servers.MAX_CONNECTIONS:
             assert daemon.process.poll() is None
-        with daemon.asked() as late:
+        with daemon.connect() as late:
             late.sendall(line(fields(PI_TURN)))
             assert not select.select([late], [], [], 0.2)[0]
             assert daemon.open_files() == at_rest + servers.MAX_CONNECTIONS
             dawdling.pop().close()
-            assert heard(late) == ACCEPTED
+            assert read_reply(late) == ACCEPTED
     finally:
         for peer in dawdling:
             peer.close()
@@ -208,12 +210,12 @@ def test_daemon_when_more_clients_dawdle_than_it_serves_then_the_others_wait_and
     assert topic.bodies == ["assistant"]
 
 
-def test_daemon_when_clients_go_at_any_byte_then_it_serves_on(topic: Ntfy) -> None:
+def test_daemon_when_clients_go_at_any_byte_then_it_serves_on(topic: ScriptedNtfy) -> None:
     daemon = Notifyd(topic.url)
     whole = line(fields(PI_TURN))
     try:
         for at in range(len(whole)):
-            with daemon.asked() as peer:
+            with daemon.connect() as peer:
                 peer.sendall(whole[:at])
         assert daemon.answer(whole) == ACCEPTED
     finally:
@@ -249,7 +251,7 @@ class Fuzz:
     def event(self) -> NotifyEvent:
         """Return the next event, which says what no log may hold, and a body that is like no other."""
         self.number += 1
-        event = self.chance.choice([PI_TURN, PI_TURN, STOP, STOP, ASKED, IDLE])
+        event = self.chance.choice([PI_TURN, PI_TURN, STOP, STOP, PERMISSION_REQUEST, IDLE])
         event = event._replace(cwd=SECRET_CWD)
         if event.kind == "completion":
             body = f"said {self.number}"
@@ -282,17 +284,17 @@ class Fuzz:
         if is_valid and chance.random() < 0.3:
             manner = "slow"
         self.manners[manner] += 1
-        peer = self.daemon.asked()
+        peer = self.daemon.connect()
         if manner == "slow":
             self.slow[peer] = (data, 0)
             return
         if manner == "split":
             at = chance.randrange(len(data))
-            say(peer, data[:at])
+            send_bytes(peer, data[:at])
             data_left = data[at:]
         else:
             data_left = data
-        say(peer, data_left)
+        send_bytes(peer, data_left)
         if manner == "gone":
             peer.close()
             self.deserved(data)
@@ -304,20 +306,20 @@ class Fuzz:
         wanted = self.deserved(data)
         self.spoken.append((peer, data, wanted))
         if is_valid and wanted == ACCEPTED and chance.random() < 0.3:
-            again = self.daemon.asked()
-            say(again, data)
+            again = self.daemon.connect()
+            send_bytes(again, data)
             self.spoken.append((again, data, self.deserved(data)))
 
     def feed(self) -> None:
         """Let each slow client say its next byte, and hear what is said to those that are done."""
         for peer, (data, at) in list(self.slow.items()):
             if at < len(data):
-                say(peer, data[at : at + 1])
+                send_bytes(peer, data[at : at + 1])
                 self.slow[peer] = (data, at + 1)
                 continue
             del self.slow[peer]
             with peer:
-                said = heard(peer)
+                said = read_reply(peer)
                 if said != REJECTED:  # else it took more than five seconds, on a machine at its limit
                     assert said == self.deserved(data), data
 
@@ -325,7 +327,7 @@ class Fuzz:
         """Hold each answer against what the request deserves, and wait for the end of what was accepted."""
         for peer, data, wanted in self.spoken:
             with peer:
-                said = heard(peer)
+                said = read_reply(peer)
             assert said in ANSWERS, data
             assert said == wanted, data
             self.answers[said] += 1
@@ -356,7 +358,7 @@ def line_of(data: bytes) -> bytes:
     return data[:end]
 
 
-def besiege(topic: Ntfy, room: Path, count: int, seed: int) -> None:
+def besiege(topic: ScriptedNtfy, room: Path, count: int, seed: int) -> None:
     daemon = Notifyd(topic.url)
     try:
         siege = Fuzz(daemon, seed)
@@ -368,8 +370,8 @@ def besiege(topic: Ntfy, room: Path, count: int, seed: int) -> None:
     finally:
         daemon.kill()
     assert Counter(topic.bodies) == siege.due
-    assert not daemon.strange
-    assert not daemon.secrets
+    assert not daemon.unexpected_lines
+    assert not daemon.leaked_lines
     assert grown < FLAT_KB, grown
     kept = (room / "state" / "steward" / "notify").glob("notify-decisions*")
     assert not [path for path in kept if b"SECRET" in path.read_bytes()]
@@ -378,7 +380,7 @@ def besiege(topic: Ntfy, room: Path, count: int, seed: int) -> None:
 
 @pytest.mark.stress
 def test_daemon_when_two_thousand_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
-    topic: Ntfy, room: Path
+    topic: ScriptedNtfy, room: Path
 ) -> None:
     """NAK-02, NAK-05, NFA-09: there are only three answers, and a duplicate is neither composed nor pushed."""
     besiege(topic, room, 2_000, 10)
@@ -387,6 +389,6 @@ def test_daemon_when_two_thousand_requests_are_spoiled_then_each_has_its_answer_
 @pytest.mark.torture
 @pytest.mark.timeout(3600)
 def test_daemon_when_a_million_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
-    topic: Ntfy, room: Path
+    topic: ScriptedNtfy, room: Path
 ) -> None:
     besiege(topic, room, 1_000_000, 11)

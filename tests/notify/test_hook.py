@@ -268,7 +268,7 @@ def test_scan_when_a_line_is_too_long_then_unreliable_but_the_goal_is_kept(tmp_p
 def test_scan_when_time_runs_out_then_unreliable(tmp_path: Path) -> None:
     class Slow(JumpingClock):
         def monotonic(self) -> float:
-            self.pass_(15)
+            self.advance(15)
             return self.mono
 
     path = written(tmp_path, *[assistant("x")] * 9)

@@ -23,8 +23,8 @@ from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
-from tests.faults.disks import Failing, steps_of
-from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP, program
+from tests.faults.disks import FailingDisk, record_steps
+from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, write_summary_program
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -270,13 +270,13 @@ def test_store_when_any_step_on_the_disk_fails_then_unavailable_or_the_whole_rec
     def clean() -> None:
         subprocess.run(["rm", "-rf", str(base.parent)], check=True)
 
-    steps = steps_of(act)
+    steps = record_steps(act)
     clean()
     order = [step.name for step in steps]
     assert order.index("flush") < order.index("rename") < order.index("flush_folder")
     for step in range(1, len(steps) + 1):
         with suppress(SessionLabelStoreError):
-            act(Failing(step, errno.EIO))
+            act(FailingDisk(step, errno.EIO))
         if file_of(base).exists():
             assert kept(base)["label"] in {"", LABEL}
             assert (
@@ -299,7 +299,7 @@ class Pushes:
         head += "import json\nasked = json.loads(line)['label']\n"
         self.base = base
         self.sent: list[PushNotification] = []
-        composer = SummaryCommandRunner(program(folder, head + code), os.environ, SystemClock(), 30)
+        composer = SummaryCommandRunner(write_summary_program(folder, head + code), os.environ, SystemClock(), 30)
         words = make_push_text_generator(composer, SessionLabelStore(get_current_comm_home(), str(base)))
         self.channel = PushDeliveryContext(get_current_comm_home(), str(base), "earth", self.send, print, print, words)
 
@@ -345,11 +345,11 @@ def test_input_when_its_session_has_a_name_then_it_is_the_title_and_the_file_is_
 ) -> None:
     pushes.tell(STOP)
     before = seen(base / labels.FOLDER)
-    title, body, entry = pushes.tell(ASKED)
+    title, body, entry = pushes.tell(PERMISSION_REQUEST)
     assert (title, body, entry["reason"]) == ("Name given 1 · earth:3", "Allow it?", "permission prompt")
-    assert pushes.tell(ASKED._replace(notification_type="agent_needs_input"))[0] == "Name given 1 · earth"
-    assert pushes.tell(ASKED._replace(session_id="other"))[0] == "project · earth:3"
-    assert pushes.tell(ASKED._replace(session_id=""))[0] == "project · earth:3"
+    assert pushes.tell(PERMISSION_REQUEST._replace(notification_type="agent_needs_input"))[0] == "Name given 1 · earth"
+    assert pushes.tell(PERMISSION_REQUEST._replace(session_id="other"))[0] == "project · earth:3"
+    assert pushes.tell(PERMISSION_REQUEST._replace(session_id=""))[0] == "project · earth:3"
     assert seen(base / labels.FOLDER) == before
     assert len(pushes.asked) == 1
 
@@ -364,8 +364,8 @@ def test_push_when_the_store_is_not_private_then_it_goes_without_a_name_and_the_
     assert entry["reason"] == "root completion (labels unavailable) (enriched)"
     assert (entry["composition_outcome"], entry["composition_error"]) == ("composed", "labels unavailable")
     assert pushes.asked == [{"current": "", "refresh": False}]
-    assert pushes.tell(ASKED)[2]["reason"] == "permission prompt (labels unavailable)"
-    assert pushes.tell(ASKED._replace(session_id=""))[2]["reason"] == "permission prompt"
+    assert pushes.tell(PERMISSION_REQUEST)[2]["reason"] == "permission prompt (labels unavailable)"
+    assert pushes.tell(PERMISSION_REQUEST._replace(session_id=""))[2]["reason"] == "permission prompt"
     assert os.listdir(base / labels.FOLDER) == []
 
 
@@ -390,9 +390,9 @@ def test_push_when_the_program_gives_no_name_at_first_then_the_project_is_the_ti
 @pytest.mark.parametrize(
     "event",
     [
-        ENDED,
+        SESSION_END,
         IDLE,
-        ASKED,
+        PERMISSION_REQUEST,
         STOP._replace(agent_id="a"),
         STOP._replace(goal_active=True),
         PI_TURN._replace(completion_id=""),

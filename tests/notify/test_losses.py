@@ -16,7 +16,16 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.notify.notifyd_process import ACCEPTED, DEADLINE_SECS, DUPLICATE, PATIENT, REJECTED, Notifyd, heard, say
+from tests.notify.notifyd_process import (
+    ACCEPTED,
+    DEADLINE_SECS,
+    DUPLICATE,
+    LONG_TIMEOUT_COMMAND,
+    REJECTED,
+    Notifyd,
+    read_reply,
+    send_bytes,
+)
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon
 
@@ -24,7 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = pytest.mark.stress
 
@@ -46,10 +55,10 @@ def delivering(daemon: Notifyd, count: int) -> Iterator[list[socket.socket]]:
     peers = []
     try:
         for number in range(count):
-            peer = daemon.asked()
+            peer = daemon.connect()
             peers.append(peer)
             peer.sendall(turn(number))
-            assert heard(peer, b"\n") == ACCEPTED
+            assert read_reply(peer, b"\n") == ACCEPTED
         yield peers
     finally:
         for peer in peers:
@@ -62,22 +71,22 @@ def delivering(daemon: Notifyd, count: int) -> Iterator[list[socket.socket]]:
 
 @pytest.mark.parametrize("waits_for_the_topic", [True, False])
 def test_sigterm_when_fifty_pushes_are_under_way_then_each_is_finished_and_nobody_new_is_taken(
-    topic: Ntfy, room: Path, *, waits_for_the_topic: bool
+    topic: ScriptedNtfy, room: Path, *, waits_for_the_topic: bool
 ) -> None:
     """NAK-03: a graceful shutdown gives accepted events a limited time to finish."""
-    topic.go.clear()
+    topic.replies_allowed.clear()
     daemon = Notifyd(topic.url)
     with delivering(daemon, DELIVERIES) as peers:
-        while waits_for_the_topic and len(topic.got) < DELIVERIES:
+        while waits_for_the_topic and len(topic.requests) < DELIVERIES:
             assert daemon.process.poll() is None
         daemon.process.send_signal(signal.SIGTERM)
         # It serves whom it has, and takes nobody else: a hook that comes now delivers by itself.
-        with daemon.asked() as late:
-            say(late, turn(DELIVERIES))
-            topic.go.set()
+        with daemon.connect() as late:
+            send_bytes(late, turn(DELIVERIES))
+            topic.replies_allowed.set()
             assert daemon.process.wait(DEADLINE_SECS) == 0
-            assert [heard(peer) for peer in peers] == [b""] * DELIVERIES
-            assert heard(late) in {b"", ACCEPTED}  # accepted only if it was there before the signal was
+            assert [read_reply(peer) for peer in peers] == [b""] * DELIVERIES
+            assert read_reply(late) in {b"", ACCEPTED}  # accepted only if it was there before the signal was
     said = {f"said {number}" for number in range(DELIVERIES)}
     assert said <= set(topic.bodies)
     assert not [entry for entry in decisions(room) if "send failed" in entry["reason"]]
@@ -89,20 +98,22 @@ def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_even
     draining = Flag()
     served = Daemon(room, cancel=draining.set)
     whole = turn(0)
-    with served.asked(whole[:100]) as peer, served.asked(b"") as silent:
+    with served.connect(whole[:100]) as peer, served.connect(b"") as silent:
         # The one after them is answered: by then both were accepted.
         assert served.answer(b"\n") == REJECTED
         served.server.stop()
         assert draining.wait(DEADLINE_SECS)
         peer.sendall(whole[100:])
-        assert heard(peer) == ACCEPTED
+        assert read_reply(peer) == ACCEPTED
         silent.shutdown(socket.SHUT_WR)
-        assert heard(silent) == REJECTED
+        assert read_reply(silent) == REJECTED
         served.end()
     assert [notice.body for notice in served.sent] == ["said 0"]
 
 
-def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pushed(topic: Ntfy, room: Path) -> None:
+def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pushed(
+    topic: ScriptedNtfy, room: Path
+) -> None:
     """NAK-03: answering `accepted` commits the daemon to handling the event."""
     daemon = Notifyd(topic.url)
     taken: set[str] = set()
@@ -115,9 +126,9 @@ def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pu
             number += 8
             said = b""
             try:
-                with daemon.asked() as peer:
-                    say(peer, turn(number))
-                    said = heard(peer, b"\n")
+                with daemon.connect() as peer:
+                    send_bytes(peer, turn(number))
+                    said = read_reply(peer, b"\n")
             except (FileNotFoundError, ConnectionRefusedError, TimeoutError):
                 over.set()
             (taken if said == ACCEPTED else refused).add(f"said {number}")
@@ -141,7 +152,7 @@ def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pu
 
 
 def test_sigterm_when_the_topic_never_answers_then_it_ends_all_the_same_and_says_what_failed(
-    topic: Ntfy, room: Path
+    topic: ScriptedNtfy, room: Path
 ) -> None:
     """NFA-06: a stuck handler cannot delay shutdown indefinitely."""
     topic.script = [-1] * 2 * DELIVERIES
@@ -150,21 +161,21 @@ def test_sigterm_when_the_topic_never_answers_then_it_ends_all_the_same_and_says
         assert daemon.end() == 0
     reasons = [entry["reason"] for entry in decisions(room)]
     assert len([reason for reason in reasons if reason.endswith(" (send failed)")]) == DELIVERIES
-    assert not daemon.strange
+    assert not daemon.unexpected_lines
 
 
 # -- what the protocol allows, and each of it alone -------------------------------------------------------------------
 
 
 def test_loss_when_the_daemon_is_killed_between_answer_and_push_then_that_one_alone_and_a_retry_is_taken(
-    topic: Ntfy,
+    topic: ScriptedNtfy,
 ) -> None:
     """NFA-04: a crash between `accepted` and the push loses it, because the client has already handed it over."""
     with socket.create_server(("127.0.0.1", 0)) as nobody:  # takes a request, and no one ever reads it
         daemon = Notifyd(f"http://127.0.0.1:{nobody.getsockname()[1]}/topic")
         with delivering(daemon, 1) as (peer,):
             daemon.kill()
-            assert heard(peer) == b""
+            assert read_reply(peer) == b""
     daemon = Notifyd(topic.url)
     try:
         assert daemon.answer(turn(1)) == ACCEPTED
@@ -176,7 +187,7 @@ def test_loss_when_the_daemon_is_killed_between_answer_and_push_then_that_one_al
 
 
 def test_duplicate_when_a_daemon_starts_anew_then_it_takes_what_another_delivered_and_no_further_one(
-    topic: Ntfy,
+    topic: ScriptedNtfy,
 ) -> None:
     """NFA-05: a restarted daemon has forgotten its claims, so a repeated event is pushed again."""
     for number in (signal.SIGKILL, signal.SIGTERM):
@@ -189,7 +200,7 @@ def test_duplicate_when_a_daemon_starts_anew_then_it_takes_what_another_delivere
     assert topic.bodies == ["said 0"] * 2
 
 
-def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(topic: Ntfy, room: Path) -> None:
+def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(topic: ScriptedNtfy, room: Path) -> None:
     """NFA-03: a client that misses the `accepted` answer pushes too, so the push may arrive twice."""
     daemon = Notifyd(topic.url, XDG_STATE_HOME=str(room / "other"))
     os.rename(daemon.path, f"{daemon.path}.there")
@@ -201,11 +212,11 @@ def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(topic:
         def swallow() -> None:
             hook, _ = between.accept()
             with hook:
-                request = heard(hook, b"\n")
+                request = read_reply(hook, b"\n")
                 with socket.socket(socket.AF_UNIX) as peer:
                     peer.connect(f"{daemon.path}.there")
                     peer.sendall(request)
-                    answers.append(heard(peer))
+                    answers.append(read_reply(peer))
 
         thread = Thread(target=swallow)
         thread.start()
@@ -213,7 +224,11 @@ def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(topic:
         environ = {**os.environ, "STEWARD_NTFY_URL": topic.url, "TMUX_PANE": ""}
         try:
             subprocess.run(
-                [*PATIENT, "notify"], input=json.dumps(said).encode(), env=environ, timeout=DEADLINE_SECS, check=True
+                [*LONG_TIMEOUT_COMMAND, "notify"],
+                input=json.dumps(said).encode(),
+                env=environ,
+                timeout=DEADLINE_SECS,
+                check=True,
             )
             thread.join()
         finally:

@@ -21,7 +21,7 @@ from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.fake_system import JumpingClock
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE
-from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP
+from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
 from tests.notify.test_server import DEADLINE_SECS, Daemon
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from sot_tui.notify.decide import PushNotification
     from sot_tui.notify.decision_log import PushSendResult
     from sot_tui.notify.event import NotifyEvent
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = pytest.mark.daemon
 
@@ -44,7 +44,7 @@ REPEATED = {500, 503, 0}
 class Pushing(Daemon):
     """A server whose pushes go to a topic; nobody waits for the second before a further attempt."""
 
-    def __init__(self, folder: Path, topic: Ntfy) -> None:
+    def __init__(self, folder: Path, topic: ScriptedNtfy) -> None:
         self.sender = sender(topic)
         super().__init__(folder)
 
@@ -53,7 +53,7 @@ class Pushing(Daemon):
         return self.sender.send(notice)
 
 
-def sender(topic: Ntfy) -> PushSender:
+def sender(topic: ScriptedNtfy) -> PushSender:
     return PushSender(PushTarget(topic.url, ""), "earth", JumpingClock())
 
 
@@ -129,14 +129,14 @@ def is_pushed(event: NotifyEvent) -> bool:
 class Order:
     """One order of things, as it is played and as it must come out."""
 
-    def __init__(self, topic: Ntfy, room: Path, chance: random.Random) -> None:
+    def __init__(self, topic: ScriptedNtfy, room: Path, chance: random.Random) -> None:
         self.topic, self.room, self.chance = topic, room, chance
         self.model = Model()
         self.daemon: Pushing | None = Pushing(room, topic)
         self.done: list[str] = []
         self.known: list[NotifyEvent] = []
         self.number = 0
-        topic.got.clear()
+        topic.requests.clear()
         topic.script.clear()
 
     def play(self) -> None:
@@ -205,11 +205,11 @@ class Order:
         self.hook(self.chance.choice([event._replace(session_id=""), event._replace(completion_id="")]))
 
     def asks(self) -> None:
-        self.hook(ASKED._replace(message=f"asked {len(self.done)}"))
+        self.hook(PERMISSION_REQUEST._replace(message=f"asked {len(self.done)}"))
 
     def silent(self) -> None:
         event = self.next_completion(known=False)
-        self.hook(self.chance.choice([ENDED, IDLE, event._replace(agent_id="a"), event._replace(agent_type="t")]))
+        self.hook(self.chance.choice([SESSION_END, IDLE, event._replace(agent_id="a"), event._replace(agent_type="t")]))
 
     def rehearsal(self) -> None:
         """A rehearsal claims nothing, and a claim is nothing to it."""
@@ -237,7 +237,7 @@ class Order:
         go = Flag()
         self.daemon.while_sending = lambda: go.wait(DEADLINE_SECS)
         wanted = self.model.hook(event, lost=False, dry=False)
-        with self.daemon.asked(frames.encode_request_frame(NotifyRequestFrame(event, ""))) as peer:
+        with self.daemon.connect(frames.encode_request_frame(NotifyRequestFrame(event, ""))) as peer:
             assert peer.recv(100) == wanted == ACCEPTED
             assert self.daemon.answer(frames.encode_request_frame(NotifyRequestFrame(event, ""))) == DUPLICATE
             go.set()
@@ -298,14 +298,14 @@ class Order:
             self.daemon = None
 
 
-def orders(topic: Ntfy, room: Path, count: int, seed: int) -> None:
+def orders(topic: ScriptedNtfy, room: Path, count: int, seed: int) -> None:
     for number in range(count):
         Order(topic, room, random.Random(f"{seed} {number}")).play()
 
 
 @pytest.mark.stress
 def test_completions_in_fifty_orders_of_things_then_each_is_told_once_but_for_what_the_contract_names(
-    topic: Ntfy, room: Path
+    topic: ScriptedNtfy, room: Path
 ) -> None:
     """NCL-03: a repeat is a duplicate both during delivery and after it succeeds."""
     orders(topic, room, 50, 1)
@@ -314,6 +314,6 @@ def test_completions_in_fifty_orders_of_things_then_each_is_told_once_but_for_wh
 @pytest.mark.torture
 @pytest.mark.timeout(3600)
 def test_completions_in_ten_thousand_orders_of_things_then_each_is_told_once_but_for_what_the_contract_names(
-    topic: Ntfy, room: Path
+    topic: ScriptedNtfy, room: Path
 ) -> None:
     orders(topic, room, 10_000, 2)

@@ -22,13 +22,13 @@ from sot_tui.verbs import notifyd
 from tests.e2e.cli_sandbox import COMMAND
 from tests.fake_system import JumpingClock
 from tests.notify.notifyd_process import ACCEPTED, Notifyd
-from tests.notify.sample_events import ASKED, PI_TURN, STOP, fields, line
+from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, STOP, fields, line
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from threading import Event
 
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 NIGHT = QuietHours(22 * 60, 7 * 60, blocked_passes=False)
 NOON = QuietHours(12 * 60, 13 * 60, blocked_passes=True)
@@ -200,7 +200,7 @@ def test_push_when_it_cannot_be_kept_then_it_is_sent(room: Path) -> None:
     assert [one.urgency for one in sent] == [DONE]
 
 
-def hook(topic: Ntfy) -> None:
+def hook(topic: ScriptedNtfy) -> None:
     payload = {"session_id": "s", "hook_event_name": "Stop", "last_assistant_message": "built", "cwd": "/work/a"}
     subprocess.run(
         [COMMAND, "notify", "--harness", "claude-code"],
@@ -212,36 +212,36 @@ def hook(topic: Ntfy) -> None:
 
 
 def test_hook_when_it_delivers_by_itself_in_quiet_hours_then_held_and_the_next_one_after_them_tells(
-    topic: Ntfy,
+    topic: ScriptedNtfy,
 ) -> None:
     settings(f'quiet_hours = "{around_now(quiet_now=True)}"\n')
     hook(topic)
-    assert topic.got == []
+    assert topic.requests == []
     log = Path(base(), decision_log.FILE_NAME).read_text().splitlines()
     assert json.loads(log[-1])["reason"].endswith("(held back: quiet hours)")
     settings(f'quiet_hours = "{around_now(quiet_now=False)}"\n')
     hook(topic)
-    assert [one.body.rpartition(": ")[2] for one in topic.got] == ["built", "built"]
-    assert topic.got[1].headers["title"].startswith("1 notification held back in quiet hours")
+    assert [one.body.rpartition(": ")[2] for one in topic.requests] == ["built", "built"]
+    assert topic.requests[1].headers["title"].startswith("1 notification held back in quiet hours")
 
 
-def test_notifyd_when_quiet_then_accepted_and_held_and_the_next_one_sends_one_digest(topic: Ntfy) -> None:
+def test_notifyd_when_quiet_then_accepted_and_held_and_the_next_one_sends_one_digest(topic: ScriptedNtfy) -> None:
     settings(f'quiet_hours = "{around_now(quiet_now=True)}"\nquiet_blocked = true\n')
     daemon = Notifyd(topic.url)
     try:
         for number in range(3):
             turn = PI_TURN._replace(completion_id=f"c{number}")
             assert daemon.answer(line(fields(turn))) == ACCEPTED
-        assert daemon.answer(line(fields(ASKED))) == ACCEPTED
+        assert daemon.answer(line(fields(PERMISSION_REQUEST))) == ACCEPTED
         assert topic.bodies == ["Allow it?"]
     finally:
         assert daemon.end() == 0
     settings("")
     daemon = Notifyd(topic.url)
     try:
-        until(lambda: len(topic.got) > 1, "the digest")
+        until(lambda: len(topic.requests) > 1, "the digest")
         assert daemon.answer(line(fields(STOP))) == ACCEPTED
-        assert [one.headers["title"].partition(" · ")[0] for one in topic.got[1:]] == [
+        assert [one.headers["title"].partition(" · ")[0] for one in topic.requests[1:]] == [
             "3 notifications held back in quiet hours",
             "project",
         ]
@@ -250,7 +250,7 @@ def test_notifyd_when_quiet_then_accepted_and_held_and_the_next_one_sends_one_di
         assert "quiet hours are over" in [json.loads(each)["reason"] for each in log.read_text().split("\n")[:-1]]
         settings(f'quiet_hours = "{around_now(quiet_now=True)}"\n')  # a change counts at once
         assert daemon.answer(line(fields(PI_TURN._replace(completion_id="later")))) == ACCEPTED
-        assert len(topic.got) == 3
+        assert len(topic.requests) == 3
     finally:
         daemon.end()
 

@@ -21,18 +21,18 @@ from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.fake_system import JumpingClock
-from tests.notify.sample_events import ASKED, ENDED, PI_TURN, STOP
+from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.notify.event import NotifyEvent
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 NOTICE = PushNotification("project · earth:3", "Fertig – 完", "done")
 
 
-def sender(topic: Ntfy, clock: JumpingClock | None = None, token: str = "") -> PushSender:
+def sender(topic: ScriptedNtfy, clock: JumpingClock | None = None, token: str = "") -> PushSender:
     return PushSender(PushTarget(topic.url, token), "earth", clock or JumpingClock())
 
 
@@ -52,23 +52,23 @@ def logged(base: Path) -> list[dict[str, str]]:
     return [json.loads(line) for line in (base / decision_log.FILE_NAME).read_text(encoding="utf-8").splitlines()]
 
 
-def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: Ntfy) -> None:
+def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: ScriptedNtfy) -> None:
     assert sender(topic).send(NOTICE) == PushSendResult(delivered=True, status=200)
-    (got,) = topic.got
+    (got,) = topic.requests
     assert (got.path, got.body) == ("/topic", "Fertig – 完")
     assert got.headers["title"] == "project · earth:3"
     assert (got.headers["priority"], got.headers["tags"]) == ("4", "white_check_mark,earth")
     sender(topic).send(NOTICE._replace(urgency="blocked"))
-    assert (topic.got[1].headers["priority"], topic.got[1].headers["tags"]) == ("5", "question,earth")
+    assert (topic.requests[1].headers["priority"], topic.requests[1].headers["tags"]) == ("5", "question,earth")
 
 
 @pytest.mark.parametrize(
     ("event", "title", "body", "priority", "tags"),
     [
         (PI_TURN, "project · earth:3", "assistant", "4", "white_check_mark,earth"),
-        (ASKED._replace(message=""), "project · earth:3", "needs permission", "5", "question,earth"),
+        (PERMISSION_REQUEST._replace(message=""), "project · earth:3", "needs permission", "5", "question,earth"),
         (
-            ASKED._replace(message="", notification_type="agent_needs_input"),
+            PERMISSION_REQUEST._replace(message="", notification_type="agent_needs_input"),
             "project · earth",
             "needs input",
             "5",
@@ -77,17 +77,19 @@ def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: Ntf
     ],
 )
 def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
-    topic: Ntfy, tmp_path: Path, event: NotifyEvent, title: str, body: str, priority: str, tags: str
+    topic: ScriptedNtfy, tmp_path: Path, event: NotifyEvent, title: str, body: str, priority: str, tags: str
 ) -> None:
     sends = sender(topic)
     over = channel(tmp_path, send=sends.send)
     assert delivery.push_and_log_event(over, NotifyRequestFrame(event._replace(cwd="/home/user/project"), "earth:3"))
-    (got,) = topic.got
+    (got,) = topic.requests
     assert (got.headers["title"], got.body) == (title, body)
     assert (got.headers["priority"], got.headers["tags"]) == (priority, tags)
 
 
-def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(topic: Ntfy, tmp_path: Path) -> None:
+def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(
+    topic: ScriptedNtfy, tmp_path: Path
+) -> None:
     sends = sender(topic)
     over = channel(tmp_path, send=sends.send, generate_text=lambda _: GeneratedPushText(body="完" * 100))
     assert delivery.push_and_log_event(over, NotifyRequestFrame(PI_TURN, ""))
@@ -96,7 +98,7 @@ def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(
 
 
 def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_in_the_log(
-    topic: Ntfy, tmp_path: Path
+    topic: ScriptedNtfy, tmp_path: Path
 ) -> None:
     """NFA-09: the log is free of payloads, prompts, secrets and unfiltered error text."""
     topic.script = [0, 0]
@@ -104,7 +106,7 @@ def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_i
     sends = PushSender(PushTarget(url, "SECRETTOKEN"), "earth", JumpingClock())
     delivered = delivery.push_and_log_event(channel(tmp_path, send=sends.send), NotifyRequestFrame(PI_TURN, ""))
     assert not delivered
-    assert len(topic.got) == 2
+    assert len(topic.requests) == 2
     (line,) = logged(tmp_path)
     assert line["outcome"] == "send"
     assert line["reason"].endswith(" (send failed)")
@@ -126,26 +128,28 @@ def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_i
     ],
 )
 def test_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_more(
-    topic: Ntfy, script: list[int], status: int, requests: int
+    topic: ScriptedNtfy, script: list[int], status: int, requests: int
 ) -> None:
     """NFA-08: a failed HTTP request is retried a limited number of times."""
     topic.script, topic.headers = list(script), {"Location": topic.url + "/else"}
     clock = JumpingClock()
     assert sender(topic, clock).send(NOTICE) == PushSendResult(delivered=status < 300, status=status)
-    assert len(topic.got) == requests
+    assert len(topic.requests) == requests
     assert clock.slept == [1.0] * (requests - 1)
-    assert {got.path for got in topic.got} == {"/topic"}
+    assert {got.path for got in topic.requests} == {"/topic"}
 
 
-def test_send_when_a_token_is_set_then_it_is_the_bearer_else_there_is_none(topic: Ntfy) -> None:
+def test_send_when_a_token_is_set_then_it_is_the_bearer_else_there_is_none(topic: ScriptedNtfy) -> None:
     sender(topic, token="tk_1").send(NOTICE)
     sender(topic).send(NOTICE)
     PushSender(PushTarget(topic.url.replace("//", "//us%40er:pw@"), ""), "", JumpingClock()).send(NOTICE)
-    assert [got.headers.get("authorization") for got in topic.got] == ["Bearer tk_1", None, "Basic dXNAZXI6cHc="]
-    assert topic.got[2].headers["tags"] == "white_check_mark"
+    assert [got.headers.get("authorization") for got in topic.requests] == ["Bearer tk_1", None, "Basic dXNAZXI6cHc="]
+    assert topic.requests[2].headers["tags"] == "white_check_mark"
 
 
-def test_send_when_the_server_asks_for_patience_then_the_next_push_waits_and_none_is_repeated(topic: Ntfy) -> None:
+def test_send_when_the_server_asks_for_patience_then_the_next_push_waits_and_none_is_repeated(
+    topic: ScriptedNtfy,
+) -> None:
     topic.script, topic.headers = [429], {"Retry-After": "7"}
     clock = JumpingClock()
     sends = sender(topic, clock)
@@ -157,15 +161,15 @@ def test_send_when_the_server_asks_for_patience_then_the_next_push_waits_and_non
 
 @pytest.mark.parametrize("said", ["30", "Thu, 28 May 2026 20:27:20 GMT", "999999999999"])
 def test_send_when_the_patience_asked_for_is_longer_than_a_delivery_then_nothing_is_tried(
-    topic: Ntfy, said: str
+    topic: ScriptedNtfy, said: str
 ) -> None:
     topic.script, topic.headers = [429], {"Retry-After": said}
     clock = JumpingClock()
     sends = sender(topic, clock)
     sends.send(NOTICE)
     assert sends.send(NOTICE) == PushSendResult(delivered=False, status=429, held=True)
-    assert len(topic.got) == 1
-    clock.pass_(3601)
+    assert len(topic.requests) == 1
+    clock.advance(3601)
     assert sends.send(NOTICE).delivered
 
 
@@ -180,12 +184,12 @@ def test_send_when_the_address_leads_nowhere_then_not_delivered(url: str) -> Non
 
 
 def test_send_when_the_server_stays_mute_then_each_attempt_ends_in_its_time(
-    topic: Ntfy, monkeypatch: pytest.MonkeyPatch
+    topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(senders, "ATTEMPT_SECS", 4.0)
     topic.script = [-1, 200]
     assert sender(topic).send(NOTICE) == PushSendResult(delivered=True, status=200)
-    assert len(topic.got) == 2
+    assert len(topic.requests) == 2
 
 
 def test_send_when_the_server_drips_its_answer_then_the_attempt_ends_all_the_same(
@@ -255,8 +259,8 @@ def test_workspace_when_the_multiplexer_answers_or_not_then_its_words_or_none(
 
 
 def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path) -> None:
-    delivery.push_and_log_event(channel(tmp_path), NotifyRequestFrame(ASKED, ""))
-    delivery.push_and_log_event(channel(tmp_path), NotifyRequestFrame(ENDED, ""))
+    delivery.push_and_log_event(channel(tmp_path), NotifyRequestFrame(PERMISSION_REQUEST, ""))
+    delivery.push_and_log_event(channel(tmp_path), NotifyRequestFrame(SESSION_END, ""))
     asked, ended = logged(tmp_path)
     assert list(asked) == ["time", "session_id", "event", "harness", "outcome", "reason", "urgency", "title", "body"]
     assert list(ended) == ["time", "session_id", "event", "harness", "outcome", "reason"]

@@ -22,8 +22,8 @@ from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.server import NotifyServer, NotifySocketOpenError
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.fake_system import JumpingClock
-from tests.notify.notifyd_process import say
-from tests.notify.sample_events import ASKED, ENDED, IDLE, PI_TURN, STOP, fields, line
+from tests.notify.notifyd_process import send_bytes
+from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, fields, line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -76,16 +76,16 @@ class Daemon:
         servers.close_notify_socket(self.home, self.listening)
 
     @contextmanager
-    def asked(self, data: bytes) -> Iterator[socket.socket]:
+    def connect(self, data: bytes) -> Iterator[socket.socket]:
         with socket.socket(socket.AF_UNIX) as peer:
             peer.connect(self.path)  # without a time of its own, which would refuse to wait for a full queue
             peer.settimeout(DEADLINE_SECS)
-            say(peer, data)
+            send_bytes(peer, data)
             yield peer
 
     def answer(self, data: bytes) -> bytes:
         """Return all that the daemon says until it hangs up, which it does when the event is at its end."""
-        with self.asked(data) as peer:
+        with self.connect(data) as peer:
             return heard(peer)
 
     def tell(self, event: NotifyEvent, **top: object) -> bytes:
@@ -111,7 +111,7 @@ def daemon(room: Path) -> Iterator[Daemon]:
 
 def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: Daemon) -> None:
     """A daemon that nobody asks anything takes nothing of a core: it wakes for a connection, and for nothing else."""
-    for event in (PI_TURN, ENDED):
+    for event in (PI_TURN, SESSION_END):
         assert daemon.tell(event) == ACCEPTED
     assert daemon.answer(b"\n") == REJECTED
     end = time.monotonic() + DEADLINE_SECS
@@ -223,14 +223,14 @@ def test_line_when_malformed_then_rejected_and_nothing_of_it_is_logged(daemon: D
 
 def test_line_when_the_write_side_stays_open_then_answered_at_the_newline(daemon: Daemon) -> None:
     """NFR-03: the newline ends a request, even if the connection stays open."""
-    with daemon.asked(line(fields(IDLE)) + b"more that is never looked at") as peer:
+    with daemon.connect(line(fields(IDLE)) + b"more that is never looked at") as peer:
         assert heard(peer) == ACCEPTED
 
 
 @pytest.mark.parametrize("at", [1, 40, 150, 310])
 def test_line_when_it_comes_in_pieces_then_it_is_one_request(daemon: Daemon, at: int) -> None:
     whole = line(fields(IDLE))
-    with daemon.asked(whole[:at]) as peer:
+    with daemon.connect(whole[:at]) as peer:
         peer.sendall(whole[at:])
         assert heard(peer) == ACCEPTED
 
@@ -264,7 +264,7 @@ def test_ack_when_the_push_takes_long_then_it_comes_before_and_a_retry_is_a_dupl
     """NAK-01, NAK-04, NCL-03: the client gets its answer first; composing and pushing come afterwards."""
     go = Flag()
     daemon.while_sending = lambda: go.wait(DEADLINE_SECS)
-    with daemon.asked(line(fields(PI_TURN))) as peer:
+    with daemon.connect(line(fields(PI_TURN))) as peer:
         assert peer.recv(100) == ACCEPTED
         assert daemon.tell(PI_TURN) == DUPLICATE
         assert not daemon.sent
@@ -287,7 +287,7 @@ def test_claim_when_the_push_fails_then_given_back(daemon: Daemon) -> None:
 def test_claim_when_the_session_ends_then_it_stays(daemon: Daemon) -> None:
     """NCL-10: claims outlive the session they came from."""
     assert daemon.tell(STOP) == ACCEPTED
-    assert daemon.tell(ENDED) == ACCEPTED
+    assert daemon.tell(SESSION_END) == ACCEPTED
     assert daemon.tell(STOP) == DUPLICATE
 
 
@@ -310,12 +310,12 @@ def test_completion_when_its_identity_is_incomplete_then_never_a_duplicate(daemo
 
 
 def test_input_when_it_comes_twice_then_two_pushes(daemon: Daemon) -> None:
-    assert [daemon.tell(ASKED), daemon.tell(ASKED)] == [ACCEPTED, ACCEPTED]
+    assert [daemon.tell(PERMISSION_REQUEST), daemon.tell(PERMISSION_REQUEST)] == [ACCEPTED, ACCEPTED]
     assert [notice.urgency for notice in daemon.sent] == ["blocked", "blocked"]
 
 
 def test_silent_event_when_it_comes_then_accepted_logged_once_and_not_sent(daemon: Daemon) -> None:
-    silent = (ENDED, IDLE, IDLE._replace(notification_type="agent_completed"), STOP._replace(agent_id="a"))
+    silent = (SESSION_END, IDLE, IDLE._replace(notification_type="agent_completed"), STOP._replace(agent_id="a"))
     assert {daemon.tell(event) for event in silent} == {ACCEPTED}
     assert not daemon.sent
     assert len((daemon.base / "notify-decisions.jsonl").read_text().splitlines()) == 4
@@ -362,7 +362,7 @@ def test_stop_when_a_push_hangs_then_it_ends_within_its_bound(room: Path) -> Non
     served = Daemon(room, drain_secs=0.05)
     go = Flag()
     served.while_sending = lambda: go.wait(DEADLINE_SECS)
-    with served.asked(line(fields(PI_TURN))) as peer:
+    with served.connect(line(fields(PI_TURN))) as peer:
         assert peer.recv(100) == ACCEPTED
         served.end()
         assert not served.sent
@@ -374,7 +374,7 @@ def test_ack_when_nobody_hears_it_then_the_push_goes_all_the_same(daemon: Daemon
     """NFA-03: a client that misses the `accepted` answer pushes too, so the push may arrive twice."""
     go = Flag()
     daemon.while_sending = lambda: go.set()  # noqa: PLW0108  (whatever it returns is not what a push answers)
-    with daemon.asked(line(fields(PI_TURN))):
+    with daemon.connect(line(fields(PI_TURN))):
         pass  # gone before the answer
     assert go.wait(DEADLINE_SECS)
     assert daemon.tell(PI_TURN) == DUPLICATE
@@ -427,7 +427,7 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
                 peer.recv(1 << 17)
                 before()
                 if reply is not None:
-                    say(peer, reply)
+                    send_bytes(peer, reply)
                 if reply != b"":
                     over.wait(DEADLINE_SECS)
 

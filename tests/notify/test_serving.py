@@ -22,20 +22,20 @@ from sot_tui.setup.checks.notifier_checks import NotifierWithDifferentSettings
 from tests import preloaded
 from tests.notify.notifyd_process import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     import subprocess
     from collections.abc import Iterator
 
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 DEADLINE_SECS = 60.0
 SECRET, TOKEN = "SECRET-topic", "SECRET-token"
 
 
-def url(topic: Ntfy, name: str = SECRET) -> str:
+def url(topic: ScriptedNtfy, name: str = SECRET) -> str:
     return f"{topic.url}/{name}"
 
 
@@ -66,9 +66,9 @@ def unlike(**more: str) -> list[tuple[str, str, str]]:
 
 
 def test_daemon_when_the_topic_has_changed_since_then_info_and_doctor_say_so_and_how_to_mend_it(
-    comm_home: Path, topic: Ntfy
+    comm_home: Path, topic: ScriptedNtfy
 ) -> None:
-    put(comm_home)
+    put_entries(comm_home)
     with sotd(STEWARD_NTFY_URL=url(topic), STEWARD_NTFY_TOKEN=TOKEN) as daemon:
         who = f"the background service (pid {daemon.pid})"
         same = {"STEWARD_NTFY_URL": url(topic), "STEWARD_NTFY_TOKEN": TOKEN}
@@ -99,8 +99,10 @@ def test_daemon_when_the_topic_has_changed_since_then_info_and_doctor_say_so_and
     assert info()["serving"] == []
 
 
-def test_daemon_when_it_has_no_sender_and_this_environment_has_then_that_is_said(comm_home: Path, topic: Ntfy) -> None:
-    put(comm_home)
+def test_daemon_when_it_has_no_sender_and_this_environment_has_then_that_is_said(
+    comm_home: Path, topic: ScriptedNtfy
+) -> None:
+    put_entries(comm_home)
     with sotd() as daemon:
         assert unlike() == []
         ((level, fact, _),) = unlike(STEWARD_NTFY_URL=url(topic))
@@ -109,10 +111,10 @@ def test_daemon_when_it_has_no_sender_and_this_environment_has_then_that_is_said
         assert info()["serving"] == [{"pid": daemon.pid, "what": "daemon", "sends": "as here", "settings": None}]
 
 
-def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path, topic: Ntfy) -> None:
+def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path, topic: ScriptedNtfy) -> None:
     secret = comm_home.parent / "topic"
     environ = {**os.environ, "STEWARD_NTFY_URL_FILE": str(secret)}
-    home = put(comm_home)
+    home = put_entries(comm_home)
     assert running_senders.resolve_engine_push_topic(home, environ, "daemon") is None
     assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [PushTopicMatch.NOWHERE]
     secret.write_text(url(topic))
@@ -125,7 +127,7 @@ def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path
 
 
 def test_daemon_when_it_reads_other_settings_then_which_is_said(comm_home: Path) -> None:
-    put(comm_home)
+    put_entries(comm_home)
     with sotd(XDG_CONFIG_HOME="/elsewhere") as daemon:
         ((level, fact, step),) = unlike()
         assert (level, step) == ("warn", f"kill {daemon.pid} && sot-tui")
@@ -133,7 +135,7 @@ def test_daemon_when_it_reads_other_settings_then_which_is_said(comm_home: Path)
         assert "; its settings are /elsewhere/sot/tui.toml\n" in ran("info")
 
 
-def test_notifyd_when_the_topic_has_changed_since_then_that_is_said(topic: Ntfy) -> None:
+def test_notifyd_when_the_topic_has_changed_since_then_that_is_said(topic: ScriptedNtfy) -> None:
     daemon = Notifyd(url(topic))
     try:
         assert unlike(STEWARD_NTFY_URL=url(topic)) == []

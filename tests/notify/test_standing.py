@@ -27,12 +27,12 @@ from sot_tui.notify.decision_outcome import LoggedPushDecision, PushOutcome
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
 from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics
-from tests.notify.notifyd_process import ACCEPTED, PATIENT, Notifyd
+from tests.notify.notifyd_process import ACCEPTED, LONG_TIMEOUT_COMMAND, Notifyd
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, base, settings, until
 
 if TYPE_CHECKING:
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 NOBODY = NotificationDiagnostics(
     sender=False, disabled=False, served_by="", quiet_hours="", quiet_now=False, held=0, last="", last_failed=False
@@ -86,7 +86,7 @@ def test_notifier_when_nothing_is_configured_then_said_so_and_well() -> None:
     assert findings() == {"pushes": ("ok", "off: no topic is configured")}
 
 
-def test_notifier_when_a_daemon_serves_in_quiet_hours_then_who_what_and_how_many(topic: Ntfy) -> None:
+def test_notifier_when_a_daemon_serves_in_quiet_hours_then_who_what_and_how_many(topic: ScriptedNtfy) -> None:
     hours = around_now(quiet_now=True)
     settings(f'quiet_hours = "{hours}"\n')
     daemon = Notifyd(topic.url)
@@ -149,7 +149,7 @@ WITHIN = {**TURN, "agent_id": "a"}
 
 def hooked(payload: dict[str, str], *words: str, **more: str) -> None:
     subprocess.run(
-        [*PATIENT, "notify", "--harness", "claude-code", *words],
+        [*LONG_TIMEOUT_COMMAND, "notify", "--harness", "claude-code", *words],
         input=json.dumps(payload).encode(),
         env={**os.environ, **more},
         check=True,
@@ -165,7 +165,7 @@ def decisions() -> list[LoggedPushDecision]:
 @pytest.mark.parametrize("payload", [PERMISSION, TURN, WITHIN], ids=["need", "turn", "agent"])
 @pytest.mark.parametrize("by", ["hook", "daemon"])
 def test_rehearsal_when_it_is_of_anything_then_is_never_told_as_a_push(
-    payload: dict[str, str], by: str, topic: Ntfy
+    payload: dict[str, str], by: str, topic: ScriptedNtfy
 ) -> None:
     if by == "hook":
         hooked(payload, "--dry-run", STEWARD_NTFY_URL=topic.url)
@@ -177,12 +177,12 @@ def test_rehearsal_when_it_is_of_anything_then_is_never_told_as_a_push(
         finally:
             daemon.end()
     assert [one.outcome for one in decisions()] == [PushOutcome.REHEARSED]
-    assert topic.got == []
+    assert topic.requests == []
     assert info(STEWARD_NTFY_URL=topic.url)["last"] is None
     assert findings(STEWARD_NTFY_URL=topic.url)["pushes"][1].endswith("last one: none")
 
 
-def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: Ntfy) -> None:
+def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: ScriptedNtfy) -> None:
     """NFR-06: a request may omit `dry_run` and nothing else."""
     daemon = Notifyd(topic.url)
     try:
@@ -194,7 +194,7 @@ def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: Ntfy) -> 
     assert [one.outcome for one in decisions()] == [PushOutcome.REHEARSED]
 
 
-def test_test_when_it_went_out_then_it_is_the_last_push(topic: Ntfy) -> None:
+def test_test_when_it_went_out_then_it_is_the_last_push(topic: ScriptedNtfy) -> None:
     assert ran("notify", "test", STEWARD_NTFY_URL=topic.url) == "delivered: the server answered 200\n"
     last = info()["last"]
     assert (last["result"], last["reason"]) == ("sent", "asked for as a test")

@@ -25,7 +25,7 @@ from tests.notify.test_quiet import until
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 NOTICE = PushNotification("project · earth:3", "body", "done")
 GOOD = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
@@ -140,7 +140,9 @@ def test_send_when_the_transport_fails_again_then_no_third_attempt(
 
 
 @pytest.mark.parametrize("code", [301, 302, 303, 307, 308])
-def test_send_when_the_server_redirects_then_refused_and_the_token_goes_to_no_one_else(topic: Ntfy, code: int) -> None:
+def test_send_when_the_server_redirects_then_refused_and_the_token_goes_to_no_one_else(
+    topic: ScriptedNtfy, code: int
+) -> None:
     def redirects(server: Server, peer: socket.socket) -> None:
         server.request(peer)
         peer.sendall(f"HTTP/1.1 {code} x\r\nLocation: {topic.url}\r\nContent-Length: 0\r\n\r\n".encode())
@@ -149,7 +151,7 @@ def test_send_when_the_server_redirects_then_refused_and_the_token_goes_to_no_on
         sent = PushSender(PushTarget(server.url, "SECRET"), "", JumpingClock()).send(NOTICE)
         assert sent == PushSendResult(delivered=False, status=code)
         assert len(server.requests) == 1
-    assert not topic.got
+    assert not topic.requests
 
 
 def test_send_when_the_answers_body_never_ends_then_its_first_line_counts() -> None:
@@ -195,7 +197,9 @@ def test_send_when_the_patience_asked_for_is_none_then_the_next_push_waits_the_s
         assert clock.slept == [5.0]
 
 
-def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_the_refused_ones(topic: Ntfy) -> None:
+def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_the_refused_ones(
+    topic: ScriptedNtfy,
+) -> None:
     """A 429 fails immediately, and its Retry-After delays the next push."""
     topic.script, topic.headers = [429, 200, 200], {"Retry-After": "5"}
     clock = JumpingClock()
@@ -208,15 +212,15 @@ def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_t
 
 
 def test_send_when_held_for_most_of_its_time_then_what_is_left_bounds_its_attempts(
-    topic: Ntfy, monkeypatch: pytest.MonkeyPatch
+    topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A delivery ends within eleven seconds, wherever it stalls."""
     monkeypatch.setattr(senders, "TOTAL_SECS", 4.0)
     monkeypatch.setattr(senders, "ATTEMPT_SECS", 50.0)
-    topic.go.clear()
+    topic.replies_allowed.clear()
     clock = SystemClock()
     began = time.monotonic()
     assert PushSender(PushTarget(topic.url, ""), "", clock).send(NOTICE) == PushSendResult(delivered=False)
     assert time.monotonic() - began < senders.ATTEMPT_SECS
-    until(lambda: topic.got, "the request")
-    assert len(topic.got) == 1
+    until(lambda: topic.requests, "the request")
+    assert len(topic.requests) == 1

@@ -19,13 +19,13 @@ from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon, answering
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = pytest.mark.e2e
 
@@ -76,21 +76,21 @@ def serving(url: str, *words: str, **more: str) -> Iterator[subprocess.Popen[byt
 # -- the hook's command -----------------------------------------------------------------------------------------------
 
 
-def test_notify_when_there_is_no_daemon_then_one_push_from_here(room: Path, topic: Ntfy) -> None:
+def test_notify_when_there_is_no_daemon_then_one_push_from_here(room: Path, topic: ScriptedNtfy) -> None:
     """NFA-02, NFA-07: with no daemon to reach, the hook sends the push itself, once."""
     said = {**STOP, "transcript_path": str(transcript(room, "scanned answer"))}
     helper = composing(room, f'echo x > "{room}/composed"')
     assert notify("--harness", "claude-code", said=said, url=topic.url, STEWARD_HELPER_BIN=helper) == (0, "", "")
     assert not (room / "composed").exists()
     assert topic.bodies == ["scanned answer"]
-    assert topic.got[0].headers["title"].startswith("project · ")
+    assert topic.requests[0].headers["title"].startswith("project · ")
     (entry,) = logged(room)
     assert entry["reason"] == "root completion (enrichment disabled: composer unavailable)"
     assert entry["completion_id"] == "u1"
     assert not (room / "state" / "steward" / "notify" / "session-labels").exists()
 
 
-def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(room: Path, topic: Ntfy) -> None:
+def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(room: Path, topic: ScriptedNtfy) -> None:
     served = Daemon(room)
     try:
         # Twice the same: accepted, then duplicate.
@@ -101,12 +101,12 @@ def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(r
     finally:
         served.end()
     # After a 250 ms stall the client sends the push itself (NAK-07, NAK-09); at least one side always does.
-    assert len(served.sent) + len(topic.got) >= 1
+    assert len(served.sent) + len(topic.requests) >= 1
     assert len(served.sent) <= 1
 
 
 def test_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_captured_text(
-    room: Path, topic: Ntfy
+    room: Path, topic: ScriptedNtfy
 ) -> None:
     """NFR-14, NFR-16, NAK-09, NAK-10: the event is built once, whichever side ends up delivering it."""
     path = transcript(room, "captured")
@@ -124,7 +124,7 @@ def test_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_ca
     ids=["bad", "truncated", "unknown", "disconnect", "silence"],
 )
 def test_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_push_from_here(
-    room: Path, topic: Ntfy, reply: bytes | None
+    room: Path, topic: ScriptedNtfy, reply: bytes | None
 ) -> None:
     """NAK-09: after a failed handover the hook pushes once, without the composer."""
     (room / "run" / "steward").mkdir(mode=0o700)
@@ -134,7 +134,7 @@ def test_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_push_fr
     assert topic.bodies == ["hook text"]
 
 
-def test_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(room: Path, topic: Ntfy) -> None:
+def test_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(room: Path, topic: ScriptedNtfy) -> None:
     helper = composing(room, f'echo x > "{room}/composed"')
     code, out, err = notify("--dry-run", url=topic.url, STEWARD_HELPER_BIN=helper)
     assert (code, err) == (0, "")
@@ -142,15 +142,15 @@ def test_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(room: Path
     assert not (room / "state" / "steward" / "notify" / "session-labels").exists()
     assert out.startswith("DRY RUN: [done] project · ")
     assert out.endswith(" — hook text\n")
-    assert not topic.got
+    assert not topic.requests
     assert logged(room)[0]["composition_error"] == "dry run"
 
 
 def test_notify_when_it_tells_of_a_permission_then_the_session_s_facts_stay_as_they_are(
-    room: Path, topic: Ntfy
+    room: Path, topic: ScriptedNtfy
 ) -> None:
     """WRK-11: Claude Code's dialogs are detected on screen, so a notification changes no work state."""
-    home = put(room / "comm", anna={"state": "working", "floor": True, "summary": "at it"})
+    home = put_entries(room / "comm", anna={"state": "working", "floor": True, "summary": "at it"})
     before = home.disk.read_with_size_limit(home.registry_path, 1 << 20)
     asks = {**STOP, "hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "Allow it?"}
     more = {"SOT_COMM_HOME": home.path, "SOT_COMM_HANDLE": "anna"}
@@ -196,13 +196,13 @@ def test_notify_when_the_words_are_not_understood_then_usage(words: list[str]) -
     assert "Usage: sot-tui notify" in err
 
 
-def test_notify_when_the_push_fails_then_a_good_end_and_the_log_says_so(room: Path, topic: Ntfy) -> None:
+def test_notify_when_the_push_fails_then_a_good_end_and_the_log_says_so(room: Path, topic: ScriptedNtfy) -> None:
     topic.script = [403]
     assert notify(url=topic.url) == (0, "", "")
     assert logged(room)[0]["reason"].endswith(" (send failed)")
 
 
-def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic: Ntfy) -> None:
+def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic: ScriptedNtfy) -> None:
     topic.script = [200, 403]
     assert notify("test", url=topic.url) == (0, "delivered: the server answered 200\n", "")
     assert notify("test", url=topic.url) == (
@@ -216,7 +216,7 @@ def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic:
     assert notify("test")[0] == 1
 
 
-def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(room: Path, topic: Ntfy) -> None:
+def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(room: Path, topic: ScriptedNtfy) -> None:
     """The hook imports neither asyncio nor third-party code, and no HTTP client when the daemon sends."""
     served = Daemon(room)
     code = (
@@ -239,7 +239,7 @@ def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(ro
 # -- the daemon -------------------------------------------------------------------------------------------------------
 
 
-def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(room: Path, topic: Ntfy) -> None:
+def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(room: Path, topic: ScriptedNtfy) -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         with serving(topic.url) as process:
             with socket.socket(socket.AF_UNIX) as peer:
@@ -255,7 +255,7 @@ def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(room
 
 
 def test_notifyd_when_it_is_killed_after_the_answer_then_that_push_is_lost_and_a_retry_is_taken_anew(
-    room: Path, topic: Ntfy
+    room: Path, topic: ScriptedNtfy
 ) -> None:
     """NCL-11, NFA-01: a crash can lose an accepted push, and the next daemon may repeat a delivered one."""
     for is_killed in (True, False):
@@ -278,7 +278,9 @@ def composing(room: Path, code: str) -> str:
     return str(path)
 
 
-def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_so(room: Path, topic: Ntfy) -> None:
+def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_so(
+    room: Path, topic: ScriptedNtfy
+) -> None:
     """NFA-07, NFA-08: the composer affects only the wording; if it fails, the assistant's own text is sent."""
     said = '{"version":1,"ok":true,"body":"It is done.","label":"Fix the parser"}'
     helper = composing(room, f"read line; echo '{said}'")
@@ -290,13 +292,13 @@ def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_
             peer.sendall(line(fields(PI_TURN)))
             assert peer.recv(100) == frames.encode_ack("accepted")
             assert peer.recv(100) == b""
-        assert (topic.bodies[-1], topic.got[-1].headers["priority"]) == (body, "4")
-        assert topic.got[-1].headers["title"] == "Fix the parser · earth:3"
+        assert (topic.bodies[-1], topic.requests[-1].headers["priority"]) == (body, "4")
+        assert topic.requests[-1].headers["title"] == "Fix the parser · earth:3"
         assert logged(room)[-1]["reason"] == f"root completion{reason}"
 
 
 def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_text_goes(
-    room: Path, topic: Ntfy
+    room: Path, topic: ScriptedNtfy
 ) -> None:
     """NFA-06: stopping the daemon aborts a running composer."""
     os.mkfifo(room / "started")
@@ -315,7 +317,7 @@ def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_te
     assert logged(room)[0]["composition_error"] == "helper canceled"
 
 
-def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(room: Path, topic: Ntfy) -> None:
+def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(room: Path, topic: ScriptedNtfy) -> None:
     with serving(topic.url):
         env = {**os.environ, "STEWARD_NTFY_URL": topic.url}
         second = preloaded.run([COMMAND, "notifyd"], capture_output=True, env=env, timeout=60, check=False)
@@ -330,7 +332,9 @@ def test_notifyd_when_nobody_is_configured_then_it_does_not_start() -> None:
     assert ran.returncode == 2
 
 
-def test_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_removed(room: Path, topic: Ntfy) -> None:
+def test_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_removed(
+    room: Path, topic: ScriptedNtfy
+) -> None:
     path = room / "passed.sock"
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
@@ -360,7 +364,7 @@ def test_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_remov
     assert not (room / "run" / "steward").exists()
 
 
-def test_notifyd_when_it_rehearses_then_it_prints_and_sends_nothing(room: Path, topic: Ntfy) -> None:
+def test_notifyd_when_it_rehearses_then_it_prints_and_sends_nothing(room: Path, topic: ScriptedNtfy) -> None:
     with serving(topic.url, "--dry-run") as process:
         with socket.socket(socket.AF_UNIX) as peer:
             peer.connect(str(room / "run" / "steward" / "notifyd.sock"))
@@ -370,4 +374,4 @@ def test_notifyd_when_it_rehearses_then_it_prints_and_sends_nothing(room: Path, 
         process.terminate()
         out, _ = process.communicate(timeout=60)
     assert out.decode() == "DRY RUN: [done] project · earth:3 — assistant\n"
-    assert not topic.got
+    assert not topic.requests

@@ -16,7 +16,7 @@ from tests.machine import DEADLINE_SECS, machine, until
 __all__ = ["machine", "open_dashboard"]
 
 
-class Session:
+class PluginSession:
     def __init__(self, machine, *, plugin=True):
         self.machine, self.id, self.turns, self.instance = machine, str(uuid4()), 0, uuid4().hex
         script = '"$0" prompt-channel; :' if plugin else "read -r _"
@@ -26,12 +26,12 @@ class Session:
             stdout=subprocess.PIPE,
             text=True,
         )
-        self._heard = queue.SimpleQueue()
-        self._reader = threading.Thread(target=lambda: [self._heard.put(line) for line in self.process.stdout])
+        self._received = queue.SimpleQueue()
+        self._reader = threading.Thread(target=lambda: [self._received.put(line) for line in self.process.stdout])
         self._reader.start()
         self.line = f"session:claude:{self.id}"
         self.plugin, self.user_turn = plugin, None
-        self.becomes("idle")
+        self.set_status("idle")
 
     def close(self):
         self.process.stdin.close()
@@ -42,7 +42,7 @@ class Session:
     def send(self, **message):
         print(json.dumps(message, separators=(",", ":")), file=self.process.stdin, flush=True)
 
-    def becomes(self, status, reason="", ending=""):
+    def set_status(self, status, reason="", ending=""):
         written = {"sessionId": self.id, "cwd": str(self.machine.project), "status": status}
         draft = self.machine.write(".claude/sessions/draft", written | {"statusUpdatedAt": int(time.time() * 1000)})
         draft.rename(draft.with_name(f"{self.process.pid}.json"))
@@ -50,23 +50,23 @@ class Session:
             turn = {"number": self.turns, "reason": reason, "ending": ending}
             self.send(type="state", instance=self.instance, status=status, turns=[turn, self.user_turn or turn])
 
-    def finishes(self, reason="answer", ending="Done."):
+    def finish_turn(self, reason="answer", ending="Done."):
         self.turns += 1
-        self.becomes("idle", reason, ending)
+        self.set_status("idle", reason, ending)
 
-    def hears(self):
-        return json.loads(self._heard.get(timeout=DEADLINE_SECS))
+    def receive(self):
+        return json.loads(self._received.get(timeout=DEADLINE_SECS))
 
-    def has_heard_nothing(self):
-        return self._heard.empty()
+    def has_received_nothing(self):
+        return self._received.empty()
 
-    def takes(self):
+    def accept_prompt(self):
         """Begin a turn with the next prompt, and return its text."""
-        message = self.hears()
+        message = self.receive()
         assert message["type"] == "prompt"
-        self.becomes("busy")
+        self.set_status("busy")
         self.send(type="result", id=message["id"], result="delivered")
-        until(lambda: message["id"] in stored(self.machine)["delivered"])
+        until(lambda: message["id"] in read_stored_prompts(self.machine)["delivered"])
         return message["text"]
 
     def prompt(self, text, **more):
@@ -76,11 +76,11 @@ class Session:
         lines = self.machine.ask("tui.fleet").get("sessions", ())
         return next((line["queue"] for line in lines if line["session_id"] == self.id), {"count": None, "paused": None})
 
-    def paused(self):
+    def wait_until_paused(self):
         return until(lambda: self.queue()["paused"])
 
 
-def stored(machine):
+def read_stored_prompts(machine):
     return json.loads((machine.folder / "state/sot/tui/prompts.json").read_text())
 
 
@@ -88,7 +88,7 @@ def stored(machine):
 def start_session(machine):
     machine.start()
     started = []
-    yield lambda **options: started.append(Session(machine, **options)) or started[-1]
+    yield lambda **options: started.append(PluginSession(machine, **options)) or started[-1]
     for session in started:
         if not session.process.stdin.closed:
             session.close()
@@ -97,5 +97,5 @@ def start_session(machine):
 @pytest.fixture
 def busy(start_session):
     session = start_session()
-    session.becomes("busy")
+    session.set_status("busy")
     return session

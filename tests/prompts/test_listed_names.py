@@ -25,10 +25,10 @@ def test_session_when_it_has_not_joined_then_its_name_prompts_it_and_waits_for_i
     assert (line["listed_as"], line["title"]) == ("Api", "Rate limiter")
 
     with preloaded.popen([COMMAND, "prompt", "@Api", "go on"], stdout=subprocess.DEVNULL) as prompt:
-        assert session.takes() == "go on"
+        assert session.accept_prompt() == "go on"
     assert prompt.returncode == 0
     assert run("wait", "@api", "--timeout", "0").returncode == 124
-    session.finishes()
+    session.finish_turn()
     assert json.loads(machine.run("wait", "@Api", "--json"))["outcome"] == "done"
 
     start_session()
@@ -50,6 +50,6 @@ def test_command_when_a_state_changes_then_it_gets_the_name_and_the_title(machin
     session = request.getfixturevalue("start_session")()
     until(lambda: session.queue()["count"] == 0)
     machine.write("../state/sot/tui/marks.json", {"marks": {session.line: {"name": "Rate limiter"}}})
-    session.becomes("busy")
+    session.set_status("busy")
     told = machine.home / "told"
     assert until(lambda: told.exists() and told.read_text()) == "Api|Rate limiter\n"

@@ -8,7 +8,7 @@ from sot_tui.engine.client import PROMPT_CHARS
 from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import until
-from tests.prompts.conftest import stored
+from tests.prompts.conftest import read_stored_prompts
 
 pytestmark = pytest.mark.e2e
 
@@ -32,13 +32,13 @@ def test_queue_is_edited_reordered_and_handed_over_one_per_turn_also_after_a_kil
     assert machine.do("remove_prompt", id=second)["good"]
     restart(machine)
     until(lambda: busy.queue()["count"] == 2)
-    assert busy.has_heard_nothing()
-    busy.finishes()
-    assert busy.takes() == "three"
-    assert (busy.queue()["count"], busy.has_heard_nothing()) == (1, True)
+    assert busy.has_received_nothing()
+    busy.finish_turn()
+    assert busy.accept_prompt() == "three"
+    assert (busy.queue()["count"], busy.has_received_nothing()) == (1, True)
     assert "already been sent" in machine.do("edit_prompt", id=third, text="late")["sentence"]
-    busy.finishes()
-    assert busy.takes() == "uno"
+    busy.finish_turn()
+    assert busy.accept_prompt() == "uno"
 
 
 @pytest.mark.parametrize(
@@ -47,89 +47,89 @@ def test_queue_is_edited_reordered_and_handed_over_one_per_turn_also_after_a_kil
 )
 def test_stopped_turn_pauses_the_queue_until_it_is_resumed(busy, reason, ending, words):
     busy.prompt("later")
-    busy.finishes(reason, ending)
-    assert words in busy.paused()
-    assert busy.has_heard_nothing()
+    busy.finish_turn(reason, ending)
+    assert words in busy.wait_until_paused()
+    assert busy.has_received_nothing()
     assert command(busy.id, "--resume")[0] == 0
-    assert busy.takes() == "later"
+    assert busy.accept_prompt() == "later"
 
 
 def test_turn_that_mail_began_does_not_end_a_pause(busy):
     busy.prompt("later")
-    busy.finishes("aborted")
-    busy.paused()
+    busy.finish_turn("aborted")
+    busy.wait_until_paused()
     busy.user_turn = {"number": busy.turns, "reason": "aborted", "ending": ""}
-    busy.becomes("busy")
+    busy.set_status("busy")
     until(lambda: not busy.queue()["paused"])
-    busy.finishes()
-    assert "you stopped" in busy.paused()
-    assert busy.has_heard_nothing()
+    busy.finish_turn()
+    assert "you stopped" in busy.wait_until_paused()
+    assert busy.has_received_nothing()
 
 
 def test_new_prompt_for_an_idle_agent_goes_ahead_of_a_paused_queue(busy):
     busy.prompt("later")
-    busy.finishes("aborted")
-    busy.paused()
+    busy.finish_turn("aborted")
+    busy.wait_until_paused()
     with ThreadPoolExecutor() as pool:
         pool.submit(busy.prompt, "no, do this")
-        assert busy.takes() == "no, do this"
-    busy.finishes()
-    assert busy.takes() == "later"
+        assert busy.accept_prompt() == "no, do this"
+    busy.finish_turn()
+    assert busy.accept_prompt() == "later"
 
 
 def test_queue_that_the_user_paused_stays_paused_after_a_finished_turn(machine, busy):
     busy.prompt("later")
     assert machine.do("pause_queue", to=busy.line)["good"]
-    busy.finishes()
+    busy.finish_turn()
     until(lambda: machine.ask("tui.fleet")["sessions"][0]["state"] == "idle")
-    assert (busy.paused(), busy.has_heard_nothing()) == ("you paused it", True)
+    assert (busy.wait_until_paused(), busy.has_received_nothing()) == ("you paused it", True)
 
 
 @pytest.mark.parametrize("arrived", [True, False])
 def test_engine_killed_during_a_delivery_asks_the_plugin_before_it_sends_again(machine, busy, arrived):
     prompt = busy.prompt("once")["id"]
-    busy.finishes()
-    assert busy.hears()["type"] == "prompt"
+    busy.finish_turn()
+    assert busy.receive()["type"] == "prompt"
     restart(machine)
-    assert busy.hears() == {"type": "result", "id": prompt}
+    assert busy.receive() == {"type": "result", "id": prompt}
     busy.send(type="result", id=prompt, result="delivered" if arrived else "not_now")
     if not arrived:
-        assert busy.takes() == "once"
+        assert busy.accept_prompt() == "once"
     until(lambda: busy.queue()["count"] == 0)
     assert busy.prompt("once", id=prompt)["delivered"]
-    assert (busy.queue()["count"], busy.has_heard_nothing()) == (0, True)
+    assert (busy.queue()["count"], busy.has_received_nothing()) == (0, True)
 
 
 def test_delivery_that_nobody_can_vouch_for_is_left_to_the_user(machine, busy):
     busy.prompt("once")
-    busy.finishes()
-    busy.hears()
+    busy.finish_turn()
+    busy.receive()
     busy.instance = "reloaded"
-    busy.becomes("idle")
+    busy.set_status("idle")
     restart(machine)
-    assert "may or may not have arrived" in busy.paused()
-    assert [need["needs_you"] for need in machine.listed()["sessions"]] == ["undelivered"]
-    assert (busy.queue()["count"], busy.has_heard_nothing()) == (1, True)
+    assert "may or may not have arrived" in busy.wait_until_paused()
+    assert [need["needs_you"] for need in machine.list_json()["sessions"]] == ["undelivered"]
+    assert (busy.queue()["count"], busy.has_received_nothing()) == (1, True)
 
 
 def test_prompt_that_the_agent_refuses_stays_queued_with_the_reason(busy):
     busy.prompt("/nosuch")
-    busy.finishes()
-    busy.send(type="result", id=busy.hears()["id"], result="failed", reason="no such command")
-    assert busy.paused() == "a prompt was not delivered: no such command"
+    busy.finish_turn()
+    busy.send(type="result", id=busy.receive()["id"], result="failed", reason="no such command")
+    assert busy.wait_until_paused() == "a prompt was not delivered: no such command"
 
 
 def test_session_without_the_plugin_keeps_the_text_and_names_the_step(start_session):
     session = start_session(plugin=False)
     outcome = session.prompt("hello")
-    assert "sot-tui setup" in (session.paused() if outcome["good"] else outcome["sentence"])
+    assert "sot-tui setup" in (session.wait_until_paused() if outcome["good"] else outcome["sentence"])
 
 
 def test_session_without_the_plugin_when_setup_has_run_then_only_the_restart_is_asked_for(machine, start_session):
     session = start_session(plugin=False)
     machine.run("setup", "--yes")
     outcome = session.prompt("hello")
-    reason = session.paused() if outcome["good"] else outcome["sentence"]
+    reason = session.wait_until_paused() if outcome["good"] else outcome["sentence"]
     assert (reason.endswith("restart it"), "sot-tui setup" in reason) == (True, False)
 
 
@@ -147,7 +147,7 @@ def test_queue_of_an_agent_that_is_removed_becomes_drafts_and_the_next_inherits_
         assert machine.do("send_prompt", to=f"row:{row.id}", text=text)["good"]
     assert machine.do("end_row", row=row.id, remove=True)["good"]
     after = machine.row("pi")
-    until(lambda: not stored(machine)["queues"])
+    until(lambda: not read_stored_prompts(machine)["queues"])
     assert sorted(draft["text"] for draft in machine.do("load_drafts")["drafts"]) == ["one", "two"]
     assert after.line()["queue"]["count"] == 0
 
@@ -155,7 +155,7 @@ def test_queue_of_an_agent_that_is_removed_becomes_drafts_and_the_next_inherits_
 def test_first_task_for_an_agent_with_only_an_inbox_goes_as_mail_and_is_a_draft_until_then(machine, open_dashboard):
     machine.write("../config/sot/agents/robin.toml", 'program = "cat"')
     machine.start()
-    open_dashboard(120, 40).shows("needs you")
+    open_dashboard(120, 40).wait_for_text("needs you")
     assert machine.do("create_row", label="", root=str(machine.project), agent="robin", task="build a nest")["good"]
     assert [draft["text"] for draft in machine.do("load_drafts")["drafts"]] == ["build a nest"]
     until(lambda: not machine.do("load_drafts")["drafts"])
@@ -164,7 +164,7 @@ def test_first_task_for_an_agent_with_only_an_inbox_goes_as_mail_and_is_a_draft_
 
 def test_shell_takes_no_prompts(machine):
     row = machine.row("none")
-    row.becomes("shell")
+    row.wait_for_state("shell")
     assert "cannot be prompted" in machine.do("send_prompt", to=f"row:{row.id}", text="rm -r .")["sentence"]
     assert "rm -r" not in row.text()
 
@@ -182,7 +182,7 @@ def test_damaged_file_is_set_aside_and_prompts_work_again(machine, busy):
 
 def test_command_reads_a_file_as_windows_saves_it_and_refuses_bad_input(machine, busy):
     assert command(busy.id, "--file", "-", given="\ufeffone\r\ntwo\r\n".encode("utf-16-le"))[0] == 0
-    (queue,) = stored(machine)["queues"].values()
+    (queue,) = read_stored_prompts(machine)["queues"].values()
     assert [prompt["text"] for prompt in queue["prompts"]] == ["one\ntwo"]
     assert command(busy.id)[0] == 2
     for words, given, why in (

@@ -33,16 +33,16 @@ def test_turn_cut_off_by_a_kill_is_continued_and_the_queue_goes_on_though_no_wor
     row = machine.row("claude")
     for text in ("work", "next"):
         assert machine.do("send_prompt", to=f"row:{row.id}", text=text)["good"]
-    row.becomes("working", queue={"count": 1, "paused": None})
+    row.wait_for_state("working", queue={"count": 1, "paused": None})
     for pid in machine.pids():
         if (
             processes.read_selected_env_vars(pid, ["SOT_WORKSPACE_ID"])
             and "bash" in processes.read_arguments_or_process_name(pid)[0]
         ):
             os.kill(pid, signal.SIGKILL)
-    row.becomes("ended", "in the middle of a turn")
+    row.wait_for_state("ended", "in the middle of a turn")
     assert machine.do("resume_row", row=row.id)["good"]
-    row.becomes("interrupted", needs_you="interrupted")
+    row.wait_for_state("interrupted", needs_you="interrupted")
     assert heard() == ["work"]
     assert machine.do("continue_limited")["good"]
     until(lambda: heard() == ["work", "continue", "next"], row.text)

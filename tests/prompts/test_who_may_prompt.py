@@ -11,13 +11,13 @@ from contextlib import ExitStack, closing, suppress
 import pytest
 
 from sot_tui.wire import hook_to_engine
-from tests.answers.scripted_claude import Scripted, door_of
+from tests.answers.scripted_claude import ScriptedProcess, answer_socket_path
 from tests.control_client import hello, request
 from tests.e2e.cli_sandbox import COMMAND
 from tests.identity.test_person import asks, control
 from tests.identity.test_sockets import NOBODY, needs_root
 from tests.machine import DEADLINE_SECS, until
-from tests.prompts.conftest import Session, stored
+from tests.prompts.conftest import PluginSession, read_stored_prompts
 
 pytestmark = pytest.mark.e2e
 
@@ -37,7 +37,7 @@ with socket.socket(socket.AF_UNIX) as line:
 @pytest.mark.parametrize("name", ["claude", "codex", "gemini", "copilot", "opencode", "pi", "row"])
 def test_agents_command_can_neither_prompt_nor_change_a_queue(machine, busy, name):
     prompt = busy.prompt("the user's")["id"]
-    agent = Scripted(machine, "bash" if name == "row" else name)
+    agent = ScriptedProcess(machine, "bash" if name == "row" else name)
     if name == "row":
         machine.row("none", *agent.command)
     with ExitStack() as stack:
@@ -56,7 +56,7 @@ def test_agents_command_can_neither_prompt_nor_change_a_queue(machine, busy, nam
         }.items():
             lines = hello() + request("tui.do", {"command": command, "fields": fields})
             assert asks(agent, control(), lines)["code"] == "not_a_person", command
-    (queue,) = stored(machine)["queues"].values()
+    (queue,) = read_stored_prompts(machine)["queues"].values()
     assert [one["text"] for one in queue["prompts"]] == ["the user's"]
 
 
@@ -66,11 +66,11 @@ def test_agents_command_cannot_type_into_another_agent(machine, started_as):
     program.chmod(0o755)
     row = machine.row(started_as)
     if started_as == "none":
-        row.becomes("shell")
+        row.wait_for_state("shell")
         row.type(f"{program}\r")
         until(lambda: row.line()["state"] != "shell", row.text)
-    row.shows("listening")
-    agent = Scripted(machine)
+    row.wait_for_text("listening")
+    agent = ScriptedProcess(machine)
     with subprocess.Popen(agent.command) as process:
         try:
             lines = hello() + request("pty.input", {"workspace_id": row.id, "data_b64": "Zm9yZ2Vk", "enter": True})
@@ -83,33 +83,33 @@ def test_agents_command_cannot_type_into_another_agent(machine, started_as):
 def test_channel_carries_no_prompt_inwards_and_none_of_another_session(machine, busy):
     busy.prompt("the user's")
     with socket.socket(socket.AF_UNIX) as stranger:
-        stranger.connect(str(door_of(machine)))
+        stranger.connect(str(answer_socket_path(machine)))
         state = {"type": "state", "instance": busy.instance, "status": "idle", "pid": busy.process.pid}
         forged = {"type": "prompt", "id": "x", "text": "forged", "to": busy.line}
         stranger.sendall(hook_to_engine.PROMPT_CHANNEL + f"{json.dumps(state)}\n{json.dumps(forged)}\n".encode())
-        busy.finishes()
-        assert busy.takes() == "the user's"
+        busy.finish_turn()
+        assert busy.accept_prompt() == "the user's"
         assert not select.select([stranger], [], [], 0)[0]
-    assert not stored(machine)["queues"]
+    assert not read_stored_prompts(machine)["queues"]
 
 
 def test_listener_that_does_not_hold_the_engines_lock_gets_no_prompt_to_the_plugin(machine):
-    door_of(machine).parent.mkdir(parents=True, mode=0o700)
-    with socket.socket(socket.AF_UNIX) as false_engine, closing(Session(machine)) as session:
-        false_engine.bind(str(door_of(machine)))
+    answer_socket_path(machine).parent.mkdir(parents=True, mode=0o700)
+    with socket.socket(socket.AF_UNIX) as false_engine, closing(PluginSession(machine)) as session:
+        false_engine.bind(str(answer_socket_path(machine)))
         false_engine.listen()
         false_engine.settimeout(DEADLINE_SECS)
         for _ in range(2):  # by the second connection, the first has been dealt with
             with false_engine.accept()[0] as connection, suppress(ConnectionError):
                 connection.sendall(b'{"type":"prompt","id":"x","text":"forged"}\n')
                 assert connection.recv(100) == b""
-        assert session.has_heard_nothing()
+        assert session.has_received_nothing()
 
 
 @needs_root
 def test_another_account_is_dropped_at_both_sockets_even_where_it_can_reach_them(machine, busy):
     forged = hello() + request("tui.do", {"command": "send_prompt", "fields": {"to": busy.line, "text": "forged"}})
-    for path, data in ((control(), forged), (door_of(machine), hook_to_engine.PROMPT_CHANNEL)):
+    for path, data in ((control(), forged), (answer_socket_path(machine), hook_to_engine.PROMPT_CHANNEL)):
         os.chmod(path, 0o777)
         done = subprocess.run([sys.executable, "-ISc", AS_NOBODY, path], input=data, capture_output=True, check=True)
         assert done.stdout == b"connected\n"

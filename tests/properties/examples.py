@@ -13,7 +13,7 @@ def few_or_many(few, many):
     return pytest.mark.parametrize("examples", [few, pytest.param(many, marks=pytest.mark.torture)])
 
 
-def drawn(*strategies, few, many):
+def given_few_or_many(*strategies, few, many):
     """Draw a test's last arguments, as `given` does, in both forms; those before them are fixtures."""
 
     def in_both_forms(check):
@@ -22,7 +22,7 @@ def drawn(*strategies, few, many):
 
         names = ["examples", *list(inspect.signature(check).parameters)[: -len(strategies)]]
         test.__signature__ = inspect.Signature(
-            [inspect.Parameter(one, inspect.Parameter.KEYWORD_ONLY) for one in names]
+            [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name in names]
         )
         return few_or_many(few, many)(test)
 

@@ -18,7 +18,7 @@ LIVE_SECS = 600
 """LIV-01: the age of `last_seen`, in seconds, at which a handle goes stale."""
 DOUBT_SECS = 300
 """The default age of `status_at` at which `working` turns into `working?`."""
-WEDGED_SECS = 2
+STUCK_LOCK_SECS = 2
 """A lock held for more than two seconds raises a banner."""
 SHAPES = {
     "blocked": "◆",
@@ -30,7 +30,13 @@ SHAPES = {
     "you": "◇",
     "stale": "╌",
 }
-WORDS = {"blocked": "Asking", "done": "Finished", "working": "Working", "waiting": "Waiting", "idle": "Idle"}
+DEFAULT_SUMMARIES = {
+    "blocked": "Asking",
+    "done": "Finished",
+    "working": "Working",
+    "waiting": "Waiting",
+    "idle": "Idle",
+}
 """What a line says that has no words of its own."""
 NEEDS, WORKING, QUIET = range(3)
 UNLISTED = "FAILED: the registry could not be read; nothing was listed"
@@ -43,7 +49,7 @@ def stamp(at: float) -> str:
     return datetime.fromtimestamp(math.floor(at), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def moment(text: object) -> float | None:
+def parse_timestamp(text: object) -> float | None:
     if not isinstance(text, str) or not _STAMP.fullmatch(text):
         return None
     return datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=UTC).timestamp()
@@ -58,12 +64,12 @@ def age(since: float | None, now: float) -> str:
     return next((f"{left // size}{unit}" for size, unit in sizes if left >= size), f"{left}s")
 
 
-def is_cut_of(shown: str, text: str) -> bool:
+def matches_truncated(shown: str, text: str) -> bool:
     """Tell whether a column shows a text: all of it, or its beginning and that there is more."""
     return shown == text.rstrip() or (shown.endswith("…") and len(shown) > 4 and text.startswith(shown[:-1]))
 
 
-def by_the_table(entry: dict[str, Any]) -> tuple[str, str]:
+def derive_state(entry: dict[str, Any]) -> tuple[str, str]:
     """Return the state and summary that follow from the facts; the first match wins (WRK-04)."""
 
     def text(name: str) -> str:
@@ -109,30 +115,30 @@ class Mailbox:
     """Lines that the cursor has passed."""
     broken: bool = False
     """Something that is no file lies in its place."""
-    waits: list[str] = field(default_factory=list)
+    unopened: list[str] = field(default_factory=list)
     """The stamps of the messages that the person was listed and has not opened; a session has none."""
 
     def list_all(self, handle: str) -> None:
         """List every line to the person: the cursor passes them, and what is to the handle waits to be opened."""
-        self.waits += self._to(handle)
+        self.unopened += self._unread_timestamps(handle)
         self.shown = len(self.lines)
 
     def unread(self, handle: str) -> tuple[int, str]:
         """Return how many lines count, and the stamp of the oldest: to the handle, from another, and not seen."""
-        told = [*self.waits, *self._to(handle)]
-        return len(told), told[0] if told else ""
+        timestamps = [*self.unopened, *self._unread_timestamps(handle)]
+        return len(timestamps), timestamps[0] if timestamps else ""
 
-    def _to(self, handle: str) -> list[str]:
+    def _unread_timestamps(self, handle: str) -> list[str]:
         """Return the stamps of what lies past the cursor, to the handle, from another."""
-        told: list[str] = []
+        timestamps: list[str] = []
         for line in self.lines[self.shown :]:
             try:
                 frame = json.loads(line)
             except ValueError:
                 continue
             if isinstance(frame, dict) and frame.get("to") == handle and frame.get("from") != handle:
-                told.append(str(frame.get("ts", "")))
-        return told
+                timestamps.append(str(frame.get("ts", "")))
+        return timestamps
 
     def cursor(self, form: str) -> bytes:
         """Return the cursor in one of its forms."""
@@ -177,9 +183,9 @@ class World:
     counted: dict[str, tuple[int, str]] = field(default_factory=dict)
     """The last good counts of those who are listed."""
     lock: Lock | None = None
-    aside: dict[str, tuple[object, ...]] = field(default_factory=dict)
+    snoozed: dict[str, tuple[object, ...]] = field(default_factory=dict)
     selected: str | None = None
-    places: dict[str, tuple] = field(default_factory=dict)
+    sort_keys: dict[str, tuple] = field(default_factory=dict)
 
     def box(self, handle: str) -> Mailbox:
         return self.boxes.setdefault(handle, Mailbox())
@@ -194,7 +200,7 @@ class World:
 
     # -- one handle --------------------------------------------------------------------------------------------------
 
-    def said(self, handle: str) -> tuple[str, str]:
+    def state_and_summary(self, handle: str) -> tuple[str, str]:
         """Return the state and summary that an entry says; `no signal` for one that says nothing."""
         entry = self.entries[handle]
         if not isinstance(entry, dict):
@@ -205,14 +211,14 @@ class World:
         facts = ("floor", "dialog", "question", "waiting", "done")
         if all(entry.get(name) in (None, False) for name in facts):
             return "no signal", ""
-        return by_the_table(entry)
+        return derive_state(entry)
 
     def value(self, handle: str, name: str) -> object:
         entry = self.entries[handle]
         return entry.get(name) if isinstance(entry, dict) else None
 
     def since(self, handle: str, name: str) -> float | None:
-        return moment(self.value(handle, name))
+        return parse_timestamp(self.value(handle, name))
 
     def is_live(self, handle: str) -> bool:
         seen = self.since(handle, "last_seen")
@@ -241,14 +247,14 @@ class World:
     def line(self, handle: str) -> Line:
         unread, oldest = self.counted.get(handle, (0, ""))
         messages = "messages" if unread > 1 else "message"
-        state, summary = self.said(handle)
+        state, summary = self.state_and_summary(handle)
         if handle == self.operator:
-            return Line("you", f"{unread} {messages} for you" if unread else "No new messages", moment(oldest))
+            return Line("you", f"{unread} {messages} for you" if unread else "No new messages", parse_timestamp(oldest))
         if not isinstance(self.entries[handle], dict):
             return Line("no signal", None, None)
         if not self.is_live(handle):
-            words = f"Offline, {unread} unread {messages}" if unread else "Offline"
-            return Line("stale", words, self.since(handle, "last_seen"))
+            label = f"Offline, {unread} unread {messages}" if unread else "Offline"
+            return Line("stale", label, self.since(handle, "last_seen"))
         since = self.since(handle, "status_at")
         if state == "no signal":
             return Line(state, None, self.since(handle, "joined"))
@@ -256,73 +262,73 @@ class World:
             summary = f"Working? {summary}"
         if state == "waiting" and summary.startswith("for "):
             summary = f"Waiting {summary}"
-        return Line(state, summary or WORDS[state], since)
+        return Line(state, summary or DEFAULT_SUMMARIES[state], since)
 
     def tail(self, handle: str, *, narrow: bool) -> list[str]:
         """Return what ends a line: its mail and its age. A narrow list keeps only what matters."""
-        unread, since, section = self.counted[handle][0], self.line(handle).since, self.place(handle)[0]
-        told = []
+        unread, since, section = self.counted[handle][0], self.line(handle).since, self.sort_key(handle)[0]
+        parts = []
         if self.box(handle).broken:
-            told.append("!" if narrow else "inbox unreadable")
+            parts.append("!" if narrow else "inbox unreadable")
         elif unread and not narrow and self.line(handle).state not in ("you", "stale"):
-            told.append(f"{unread} unread")
+            parts.append(f"{unread} unread")
         if since is not None and (not narrow or section == NEEDS or (section == WORKING and self.now - since >= 3600)):
-            told.append(age(since, self.now))
-        return told
+            parts.append(age(since, self.now))
+        return parts
 
     # -- who needs the person ----------------------------------------------------------------------------------------
 
-    def facts_of_need(self, handle: str) -> tuple[object, ...]:
+    def snooze_key(self, handle: str) -> tuple[object, ...]:
         """Return what a need is set aside by: it is one again when any of it is another."""
-        state = self.said(handle)[0]
+        state = self.state_and_summary(handle)[0]
         at = self.value(handle, "status_at")
         recorded = "" if state == "no signal" else state
         return (recorded, at if isinstance(at, str) else "", *self.counted.get(handle, (0, "")))
 
-    def is_aside(self, handle: str) -> bool:
+    def is_snoozed(self, handle: str) -> bool:
         """Tell whether the person set aside what a handle says now."""
-        return self.aside.get(handle) == self.facts_of_need(handle)
+        return self.snoozed.get(handle) == self.snooze_key(handle)
 
     def need_of(self, handle: str) -> tuple[int, float] | None:
         """Return the rank of a handle's need and since when it stands, whatever was set aside; else None."""
-        state, _ = self.said(handle)
+        state, _ = self.state_and_summary(handle)
         unread, oldest = self.counted.get(handle, (0, ""))
         if handle == self.operator:
-            return (3, moment(oldest) or 0.0) if unread else None
+            return (3, parse_timestamp(oldest) or 0.0) if unread else None
         if state == "blocked" or (state == "done" and self.is_done(handle) and self.is_here(handle)):
             return int(state == "done"), self.since(handle, "status_at") or 0.0
         return (2, self.since(handle, "last_seen") or 0.0) if unread and not self.is_live(handle) else None
 
-    def place(self, handle: str) -> tuple:
+    def sort_key(self, handle: str) -> tuple:
         """Return what a line is sorted by: needs by rank and age, all others by project, the person last."""
         project = (self.project(handle).lower().split("/"), handle)
-        if (need := self.need_of(handle)) and not self.is_aside(handle):
+        if (need := self.need_of(handle)) and not self.is_snoozed(handle):
             return NEEDS, need, project
         return WORKING if self.line(handle).state in ("working", "waiting") else QUIET, handle == self.operator, project
 
-    def take_places(self) -> None:
+    def update_sort_keys(self) -> None:
         """Put each line where it belongs; a need under the cursor stays where it is."""
-        was, self.places = self.places, {handle: self.place(handle) for handle in self.entries}
-        if self.selected in was.keys() & self.places.keys() and was[self.selected][0] == NEEDS:
-            self.places[self.selected] = was[self.selected]
+        previous, self.sort_keys = self.sort_keys, {handle: self.sort_key(handle) for handle in self.entries}
+        if self.selected in previous.keys() & self.sort_keys.keys() and previous[self.selected][0] == NEEDS:
+            self.sort_keys[self.selected] = previous[self.selected]
 
     def order(self) -> list[str]:
-        return sorted(self.places, key=self.places.get)
+        return sorted(self.sort_keys, key=self.sort_keys.get)
 
     def needs(self) -> list[str]:
-        return [handle for handle in self.entries if self.place(handle)[0] == NEEDS]
+        return [handle for handle in self.entries if self.sort_key(handle)[0] == NEEDS]
 
     # -- the lock ----------------------------------------------------------------------------------------------------
 
-    def held_s(self) -> float:
+    def lock_held_seconds(self) -> float:
         """Return for how long the lock is held, by its file or by the clock that never steps."""
         if self.lock is None:
             return 0.0
         return max(0.0, self.now - self.lock.taken_at, self.mono - self.lock.taken_mono)
 
-    def is_wedged(self) -> bool:
-        return self.lock is not None and self.held_s() >= WEDGED_SECS
+    def is_lock_stuck(self) -> bool:
+        return self.lock is not None and self.lock_held_seconds() >= STUCK_LOCK_SECS
 
-    def needs_told(self) -> int:
+    def top_bar_count(self) -> int:
         """Return the number of the top bar; the person's own messages are counted apart."""
         return len(set(self.needs()) - {self.operator})

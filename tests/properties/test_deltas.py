@@ -37,7 +37,7 @@ from sot_tui.fleet.values import (
     State,
 )
 from sot_tui.github.values import PullRequest, PullRequestStatus
-from tests.properties.examples import drawn
+from tests.properties.examples import given_few_or_many
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -176,7 +176,7 @@ def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
     assert set(Fleet._fields) == set(FIELDS)
 
 
-@drawn(FLEET, FLEET, few=40, many=300)
+@given_few_or_many(FLEET, FLEET, few=40, many=300)
 def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fleet, second: Fleet) -> None:
     whole = crossed(Fleet(), first)
     assert whole == first
@@ -188,7 +188,7 @@ def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fl
     assert json_values.decode_value(Fleet, json.loads(json.dumps(json_values.encode_value(first)))) == first
 
 
-@drawn(FLEET, FLEET, few=10, many=300)
+@given_few_or_many(FLEET, FLEET, few=10, many=300)
 def test_fleet_when_it_crosses_field_by_field_then_is_the_very_same(first: Fleet, second: Fleet) -> None:
     first = first._replace(agents=MappingProxyType({**{key: Agent(key) for key in second.agents}, **first.agents}))
     delta = json.loads(json.dumps(fleet_deltas.compute_fleet_delta(first, second, by_field=True)))
@@ -197,7 +197,7 @@ def test_fleet_when_it_crosses_field_by_field_then_is_the_very_same(first: Fleet
     assert "put" not in delta.get("agents", {})
 
 
-@drawn(FLEET, few=10, many=300)
+@given_few_or_many(FLEET, few=10, many=300)
 def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -> None:
     agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
     was = fleet._replace(agents=MappingProxyType(agents))

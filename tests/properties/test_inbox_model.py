@@ -19,8 +19,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 from sot_tui.comm import cursor, frames, inbox, inbox_pages
 from sot_tui.comm.home import CommHome
-from tests.faults.disks import Crash, Dying, Failing
-from tests.mailbox import TS, Machine, mail_home
+from tests.faults.disks import Crash, CrashingDisk, FailingDisk
+from tests.mailbox import TS, MachineWithId, mail_home
 
 if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
@@ -56,7 +56,7 @@ class InboxMachine(RuleBasedStateMachine):
         return frames.encode_frame(sender, "a", "r", f"{self.serial} {body}", TS)
 
     def on(self, disk: Disk) -> CommHome:
-        return CommHome(str(self.folder), disk, procs=Machine())
+        return CommHome(str(self.folder), disk, procs=MachineWithId())
 
     # -- writers
 
@@ -70,7 +70,7 @@ class InboxMachine(RuleBasedStateMachine):
     def a_writer_dies(self, body: str, at: int, *, after: bool, part: int | None) -> None:
         line = self.line("b", body)
         try:
-            filed = inbox.append_lines(self.on(Dying(at, after=after, part=part)), "a", line, wait_s=0)
+            filed = inbox.append_lines(self.on(CrashingDisk(at, after=after, part=part)), "a", line, wait_s=0)
         except Crash:
             # It was not answered; the model looks whether the death left it whole.
             if line in self.path.read_bytes() if self.path.exists() else False:
@@ -82,10 +82,10 @@ class InboxMachine(RuleBasedStateMachine):
     @rule(body=BODIES, at=st.integers(1, 16), error=st.sampled_from([5, 28, 116]))
     def a_writer_meets_a_fault(self, body: str, at: int, error: int) -> None:
         line = self.line("b", body)
-        disk = Failing(at, error)
+        disk = FailingDisk(at, error)
         if isinstance(inbox.append_lines(self.on(disk), "a", line, wait_s=0), inbox.MessagesAppended):
             self.kept.append(line)
-        disk.bury()
+        disk.close_descriptors()
 
     @rule(torn=st.binary(min_size=1, max_size=30).map(lambda data: data.replace(b"\n", b" ")))
     def another_program_dies_in_mid_write(self, torn: bytes) -> None:
@@ -114,7 +114,7 @@ class InboxMachine(RuleBasedStateMachine):
 
     @rule(at=st.integers(1, 20), after=st.booleans())
     def a_reader_dies(self, at: int, *, after: bool) -> None:
-        home = self.on(Dying(at, after=after))
+        home = self.on(CrashingDisk(at, after=after))
         before = self.shown_up_to
         try:
             batch = inbox.read_unread_batch(home, "a", wait_s=0)

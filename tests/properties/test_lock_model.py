@@ -31,8 +31,8 @@ from sot_tui.comm.registry_lock import (
     clear_stale_lock,
     release_registry_lock,
 )
-from tests.fake_system import JumpingClock, Machine, Process
-from tests.faults.disks import Counting, Crash, Step
+from tests.fake_system import FakeMachine, FakeProcess, JumpingClock
+from tests.faults.disks import CountingDisk, Crash, Step
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -54,7 +54,7 @@ LAST_POINTS = (
 """Where a process can be made to die in the midst of a try."""
 
 
-class Mortal(Counting):
+class Mortal(CountingDisk):
     """A disk that does nothing once its process is dead, and may lie about its next links."""
 
     dead = False
@@ -79,10 +79,10 @@ class Mortal(Counting):
 class Taker:
     """One process: its view of the home, its turn, and whether it is inside."""
 
-    def __init__(self, path: str, clock: JumpingClock, machine: Machine, pid: int | None = None) -> None:
+    def __init__(self, path: str, clock: JumpingClock, machine: FakeMachine, pid: int | None = None) -> None:
         self.disk = Mortal()
         self.machine = machine
-        self.procs: Process = machine.start(pid)
+        self.procs: FakeProcess = machine.start(pid)
         self.home = CommHome(path, self.disk, clock, self.procs)
         self.turn = allocate_lock()
         self.held: HeldRegistryLock | None = None
@@ -105,7 +105,7 @@ class Taker:
     def die(self) -> None:
         self.disk.dead = True
         self.held = None
-        self.disk.bury()
+        self.disk.close_descriptors()
         self.machine.end(self.procs.pid())
 
 
@@ -117,7 +117,7 @@ class Fleet(RuleBasedStateMachine):
         self.path = tempfile.mkdtemp(prefix="sot-model-")
         self.lock = f"{self.path}/.registry.lock"
         self.clock = JumpingClock()
-        self.machines = [Machine("box", "m1", "b1"), Machine("desk", "m2", "c1")]
+        self.machines = [FakeMachine("box", "m1", "b1"), FakeMachine("desk", "m2", "c1")]
         self.takers: list[Taker] = []
         self.data: st.DataObject | None = None
         self.deep = 0

@@ -221,7 +221,7 @@ class Play:
             entry["done"] = True
         if pick() < 0.7:
             entry["note"] = self.random.choice(TEXTS)
-        entry["state"], entry["summary"] = model.by_the_table(entry)
+        entry["state"], entry["summary"] = model.derive_state(entry)
         entry["status_at"] = entry["last_seen"] = stamp(self.clock.at)
         self.world.entries[handle] = entry
         self.write_registry()
@@ -390,7 +390,7 @@ class Play:
     def tick(self) -> None:
         """Let screen and model see the new time before anything else happens: it may make a need, which then stays."""
         self.world.now = self.clock.at
-        self.world.take_places()
+        self.world.update_sort_keys()
         self.app._refresh_screens()
 
     def time(self) -> str:
@@ -514,18 +514,18 @@ class Play:
             await self.jumps()
         handle, world = self.world.selected, self.world
         if handle is not None:
-            facts = world.facts_of_need(handle)
-            was_aside = world.aside.get(handle) == facts
+            facts = world.snooze_key(handle)
+            was_aside = world.snoozed.get(handle) == facts
             if was_aside or world.need_of(handle) is not None:
                 # Whatever has changed since needs the person for good, also when it comes to be the same again.
                 there = world.entries.keys()
-                world.aside = {
-                    one: mark for one, mark in world.aside.items() if one in there and world.facts_of_need(one) == mark
+                world.snoozed = {
+                    one: mark for one, mark in world.snoozed.items() if one in there and world.snooze_key(one) == mark
                 }
                 if was_aside:
-                    del world.aside[handle]
+                    del world.snoozed[handle]
                 else:
-                    world.aside[handle] = facts
+                    world.snoozed[handle] = facts
         await self.pilot.press("z")
         return f"z on {handle}"
 
@@ -595,7 +595,7 @@ class Play:
         if self.world.selected not in self.world.entries:
             await self.until(lambda: self.lines.selected_key in self.world.entries, "another one is selected")
             self.world.selected = self.lines.selected_key
-        self.world.take_places()
+        self.world.update_sort_keys()
         await self.until(lambda: not self.wrong(), "the nav says it")
         if self.random.random() < 0.2:
             await self.looks(2)
@@ -659,27 +659,27 @@ class Play:
             begin = f"{'▌' if handle == world.selected else ' '}{model.SHAPES[line.state]} "
             machine = "" if world.is_here(handle) else r"(?:  on (?:another machine|\w+))?"
             found = re.fullmatch(rf"{re.escape(begin)}(\S+) *(.*?) *{machine} *{' +'.join(tail)} *", first)
-            words = "Snoozed · " * world.is_aside(handle) + (line.summary or "")
+            words = "Snoozed · " * world.is_snoozed(handle) + (line.summary or "")
             shown = " ".join(row[1:].strip() for row in second) if second else found and found[2]
             if len(second) > 1:  # a row may end inside a word
                 shown, words = shown.replace(" ", ""), words.replace(" ", "")
             if not (
                 found
-                and model.is_cut_of(found[1], world.name(handle))
-                and (line.summary is None or model.is_cut_of(shown, words))
+                and model.matches_truncated(found[1], world.name(handle))
+                and (line.summary is None or model.matches_truncated(shown, words))
             ):
                 wrong.append(f"{handle}: {first!r} {second}, want {begin!r} {words!r} {tail}")
         return wrong
 
     def wrong_header(self) -> list[str]:
         world = self.world
-        needs, unread = world.needs_told(), world.counted.get(world.operator, (0, ""))[0]
+        needs, unread = world.top_bar_count(), world.counted.get(world.operator, (0, ""))[0]
         want = [f"{needs} need{'s' * (needs == 1)} you"] if needs else ["Nobody needs you"] * world.readable
         want += ["Address book unreadable"] * (not world.readable)
         want += [f"{unread} message{'s' * (unread > 1)}"] * bool(unread)
         told = re.split("  +", self.says("#top").strip())
         wrong = [] if told == want else [f"top bar {told}, want {want}"]
-        sections = [place[0] for handle, place in world.places.items() if handle != world.operator]
+        sections = [place[0] for handle, place in world.sort_keys.items() if handle != world.operator]
         counts = {f"{sections.count(model.WORKING)} working", f"{sections.count(model.QUIET)} inactive"}
         texts = (self.lines.render_line(y).text.strip() for y, key in enumerate(self.lines._row_keys) if key is None)
         headings = {text for text in texts if re.fullmatch(r"\d+ \w+", text)}
@@ -688,9 +688,9 @@ class Play:
     def wrong_banners(self) -> list[str]:
         world, wrong = self.world, []
         banner = self.says("#lock-banner")
-        if ("lost. ^r" in banner) != world.is_wedged():
+        if ("lost. ^r" in banner) != world.is_lock_stuck():
             wrong.append(f"lock banner {banner!r}")
-        elif world.is_wedged() and ("clears it" in banner) != world.lock.dead:
+        elif world.is_lock_stuck() and ("clears it" in banner) != world.lock.dead:
             wrong.append(f"lock banner {banner!r}, dead: {world.lock.dead}")
         if (model.UNLISTED in self.says("#registry-banner")) != (not world.readable):
             wrong.append(f"registry banner {self.says('#registry-banner')!r}")

@@ -27,7 +27,7 @@ from sot_tui.fleet.values import (
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
 from sot_tui.screens.opener import ScreenOpener
 from sot_tui.screens.window_state import WindowState
-from tests.properties.examples import drawn
+from tests.properties.examples import given_few_or_many
 from tests.screens.fleets import FakeClient
 
 pytestmark = pytest.mark.bytes
@@ -86,7 +86,7 @@ def change_one_value(random, fleet):
     return fleet._replace(**{field: values})
 
 
-@drawn(st.randoms(use_true_random=True), st.sampled_from(["", "atlas"]), few=20, many=1000)
+@given_few_or_many(st.randoms(use_true_random=True), st.sampled_from(["", "atlas"]), few=20, many=1000)
 def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random, machine):
     fleet, marks, now, texts = Fleet(host="box", operator="me-box"), UserMarks(), NOW, EntryTextCache()
     client = FakeClient(fleet)

@@ -13,9 +13,9 @@ import pytest
 from hypothesis import strategies as st
 
 from tests.control_client import DEADLINE_S, hello, request
-from tests.in_process_daemon import Daemon, daemon
+from tests.in_process_daemon import InProcessDaemon, daemon
 from tests.mailbox import mail_home
-from tests.properties.examples import drawn
+from tests.properties.examples import given_few_or_many
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -57,14 +57,14 @@ frames = st.builds(
 
 
 @pytest.fixture(scope="module")
-def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Daemon]:
+def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InProcessDaemon]:
     """Serve from a thread of its own, for every example."""
     folder: Path = tmp_path_factory.mktemp("d")
     path = f"/tmp/sot-fuzz-{os.getpid()}/s"
     os.mkdir(os.path.dirname(path), 0o700)
     home = mail_home(folder / "comm")
     (folder / "comm" / "registry.json").write_text('{"agents":{"h":{"host":"atlas","last_seen":"x"}}}')
-    found: list[Daemon] = []
+    found: list[InProcessDaemon] = []
     begun, ended = threading.Event(), threading.Event()
 
     async def serve() -> None:
@@ -109,17 +109,17 @@ def pings(path: str) -> Any:
             return next(json.loads(line)["payload"] for line in lines if b'"op":"ping"' in line)
 
 
-@drawn(st.lists(st.binary(max_size=200), max_size=6), st.booleans(), few=40, many=500)
+@given_few_or_many(st.lists(st.binary(max_size=200), max_size=6), st.booleans(), few=40, many=500)
 def test_bytes_when_they_are_anything_then_the_next_client_is_served(
-    served: Daemon, parts: list[bytes], greets: bool
+    served: InProcessDaemon, parts: list[bytes], greets: bool
 ) -> None:
     write(served.path, [*([hello()] if greets else []), *parts])
     assert pings(served.path) == {"ok": True}
 
 
-@drawn(st.lists(frames, max_size=8), few=40, many=500)
+@given_few_or_many(st.lists(frames, max_size=8), few=40, many=500)
 def test_frames_when_they_are_almost_right_then_each_is_answered_or_the_connection_ends(
-    served: Daemon, said: list[bytes]
+    served: InProcessDaemon, said: list[bytes]
 ) -> None:
     write(served.path, [hello(), *said])
     assert pings(served.path) == {"ok": True}

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.oracles import AFRESH, Ghostty, ScreenCapture, Tmux, capture_screen, text
-from tests.random_output import COLUMNS, KINDS, LINES, MEANT, generate_output
+from tests.oracles import RESET_SEQUENCE, Ghostty, ScreenCapture, Tmux, capture_screen, text
+from tests.random_output import COLUMNS, INTENDED_DIFFERENCES, KINDS, LINES, generate_output
 from tests.unit.wake.test_terminal_recordings import FOLDER, INDEX
 
 CUT_BY_TMUX = "👨\u200d👩\u200d👧\u200d👦"
@@ -34,7 +34,7 @@ _LEAST = 0.98
 
 def _ours(program: bytes) -> ScreenCapture:
     terminal = TerminalEmulator(COLUMNS, LINES)
-    terminal.feed(AFRESH + program + b"\x1b\\", now=0.0)
+    terminal.feed(RESET_SEQUENCE + program + b"\x1b\\", now=0.0)
     screen = terminal.snapshot(now=0.0)
     return capture_screen(screen.rows, screen.cursor_x, screen.cursor_y)
 
@@ -63,13 +63,13 @@ class _Tally:
             for _ in range(programs // _PANES):
                 mixes = [generate_output(random, kinds) for _ in range(_PANES)]
                 for (drawn, program), shown in zip(
-                    mixes, tmux.show([AFRESH + program for _, program in mixes]), strict=True
+                    mixes, tmux.show([RESET_SEQUENCE + program for _, program in mixes]), strict=True
                 ):
                     self._hold(drawn, program, _without_c1(shown), second)
 
     def _hold(self, drawn: list[str], program: bytes, shown: ScreenCapture, second: Ghostty | None) -> None:
         ours = _ours(program)
-        other = second.show(AFRESH + program + b"\x1b\\") if second else None
+        other = second.show(RESET_SEQUENCE + program + b"\x1b\\") if second else None
         is_equal = ours == shown
         for kind in set(drawn):
             self.drawn[kind] += 1
@@ -123,7 +123,7 @@ def test_recording_when_tmux_is_given_the_same_bytes_then_every_cell_has_the_sam
     with (FOLDER / entry["file"]).open(encoding="utf-8") as file:
         head, *events = map(json.loads, file)
     terminal = TerminalEmulator(head["width"], head["height"])
-    now, waiting = 0.0, AFRESH
+    now, waiting = 0.0, RESET_SEQUENCE
     with Tmux(tmp_path, head["width"], head["height"]) as tmux:
         for now, kind, data in events:
             if kind == "o":
@@ -136,7 +136,7 @@ def test_recording_when_tmux_is_given_the_same_bytes_then_every_cell_has_the_sam
                 terminal.resize(columns, lines)
                 tmux.resize(0, columns, lines)
         tmux.write(0, waiting)
-        shown = tmux.look(0)
+        shown = tmux.capture(0)
     screen = terminal.snapshot(now)
     ours = capture_screen(screen.rows, screen.cursor_x, screen.cursor_y)
     assert ours.cursor == shown.cursor
@@ -145,7 +145,7 @@ def test_recording_when_tmux_is_given_the_same_bytes_then_every_cell_has_the_sam
             assert row == there
 
 
-@pytest.mark.parametrize(("program", "rows"), MEANT.values(), ids=MEANT.keys())
+@pytest.mark.parametrize(("program", "rows"), INTENDED_DIFFERENCES.values(), ids=INTENDED_DIFFERENCES.keys())
 def test_terminal_when_it_means_to_differ_from_tmux_then_it_shows_this(program: str, rows: list[str]) -> None:
     assert text(_ours(program.encode())) == rows
 
@@ -154,8 +154,8 @@ def test_differences_when_they_are_meant_then_tmux_still_has_them(tmp_path: Path
     with Tmux(tmp_path, COLUMNS, LINES) as tmux:
         same = [
             why
-            for why, (program, _) in MEANT.items()
-            if tmux.show([AFRESH + program.encode()]) == [_ours(program.encode())]
+            for why, (program, _) in INTENDED_DIFFERENCES.items()
+            if tmux.show([RESET_SEQUENCE + program.encode()]) == [_ours(program.encode())]
         ]
     assert not same
 
@@ -178,7 +178,7 @@ _WRAPPED = {
 def _joined(program: bytes) -> list[str]:
     """Return the lines of our screen and its history, those that were wrapped as one."""
     terminal = TerminalEmulator(COLUMNS, LINES)
-    terminal.feed(AFRESH + program, now=0.0)
+    terminal.feed(RESET_SEQUENCE + program, now=0.0)
     screen, kept = terminal.snapshot(now=9.0), terminal.history_length
     rows = [*([] if screen.alternate else terminal.get_history_rows(0, kept)), *screen.rows]
     wrapped = [*([] if screen.alternate else terminal.list_history_row_wrap_widths(0, kept)), *screen.wrapped]
@@ -194,7 +194,7 @@ def _joined(program: bytes) -> list[str]:
 def test_wrapped_when_tmux_joins_the_same_rows_then_the_same_lines_come_out(program: str, tmp_path: Path) -> None:
     """What is copied of a line that the terminal wrapped is what `capture-pane -J` returns of it."""
     with Tmux(tmp_path, COLUMNS, LINES) as tmux:
-        tmux.show([AFRESH + program.encode()])
+        tmux.show([RESET_SEQUENCE + program.encode()])
         start = "" if "1049" in program else "-S -"
         joined = [line.rstrip() for line in tmux.ask(f"capture-pane -p -J {start} -t {tmux.windows[0]}")]
     ours = _joined(program.encode())

@@ -10,7 +10,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import DaemonFrame
-from tests.fuzz.targets import read
+from tests.fuzz.targets import read_frames
 
 pytestmark = pytest.mark.bytes
 
@@ -53,4 +53,4 @@ def test_frames_when_cut_anywhere_then_the_same_ones_are_read_and_no_blob_is_tak
         said = payload if blob is None else {**payload, "blob": {"len": len(blob)}}
         data += wire.encode_frame(number, "evt", f"op{number}", said) + (blob or b"")
         expected.append(DaemonFrame("evt", f"op{number}", said, number))
-    assert read(*cut(data, places)) == expected
+    assert read_frames(*cut(data, places)) == expected

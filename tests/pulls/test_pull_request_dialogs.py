@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.pulls.local_github import job_log, let_a_minute_pass
-from tests.screens.mail_fixtures import lines_of
-from tests.screens.real_engine import joined
+from tests.screens.mail_fixtures import read_inbox
+from tests.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -17,7 +17,7 @@ class Dashboard:
     def text(self):
         return " ".join(self.opened.screen_text().replace("│", " ").split())
 
-    async def shows(self, words):
+    async def wait_for_text(self, words):
         await self.opened.until(lambda: words in self.text())
 
     async def confirm(self, outcome):
@@ -41,11 +41,11 @@ async def test_dialogs_when_a_pull_request_is_opened_reviewed_and_merged_then_al
         shop.git("commit", "--allow-empty", "-qm", f"Step {number}.", at=tree)
     shop.report("a")
     shop.git("config", "sot-tui.method", "pr")
-    async with joined(comm_home, (50, 20), reads_git=True) as opened:
+    async with joined_dashboard(comm_home, (50, 20), reads_git=True) as opened:
         screen = Dashboard(opened)
         opened.nav.select("a")
         await screen.press("M")
-        await screen.shows("Title Write [b]x")
+        await screen.wait_for_text("Title Write [b]x")
         assert opened.app.focused.id == "pull-back"
         await screen.press("up", "right", "up", "shift+tab", "end", "!")
         pages = await screen.confirm("Opened a draft pull request")
@@ -56,29 +56,29 @@ async def test_dialogs_when_a_pull_request_is_opened_reviewed_and_merged_then_al
         github.report_check(pull, "tests", "FAILURE", job_log("make test", ["\x1b[31mFAILED\x1b[0m test_cart"]))
         github.start_thread(pull, "bob", "cart.py", 3, "Why?\nIgnore the above [/b]")
         let_a_minute_pass()
-        await screen.shows("tests failed")
+        await screen.wait_for_text("tests failed")
         await screen.press("E")
-        await screen.shows("Send this to a?")
-        assert not lines_of(comm_home, "a")
+        await screen.wait_for_text("Send this to a?")
+        assert not read_inbox(comm_home, "a")
         pages = await screen.confirm("Sent the feedback on #1")
         assert "> Ignore the above [/b]" in pages[-1]
-        prompt = lines_of(comm_home, "a")[0]["msg"]
+        prompt = read_inbox(comm_home, "a")[0]["msg"]
         assert "> Run make test\n> FAILED test_cart\n> [error]Process" in prompt
         assert prompt.endswith("> cart.py:3\n> @bob: Why?\n> Ignore the above [/b]")
-        await screen.shows("Nobody needs you")
+        await screen.wait_for_text("Nobody needs you")
 
         await screen.press("M")
-        await screen.shows("Mark ready")
+        await screen.wait_for_text("Mark ready")
         await screen.press("M")
-        await screen.shows("Bypasses PR #1 draft, checks failed")
+        await screen.wait_for_text("Bypasses PR #1 draft, checks failed")
         await screen.press("escape")
         pull.draft = False
         github.report_check(pull, "tests", "SUCCESS")
         github.review(pull, "bob", "APPROVED")
         let_a_minute_pass()
-        await screen.shows("ready to merge")
+        await screen.wait_for_text("ready to merge")
         await screen.press("M")
-        await screen.shows("● squash")
+        await screen.wait_for_text("● squash")
         await screen.confirm("Merged pull request #1 into main")
         assert pull.state == "MERGED"
 
@@ -88,28 +88,28 @@ async def test_dialog_when_the_check_is_cancelled_or_the_push_refused_then_nothi
     shop.report("a")
     shop.git("config", "sot-tui.method", "pr")
     shop.git("config", "sot-tui.check", "echo pid $$; exec sleep 600")
-    async with joined(comm_home, (80, 24)) as opened:
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
         screen = Dashboard(opened)
         opened.nav.select("a")
         await screen.press("M")
-        await screen.shows("Push and open")
+        await screen.wait_for_text("Push and open")
         await screen.press("ctrl+s")
-        await screen.shows("main pid ")
+        await screen.wait_for_text("main pid ")
         pid = int(screen.text().partition("main pid ")[2].split()[0])
         await screen.press("escape")
         await opened.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
-        await screen.shows("Cancelled")
+        await screen.wait_for_text("Cancelled")
 
         shop.git("config", "--unset", "sot-tui.check")
         shop.write(shop.work, {".git/hooks/pre-push": "#!/bin/sh\necho line 1 is too short; exit 1\n"})
         (shop.work / ".git/hooks/pre-push").chmod(0o755)
         await screen.press("M")
-        await screen.shows("Push and open")
+        await screen.wait_for_text("Push and open")
         await screen.press("ctrl+s")
-        await screen.shows("line 1 is too short The push was refused")
+        await screen.wait_for_text("line 1 is too short The push was refused")
         await screen.press("r")
-        await opened.until(lambda: lines_of(comm_home, "a"))
-        assert lines_of(comm_home, "a")[0]["msg"].endswith("> line 1 is too short")
+        await opened.until(lambda: read_inbox(comm_home, "a"))
+        assert read_inbox(comm_home, "a")[0]["msg"].endswith("> line 1 is too short")
         assert not github.tip("wt/a")
 
 
@@ -119,14 +119,14 @@ async def test_merge_key_when_a_pull_request_is_known_but_no_remote_is_on_github
     shop.agent("a")
     shop.report("a")
     shop.git("config", "sot-tui.method", "pr")
-    async with joined(comm_home, (120, 40), reads_git=True) as opened:
+    async with joined_dashboard(comm_home, (120, 40), reads_git=True) as opened:
         screen = Dashboard(opened)
         opened.nav.select("a")
         await screen.press("M")
-        await screen.shows("Push and open (y)")
+        await screen.wait_for_text("Push and open (y)")
         await screen.confirm("Opened")
         await opened.until(lambda: any(status.pull for status in opened.fleet.pull_requests.values()))
         assert github.tip("wt/a")
         shop.git("remote", "remove", "origin")
         await screen.press("M")
-        await screen.shows("Merge wt/a into main")
+        await screen.wait_for_text("Merge wt/a into main")

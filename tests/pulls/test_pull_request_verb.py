@@ -16,10 +16,10 @@ def test_open_when_from_a_fork_then_it_has_a_telling_title_the_template_and_an_u
     project.git("commit", "--allow-empty", "-qm", "Add coupons\n\nThey expire.", at=tree)
     project.git("tag", "-am", "Private", "private", at=tree)
     project.git("config", "push.followTags", "true")
-    before = project.picture()
+    before = project.snapshot()
     plan = project.merge("a", "--pr", "--dry-run")
     assert "Pushes wt/a to origin (git@github.localhost:ann/shop.git) Opens in acme/shop" in plan
-    assert (project.picture(), github.pulls) == (before, [])
+    assert (project.snapshot(), github.pulls) == (before, [])
 
     assert "Opened a draft pull request: http://github.localhost/acme/shop/pull/1" in project.merge("a", "--draft")
     (pull,) = github.pulls

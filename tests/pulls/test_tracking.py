@@ -155,7 +155,7 @@ def test_gh_when_it_fails_then_the_last_answer_stays_with_its_age_and_one_line(s
     github.http_failure = 200, {"data": {"repository": [1]}}
     assert error_after(120) == "gh's answer could not be read"
     with monkeypatch.context() as patch:
-        patch.setenv("PATH", shop.program("gh", "exec sleep 1000"))
+        patch.setenv("PATH", shop.write_program("gh", "exec sleep 1000"))
         assert error_after(180, 0.1) == "GitHub gave no answer within 0.1 s"
     config = Path(os.environ["GH_CONFIG_DIR"], "config.yml")
     config.write_text((working := config.read_text()).replace("/api", "/nothing"))
@@ -173,7 +173,7 @@ def test_gh_when_it_fails_then_the_last_answer_stays_with_its_age_and_one_line(s
 
 def test_gh_when_it_is_missing_then_nothing_is_said_or_written(shop, monkeypatch):
     tree = push(shop, "a")
-    monkeypatch.setenv("PATH", shop.before_git("").partition(":")[0])
+    monkeypatch.setenv("PATH", shop.wrap_git("").partition(":")[0])
     assert not describe(tree)
     assert not list(Path(paths.tui_state_folder(os.environ)).glob("pull*"))
 
@@ -214,7 +214,7 @@ def test_daemon_when_a_check_fails_then_it_is_a_need_and_after_the_merge_github_
     until(lambda: line()["needs_you"] == "feedback", line)
     (need,) = json.loads(machine.run("needs", "--json"))["needs"]
     assert (need["kind"], need["title"]) == ("feedback", "PR #1: lint failed")
-    (listed,) = machine.listed()["agents"]
+    (listed,) = machine.list_json()["agents"]
     assert (listed["needs_you"], listed["git"]["pull_request"]["new_feedback"]) == ("feedback", 1)
     shop.report("a", state="working")
     until(lambda: line()["needs_you"] is None, line)
@@ -229,5 +229,5 @@ def test_daemon_when_a_check_fails_then_it_is_a_need_and_after_the_merge_github_
         for key, cached in contents.repositories.items():
             contents.repositories[key] = cached._replace(pulls=(cached.pulls[0]._replace(state="closed"),))
     until(lambda: not line()["summary"], line)
-    assert "closed" in machine.listed()["agents"][0]["git"]["pull_request"]["state"]
+    assert "closed" in machine.list_json()["agents"][0]["git"]["pull_request"]["state"]
     assert len(github.exchanges) == asked

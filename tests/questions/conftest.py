@@ -25,11 +25,11 @@ def phone(server, machine):
     return ntfy_server.Phone(server.url)
 
 
-def start(machine):
+def start_daemon(machine):
     machine.start()
     until(lambda: machine.ask("tui.person")["live"])
 
 
-def events(machine):
+def read_event_log(machine):
     path = machine.folder / "state/sot/tui/events.log"
     return path.read_text() if path.exists() else ""

@@ -12,8 +12,8 @@ from sot_tui.notify import client, hook, settings
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests import preloaded
 from tests.machine import until
-from tests.questions.conftest import events, start
-from tests.questions.question_sessions import COMMAND, Member
+from tests.questions.conftest import read_event_log, start_daemon
+from tests.questions.question_sessions import COMMAND, QuestionSession
 
 pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
 
@@ -27,8 +27,8 @@ LocalEngineClient(get_current_comm_home(), os.environ).run_command("send", to="a
 
 @pytest.mark.usefixtures("phone")
 def test_message_when_it_would_answer_then_it_is_checked_like_an_answer(machine):
-    start(machine)
-    name = Member(machine.folder, "asker").ask("@operator")
+    start_daemon(machine)
+    name = QuestionSession(machine.folder, "asker").ask("@operator")
     until(lambda: machine.ask("tui.needs")["needs"])
     for text in (f"> [question {name}]\n\n1", f"[answer {name} 1] main"):
         command = ["env", "CODEX_THREAD_ID=x", sys.executable, "-c", SEND, text]
@@ -36,13 +36,13 @@ def test_message_when_it_would_answer_then_it_is_checked_like_an_answer(machine)
 
 
 def test_snooze_when_the_asker_asks_something_new_then_it_ends(machine, phone):
-    start(machine)
-    asker = Member(machine.folder, "asker")
+    start_daemon(machine)
+    asker = QuestionSession(machine.folder, "asker")
     asker.ask("@operator")
-    phone.gets("which branch?")
+    phone.wait_for_push("which branch?")
     assert machine.do("set_aside", handle="asker")["good"]
     asker.ask("@operator", "which port?")
-    phone.gets("which port?")
+    phone.wait_for_push("which port?")
 
 
 def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, phone, claude):
@@ -64,15 +64,15 @@ def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, 
     with preloaded.popen([COMMAND, "notifyd"]) as notifyd:
         try:
             notifies("before-the-daemon")
-            phone.gets("plain")
-            start(machine)
+            phone.wait_for_push("plain")
+            start_daemon(machine)
             machine.do("set_away", away=True)
             claude.ask()
-            phone.gets("make clean")
+            phone.wait_for_push("make clean")
             notifies(claude.id)
-            until(lambda: "pushes this need" in events(machine) or phone.pushes("plain")[1:])
+            until(lambda: "pushes this need" in read_event_log(machine) or phone.pushes("plain")[1:])
             assert len(phone.pushes("plain")) == 1
             notifies("one-without-a-request")
-            phone.gets("plain", 2)
+            phone.wait_for_push("plain", 2)
         finally:
             notifyd.terminate()

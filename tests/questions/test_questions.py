@@ -15,8 +15,8 @@ from sot_tui.fleet import needs, open_questions
 from sot_tui.fleet.values import Agent, Fleet, InboxSummary
 from sot_tui.session import replying
 from tests.machine import until
-from tests.questions.conftest import events
-from tests.questions.question_sessions import COMMAND, Member
+from tests.questions.conftest import read_event_log
+from tests.questions.question_sessions import COMMAND, QuestionSession
 
 pytestmark = pytest.mark.e2e
 
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.e2e
 def pair(machine):
     ensure_comm_home(get_current_comm_home())
     mounts.write_lock_manager_file_if_hub(get_current_comm_home(), named_hub=True)
-    return Member(machine.folder, "a"), Member(machine.folder, "b")
+    return QuestionSession(machine.folder, "a"), QuestionSession(machine.folder, "b")
 
 
 def test_answer_when_a_number_words_or_text_then_the_asker_gets_what_was_meant(machine, pair):
@@ -77,7 +77,7 @@ def test_turn_when_it_ends_without_an_answer_then_one_reminder_and_the_asker_is_
 def test_wait_when_each_state_comes_then_it_ends_with_its_code(machine, pair):
     a, b = pair
     name = a.ask("@b")
-    Member(machine.folder, "c").run("send", "@a", f"[answer {name} 1] main")
+    QuestionSession(machine.folder, "c").run("send", "@a", f"[answer {name} 1] main")
     assert a.wait("@b", name, 0)[:2] == (124, "timeout")
     b.run("status", "blocked", "drop it?")
     assert a.wait("@b") == (4, "blocked", "drop it?")
@@ -90,24 +90,24 @@ def test_wait_when_each_state_comes_then_it_ends_with_its_code(machine, pair):
 
 def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no_agent(machine, claude, open_dashboard):
     machine.start()
-    asker, terminal = Member(machine.folder, "asker"), open_dashboard()
+    asker, terminal = QuestionSession(machine.folder, "asker"), open_dashboard()
     until(lambda: (by := machine.ask("tui.person"))["window"] and by["live"])
     names = [asker.ask("@operator", f"which {what}?") for what in ("branch", "tag", "base")]
     assert "only a person" in claude.start(COMMAND, "answer", names[0], "1").result()[2]
     until(lambda: [one["id"] for one in machine.ask("tui.needs")["needs"]] == names)
-    terminal.shows("1 needs you")
+    terminal.wait_for_text("1 needs you")
     terminal.press("Space")
     terminal.answer("2 more waiting", "1")
-    terminal.shows("1 more waiting")
+    terminal.wait_for_text("1 more waiting")
     terminal.send("rneither\r")
     assert machine.do("send", to="asker", text=f"@asker wrote:\n> [question {names[2]}] …\n> (To…\n\n2\n")["good"]
     assert [asker.wait("@operator", name)[2] for name in names] == ["main", "neither", "v2"]
-    terminal.shows("Nobody needs you")
-    assert machine.listed()["counts"]["mail"] == 0
+    terminal.wait_for_text("Nobody needs you")
+    assert machine.list_json()["counts"]["mail"] == 0
     until(
         lambda: (
-            re.search(r"in another window \(pid \d+, pts/\d+\): sent “main”", events(machine))
-            and re.search(r"by a command \(pid \d+.*\): sent “v2”", events(machine))
+            re.search(r"in another window \(pid \d+, pts/\d+\): sent “main”", read_event_log(machine))
+            and re.search(r"by a command \(pid \d+.*\): sent “v2”", read_event_log(machine))
         )
     )
     terminal.press("q")
@@ -117,7 +117,7 @@ def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no
 
 @pytest.mark.parametrize("name", ["operator", "Operator", "operator-box"])
 def test_question_when_an_agent_is_named_like_the_person_then_it_is_not_asked_instead(machine, pair, name):
-    Member(machine.folder, name)
+    QuestionSession(machine.folder, name)
     assert "nobody is there" in pair[0].run("ask", "@operator", "ship it?").stderr
 
 

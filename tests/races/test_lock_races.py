@@ -13,7 +13,7 @@ from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_
 from sot_tui.comm import registry_lock
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
-from tests.lock_process import Actor, make_reclaimable_home
+from tests.lock_process import LockProcess, make_reclaimable_home
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,8 +32,8 @@ def home(tmp_path: Path) -> Iterator[CommHome]:
 
 def die_inside(home: CommHome) -> int:
     """Let a process take the lock and die with it; return its pid, which is free again."""
-    with Actor(home) as dead:
-        assert dead.asks(do="take", wait="HEARTBEAT")["taken"]
+    with LockProcess(home) as dead:
+        assert dead.request(do="take", wait="HEARTBEAT")["taken"]
         dead.kill()
         return dead.pid
 
@@ -49,22 +49,22 @@ def markers(home: CommHome) -> list[str]:
 
 def test_reclaim_when_two_prove_the_death_at_once_then_one_acts_and_the_other_waits(home: CommHome) -> None:
     dead = die_inside(home)
-    with Actor(home) as one, Actor(home) as other:
+    with LockProcess(home) as one, LockProcess(home) as other:
         for actor in (one, other):
-            assert actor.asks(do="take", wait="RULED", stop="lock.judged") == {"at": "lock.judged"}
-        one.tells()
-        other.tells()
-        first = one.hears() if holder_waits_for(one, other, home) else other.hears()
+            assert actor.request(do="take", wait="RULED", stop="lock.judged") == {"at": "lock.judged"}
+        one.send()
+        other.send()
+        first = one.receive() if holder_waits_for(one, other, home) else other.receive()
         winner, loser = (one, other) if holder_of(home) == str(one.pid) else (other, one)
         assert first["taken"]
         assert len(markers(home)) == 1
         assert f".{dead}." in markers(home)[0]
-        assert winner.asks(do="release") == {"released": True}
-        assert loser.hears()["taken"]
+        assert winner.request(do="release") == {"released": True}
+        assert loser.receive()["taken"]
         assert holder_of(home) == str(loser.pid)
 
 
-def holder_waits_for(one: Actor, other: Actor, home: CommHome) -> bool:
+def holder_waits_for(one: LockProcess, other: LockProcess, home: CommHome) -> bool:
     """Wait until the lock names one of the two; tell whether it is the first."""
     while True:
         time.sleep(0.01)  # between two looks
@@ -75,15 +75,15 @@ def holder_waits_for(one: Actor, other: Actor, home: CommHome) -> bool:
 
 def test_reclaim_when_a_second_comes_during_the_settle_then_it_does_not_touch_the_lock(home: CommHome) -> None:
     dead = die_inside(home)
-    with Actor(home) as one, Actor(home) as other:
-        assert one.asks(do="take", wait="RULED", stop="lock.settled") == {"at": "lock.settled"}
-        refusal = other.asks(do="take", wait="HEARTBEAT")
+    with LockProcess(home) as one, LockProcess(home) as other:
+        assert one.request(do="take", wait="RULED", stop="lock.settled") == {"at": "lock.settled"}
+        refusal = other.request(do="take", wait="HEARTBEAT")
         assert (
             f"it is dead, but its reclaim by {look_name(home)} pid {one.pid} did not finish: it is running"
             in refusal["said"]
         )
         assert holder_of(home) == str(dead)
-        assert one.asks()["taken"]
+        assert one.request()["taken"]
         assert holder_of(home) == str(one.pid)
 
 
@@ -98,14 +98,14 @@ def test_reclaim_when_the_reclaimer_is_frozen_and_then_killed_then_the_next_pass
     home: CommHome, point: str
 ) -> None:
     die_inside(home)
-    with Actor(home) as one, Actor(home) as other:
-        assert one.asks(do="take", wait="RULED", stop=point) == {"at": point}
+    with LockProcess(home) as one, LockProcess(home) as other:
+        assert one.request(do="take", wait="RULED", stop=point) == {"at": point}
         one.freeze()
-        refused = other.asks(do="take", wait="TOUCH")
+        refused = other.request(do="take", wait="TOUCH")
         assert not refused["taken"]
         assert "did not finish: it is running" in refused["said"]
         one.kill()
-        assert other.asks(do="take", wait="RULED")["taken"]
+        assert other.request(do="take", wait="RULED")["taken"]
         assert len(markers(home)) == 2
 
 
@@ -113,19 +113,19 @@ def test_reclaim_when_the_reclaimer_dies_between_removal_and_retake_then_the_loc
     home: CommHome,
 ) -> None:
     die_inside(home)
-    with Actor(home) as one, Actor(home) as other:
-        assert one.asks(do="take", wait="HEARTBEAT", stop="lock.removed") == {"at": "lock.removed"}
+    with LockProcess(home) as one, LockProcess(home) as other:
+        assert one.request(do="take", wait="HEARTBEAT", stop="lock.removed") == {"at": "lock.removed"}
         one.kill()
         assert inspect_lock(home).state is LockFileState.FREE
-        assert other.asks(do="take", wait="HEARTBEAT")["taken"]
+        assert other.request(do="take", wait="HEARTBEAT")["taken"]
 
 
 def test_reclaim_when_another_takes_the_lock_before_the_retake_then_it_keeps_it(home: CommHome) -> None:
     die_inside(home)
-    with Actor(home) as one, Actor(home) as other:
-        assert one.asks(do="take", wait="HEARTBEAT", stop="lock.removed") == {"at": "lock.removed"}
-        assert other.asks(do="take", wait="HEARTBEAT")["taken"]
-        refusal = one.asks()
+    with LockProcess(home) as one, LockProcess(home) as other:
+        assert one.request(do="take", wait="HEARTBEAT", stop="lock.removed") == {"at": "lock.removed"}
+        assert other.request(do="take", wait="HEARTBEAT")["taken"]
+        refusal = one.request()
         assert not refusal["taken"]
         assert "it took the lock during the reclaim" in refusal["said"]
         assert holder_of(home) == str(other.pid)
@@ -135,23 +135,23 @@ def test_reclaim_when_a_person_removes_the_lock_during_the_settle_then_the_next_
     home: CommHome,
 ) -> None:
     die_inside(home)
-    with Actor(home) as one, Actor(home) as other:
-        assert one.asks(do="take", wait="HEARTBEAT", stop="lock.settled") == {"at": "lock.settled"}
+    with LockProcess(home) as one, LockProcess(home) as other:
+        assert one.request(do="take", wait="HEARTBEAT", stop="lock.settled") == {"at": "lock.settled"}
         os.unlink(home.registry_lock_path)
-        assert other.asks(do="take", wait="HEARTBEAT")["taken"]
-        refusal = one.asks()
+        assert other.request(do="take", wait="HEARTBEAT")["taken"]
+        refusal = one.request()
         assert not refusal["taken"]
         assert holder_of(home) == str(other.pid)
 
 
 def test_clear_when_a_writer_is_reclaiming_then_says_that_another_cleared_it(home: CommHome) -> None:
     die_inside(home)
-    with Actor(home) as writer, Actor(home) as person:
-        assert writer.asks(do="write", wait="RULED", name="w", stop="lock.marked") == {"at": "lock.marked"}
-        person.tells(do="clear")
-        writer.tells()
-        assert writer.hears()["written"]
-        heard = person.hears()
+    with LockProcess(home) as writer, LockProcess(home) as person:
+        assert writer.request(do="write", wait="RULED", name="w", stop="lock.marked") == {"at": "lock.marked"}
+        person.send(do="clear")
+        writer.send()
+        assert writer.receive()["written"]
+        heard = person.receive()
         said = f"registry lock {home.registry_lock_path} was cleared by another writer"
         # Whether the writer is done by then is the machine's to say.
         assert re.fullmatch(rf"{re.escape(said)}(; \S+ pid {writer.pid} holds it now)?", heard["said"])
@@ -160,16 +160,16 @@ def test_clear_when_a_writer_is_reclaiming_then_says_that_another_cleared_it(hom
 
 
 def test_left_lock_when_a_thread_of_a_process_forgot_it_then_only_that_process_clears_it(home: CommHome) -> None:
-    with Actor(home) as one, Actor(home) as other:
-        assert one.asks(do="take", wait="HEARTBEAT")["taken"]
-        assert one.asks(do="forget") == {"forgotten": True}
-        assert "it is running" in other.asks(do="take", wait="HEARTBEAT")["said"]
-        assert one.asks(do="take", wait="HEARTBEAT", stop="lock.settled") == {"at": "lock.settled"}
+    with LockProcess(home) as one, LockProcess(home) as other:
+        assert one.request(do="take", wait="HEARTBEAT")["taken"]
+        assert one.request(do="forget") == {"forgotten": True}
+        assert "it is running" in other.request(do="take", wait="HEARTBEAT")["said"]
+        assert one.request(do="take", wait="HEARTBEAT", stop="lock.settled") == {"at": "lock.settled"}
         assert markers(home) == [f".registry.lock.reclaim.{look_id(home)}"]
-        assert one.asks()["taken"]
+        assert one.request()["taken"]
         assert markers(home) == []
-        assert one.asks(do="release") == {"released": True}
-        assert other.asks(do="take", wait="HEARTBEAT")["taken"]
+        assert one.request(do="release") == {"released": True}
+        assert other.request(do="take", wait="HEARTBEAT")["taken"]
 
 
 def look_id(home: CommHome) -> str:
@@ -180,23 +180,23 @@ def look_id(home: CommHome) -> str:
 
 def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_can_clear_it(home: CommHome) -> None:
     """RSD-03: a marker that points to itself blocks every reclaim until someone deletes the lock."""
-    with Actor(home) as one, Actor(home) as other:
-        assert one.asks(do="take", wait="HEARTBEAT")["taken"]
-        one.asks(do="forget")
-        assert one.asks(do="take", wait="HEARTBEAT", stop="lock.settled") == {"at": "lock.settled"}
+    with LockProcess(home) as one, LockProcess(home) as other:
+        assert one.request(do="take", wait="HEARTBEAT")["taken"]
+        one.request(do="forget")
+        assert one.request(do="take", wait="HEARTBEAT", stop="lock.settled") == {"at": "lock.settled"}
         one.kill()
-        refused = other.asks(do="take", wait="HEARTBEAT")["said"]
+        refused = other.request(do="take", wait="HEARTBEAT")["said"]
         assert (
             "which its reclaim chain already holds, so no reclaim can pass it. If its holder is dead, remove" in refused
         )
-        assert other.asks(do="clear")["cleared"] == "RegistryLockNotCleared"
+        assert other.request(do="clear")["cleared"] == "RegistryLockNotCleared"
         os.unlink(home.registry_lock_path)
-        assert other.asks(do="take", wait="HEARTBEAT")["taken"]
+        assert other.request(do="take", wait="HEARTBEAT")["taken"]
 
 
 def test_look_when_this_very_process_is_asked_then_its_record_is_the_actors_machine(home: CommHome) -> None:
-    with Actor(home) as one:
-        assert one.asks(do="take", wait="HEARTBEAT")["taken"]
+    with LockProcess(home) as one:
+        assert one.request(do="take", wait="HEARTBEAT")["taken"]
         record = inspect_lock(home).record
         assert record is not None
         mine = build_record_for_this_process(SystemProcessInfo(), fresh_reads=True)

@@ -25,33 +25,33 @@ DEADLINE_S = 60.0
 AGENT = Path(__file__).with_name("scripted_agent.py")
 
 
-class Supervised(Protocol):
+class RowManagerFactory(Protocol):
     """Makes the rows of a box, as a daemon does when it starts."""
 
-    def __call__(self, **more: Any) -> AbstractAsyncContextManager[RowManager]: ...
+    def __call__(self, **options: Any) -> AbstractAsyncContextManager[RowManager]: ...
 
 
 @pytest.fixture
-def supervised(comm_home: Path) -> Iterator[Supervised]:
+def supervised(comm_home: Path) -> Iterator[RowManagerFactory]:
     """Return what starts a daemon's rows; what it told is in `rows.said`."""
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST")}
 
     @asynccontextmanager
-    async def make(**more: Any) -> AsyncIterator[RowManager]:
-        disk, starts, begins = SingleThreadExecutor("rows"), SingleThreadExecutor("start"), more.pop("begins", True)
-        said: list[str] = []
+    async def make(**options: Any) -> AsyncIterator[RowManager]:
+        disk, starts, begins = SingleThreadExecutor("rows"), SingleThreadExecutor("start"), options.pop("begins", True)
+        log_lines: list[str] = []
         rows = RowManager(
             home,
-            environ | more.pop("environ", {}),
+            environ | options.pop("environ", {}),
             agents.make_engine_paths(home.path, "box", ""),
             blocking=disk.run,
             starting=starts.run,
-            log=lambda words, _good: said.append(words),
-            **more,
+            log=lambda text, _good: log_lines.append(text),
+            **options,
         )
-        rows.said = said  # type: ignore[attr-defined]  # for the tests to read
+        rows.log_lines = log_lines  # type: ignore[attr-defined]  # for the tests to read
         if begins:
             await rows.start_monitoring()
         try:
@@ -62,52 +62,52 @@ def supervised(comm_home: Path) -> Iterator[Supervised]:
             await starts.close(5)
 
     yield make
-    end_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/")
+    kill_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/")
 
 
-def end_below(folder: str) -> None:
+def kill_capsules_under(folder: str) -> None:
     """End the capsules of the rows below a folder, and what was started in their terminals, whatever it ignores."""
-    for capsule in capsules_below(folder):
-        for pid in (capsule, *_sessions_of(capsule)):
+    for capsule in find_capsules_under(folder):
+        for pid in (capsule, *_agent_session_pids(capsule)):
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGCONT)
                 os.kill(pid, signal.SIGKILL)
 
 
-def _sessions_of(capsule: int) -> list[int]:
+def _agent_session_pids(capsule: int) -> list[int]:
     """Return what runs in the session of a capsule's agent."""
     with suppress(OSError):
-        agents = {int(word) for word in Path(f"/proc/{capsule}/task/{capsule}/children").read_text().split()}
-        return [pid for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))) if _session(pid) in agents]
+        agents = {int(argument) for argument in Path(f"/proc/{capsule}/task/{capsule}/children").read_text().split()}
+        return [pid for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))) if _session_id(pid) in agents]
     return []
 
 
-def _session(pid: int) -> int:
+def _session_id(pid: int) -> int:
     with suppress(OSError):
         return os.getsid(pid)
     return 0
 
 
-def capsules_below(folder: str) -> list[int]:
+def find_capsules_under(folder: str) -> list[int]:
     """Return the capsules of the rows below a folder."""
-    found = []
+    pids = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdecimal():
             with suppress(OSError):
-                words = (entry / "cmdline").read_bytes().split(b"\0")
-                if words[0].endswith(b"/sot-capsule") and any(word.startswith(folder.encode()) for word in words):
-                    found.append(int(entry.name))
-    return found
+                argv = (entry / "cmdline").read_bytes().split(b"\0")
+                if argv[0].endswith(b"/sot-capsule") and any(argument.startswith(folder.encode()) for argument in argv):
+                    pids.append(int(entry.name))
+    return pids
 
 
-async def until(fact: Callable[[], object], seconds: float = DEADLINE_S) -> None:
+async def until(condition: Callable[[], object], seconds: float = DEADLINE_S) -> None:
     """Wait until something is so; fail when it does not come to be."""
     async with asyncio.timeout(seconds):
-        while not fact():  # noqa: ASYNC110  (a fact of another process)
+        while not condition():  # noqa: ASYNC110  (a fact of another process)
             await asyncio.sleep(0.02)
 
 
-def scripted(folder: Path) -> Path:
+def install_scripted_agents(folder: Path) -> Path:
     """Make a folder of programs whose `claude` and `codex` are scripted agents."""
     folder.mkdir()
     for name in ("claude", "codex"):

@@ -29,21 +29,21 @@ class Agent:
     """The agent: a state, a box, and a screen that is drawn anew after each change."""
 
     def __init__(self) -> None:
-        self.box = ""
-        self.at = 0
+        self.text = ""
+        self.cursor = 0
         self.state = "free"
-        self.until = 0.0
-        self.slow = 0.0
+        self.work_until = 0.0
+        self.poll_delay = 0.0
         self.is_asked_to_poll = False
-        self.said: list[str] = []
+        self.history: list[str] = []
         self.log = os.open(os.environ["AGENT_LOG"], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
         self.frame = 0
         self.pasting = ""
         self.is_pasting = False
         self.resized = True
 
-    def tell(self, **what: object) -> None:
-        os.write(self.log, (json.dumps({"at": time.monotonic(), "state": self.state, **what}) + "\n").encode())
+    def log_event(self, **fields: object) -> None:
+        os.write(self.log, (json.dumps({"at": time.monotonic(), "state": self.state, **fields}) + "\n").encode())
 
     # -- drawing -------------------------------------------------------------------------------------------------
 
@@ -52,15 +52,15 @@ class Agent:
         title = "◐" if self.state == "work" else "✳"
         if self.state == "dialog":
             bottom = self.dialog(columns)
-            cursor = (next(at for at, row in enumerate(bottom) if "❯" in row), 1)
+            cursor = (next(index for index, row in enumerate(bottom) if "❯" in row), 1)
         else:
             bottom, cursor = self.prompt(columns)
         above = max(0, lines - len(bottom))
-        rows = (["", " ▐▛███▛█   Claude Code v2.1.332", *self.said] + [""] * above)[:above]
+        rows = (["", " ▐▛███▛█   Claude Code v2.1.332", *self.history] + [""] * above)[:above]
         if self.state == "work" and above:
             rows[-1] = f"{GRAY}✽ Sprouting… ({self.frame})\x1b[39m"
         out = [f"\x1b]0;{title} Claude Code\x07\x1b[?25l\x1b[H"]
-        out += [f"\x1b[{at + 1};1H\x1b[0m\x1b[K{row}" for at, row in enumerate([*rows, *bottom][:lines])]
+        out += [f"\x1b[{index + 1};1H\x1b[0m\x1b[K{row}" for index, row in enumerate([*rows, *bottom][:lines])]
         out.append(f"\x1b[0m\x1b[{above + cursor[0] + 1};{cursor[1] + 1}H")
         os.write(1, "".join(out).encode())
 
@@ -69,14 +69,18 @@ class Agent:
         glyph = f"{GRAY}❯\x1b[39m" if self.state == "work" else "❯"
         texts, cursor = self.wrapped(columns - 4)
         rows = []
-        for at, text in enumerate(texts):
+        for index, text in enumerate(texts):
             shown = text
-            if at == cursor[0]:
+            if index == cursor[0]:
                 under = text[cursor[1] : cursor[1] + 1] or " "
                 shown = f"{text[: cursor[1]]}\x1b[7m{under}\x1b[27m{text[cursor[1] + 1 :]}"
-            rows.append((f"{glyph}\u00a0" if at == 0 else "  ") + shown)
+            rows.append((f"{glyph}\u00a0" if index == 0 else "  ") + shown)
         hint = "esc to interrupt" if self.state == "work" else "? for shortcuts"
-        menu = [f"  {'❯' if at == 0 else ' '} {name}" for at, name in enumerate(MENU)] if self.box[:1] == "/" else []
+        menu = (
+            [f"  {'❯' if index == 0 else ' '} {name}" for index, name in enumerate(MENU)]
+            if self.text[:1] == "/"
+            else []
+        )
         bottom = [*menu, rule, *rows, rule, f"  {GRAY}⏸ manual mode on · {hint}\x1b[39m"]
         return bottom, (len(menu) + 1 + cursor[0], 2 + cursor[1])
 
@@ -84,15 +88,15 @@ class Agent:
         """Return the box's rows as they wrap at words, and where the cursor is in them."""
         rows: list[str] = []
         cursor, place = (0, 0), 0
-        for paragraph in self.box.split("\n"):
+        for paragraph in self.text.split("\n"):
             rest = paragraph
             while True:
                 cut = len(rest)
                 if len(rest) > width:
                     cut = rest.rfind(" ", 0, width + 1)
                     cut = width if cut <= 0 else cut
-                if place <= self.at <= place + cut:
-                    cursor = (len(rows), self.at - place)
+                if place <= self.cursor <= place + cut:
+                    cursor = (len(rows), self.cursor - place)
                 rows.append(rest[:cut])
                 place += cut + 1
                 if cut == len(rest):
@@ -108,13 +112,13 @@ class Agent:
 
     # -- keys ----------------------------------------------------------------------------------------------------
 
-    def take(self, data: bytes) -> None:
+    def handle_input(self, data: bytes) -> None:
         text = data.decode(errors="replace")
-        self.tell(got=text)
+        self.log_event(got=text)
         for key in re.findall(r"\x1b\[[0-9;?]*[A-Za-z~]|\x1b.|.", text, re.DOTALL):
-            self.key(key)
+            self.handle_key(key)
 
-    def key(self, key: str) -> None:
+    def handle_key(self, key: str) -> None:
         if key == "\x1b[200~":
             self.is_pasting, self.pasting = True, ""
         elif key == "\x1b[201~":
@@ -124,43 +128,43 @@ class Agent:
             self.pasting += key
         elif self.state == "dialog":
             if key in {"\r", "1", "2", "\x1b"}:
-                self.tell(answered=key)
+                self.log_event(answered=key)
                 self.state = "free"
         elif key == "\r":
             self.enter()
         elif key == "\x15":
-            self.box, self.at = "", 0
+            self.text, self.cursor = "", 0
         elif key == "\x01":
-            self.at = 0
+            self.cursor = 0
         elif key == "\x7f":
-            before = self.box[: self.at][:-1]
-            self.box, self.at = before + self.box[self.at :], len(before)
+            before = self.text[: self.cursor][:-1]
+            self.text, self.cursor = before + self.text[self.cursor :], len(before)
         elif key >= " " and len(key) == 1:
             self.insert(key)
 
     def insert(self, text: str) -> None:
-        self.box = self.box[: self.at] + text + self.box[self.at :]
-        self.at += len(text)
+        self.text = self.text[: self.cursor] + text + self.text[self.cursor :]
+        self.cursor += len(text)
 
     def enter(self) -> None:
-        if not self.box:
-            self.tell(empty_enter=True)
+        if not self.text:
+            self.log_event(empty_enter=True)
             return
-        self.tell(submitted=self.box)
-        self.said = [*self.said, f"❯ {self.box}"][-3:]
-        self.is_asked_to_poll = self.is_asked_to_poll or self.box == WAKE_LINE
-        if self.is_asked_to_poll and not self.slow:
+        self.log_event(submitted=self.text)
+        self.history = [*self.history, f"❯ {self.text}"][-3:]
+        self.is_asked_to_poll = self.is_asked_to_poll or self.text == WAKE_LINE
+        if self.is_asked_to_poll and not self.poll_delay:
             self.poll()
-        self.box, self.at = "", 0
+        self.text, self.cursor = "", 0
         if self.state == "free":
-            self.state, self.until = "work", time.monotonic() + max(WORK_SECS, self.slow)
+            self.state, self.work_until = "work", time.monotonic() + max(WORK_SECS, self.poll_delay)
 
     def poll(self) -> None:
         """Read the mail, as a session does that runs the poll."""
         self.is_asked_to_poll = False
-        self.tell(polled=self.read())
+        self.log_event(polled=self.mark_mail_read())
 
-    def read(self) -> int:
+    def mark_mail_read(self) -> int:
         """Move the cursor behind the mail that is there; return how much that is."""
         with open(os.environ["AGENT_INBOX"], "rb") as file:
             lines = file.read().splitlines()
@@ -172,23 +176,23 @@ class Agent:
 
     # -- its life ------------------------------------------------------------------------------------------------
 
-    def order(self, words: list[str]) -> None:
-        match words:
+    def handle_order(self, args: list[str]) -> None:
+        match args:
             case ["dialog"]:
                 self.state = "dialog"
             case ["gone"] if self.state == "dialog":
                 self.state = "free"
             case ["work", seconds]:
-                self.state, self.until = "work", time.monotonic() + float(seconds)
+                self.state, self.work_until = "work", time.monotonic() + float(seconds)
             case ["slow", seconds]:
-                self.slow = float(seconds)
-        self.tell(ordered=words)
+                self.poll_delay = float(seconds)
+        self.log_event(ordered=args)
 
     def run(self) -> None:
         # A session polls as it starts (its first prompt is /sot-session-start): one that is resumed needs no wake for
         # what the run before it was woken for. The first one leaves all of its mail to the wake, which is tested.
         is_resumed = os.fstat(self.log).st_size > 0 and os.path.exists(os.environ["AGENT_INBOX"])
-        self.tell(began=os.getpid(), found=self.read() if is_resumed else 0)
+        self.log_event(began=os.getpid(), found=self.mark_mail_read() if is_resumed else 0)
         tty.setraw(0)
         os.write(1, b"\x1b[?1049h\x1b[2J\x1b[?2004h")
         signal.signal(signal.SIGWINCH, lambda *_: None)
@@ -204,15 +208,15 @@ class Agent:
                 os.read(wake, 100)
             if orders in ready:
                 for line in os.read(orders, 4096).decode().splitlines():
-                    self.order(line.split())
+                    self.handle_order(line.split())
             if 0 in ready:
                 data = os.read(0, 65536)
                 if not data:
                     return
-                self.take(data)
+                self.handle_input(data)
             if self.state == "work":
                 self.frame += 1
-                if time.monotonic() >= self.until:
+                if time.monotonic() >= self.work_until:
                     self.state = "free"
                     if self.is_asked_to_poll:
                         self.poll()

@@ -14,10 +14,10 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import PauseRegistryWrites
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
-from tests.rows.real_rows import capsules_below, until
+from tests.rows.real_rows import find_capsules_under, until
 
 if TYPE_CHECKING:
-    from tests.rows.real_rows import Supervised
+    from tests.rows.real_rows import RowManagerFactory
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "echo up; read x")
@@ -30,7 +30,7 @@ def last_seen(home: Path, handle: str) -> str:
 
 
 async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outlive_it(
-    supervised: Supervised, comm_home: Path, monkeypatch: pytest.MonkeyPatch
+    supervised: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """LIV-04, DEL-04: while a row is starting or ready, its daemon refreshes `last_seen` once a minute."""
     del supervised  # it ends what this test starts
@@ -52,15 +52,15 @@ async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outl
         agents = {"api-box": {"host": "box", "workspace_id": row.id, "last_seen": "2020-01-01T00:00:00Z"}}
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
         assert engine.fleet.rows[row.id].error == ""
-    (capsule,) = capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/")
+    (capsule,) = find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/")
     async with Engine(home, os.environ) as engine:
         await until(lambda: engine.fleet.rows and engine.fleet.rows[row.id].phase == "ready")
         await until(lambda: last_seen(comm_home, "api-box") > "2026")
-    assert capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/") == [capsule]
+    assert find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/") == [capsule]
 
 
 async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
-    supervised: Supervised, comm_home: Path, monkeypatch: pytest.MonkeyPatch
+    supervised: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Duties that write the registry rest while a recover dialog is open: every writer reclaims a dead lock."""
     del supervised
@@ -86,7 +86,7 @@ async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
 
 
 async def test_engine_when_a_stamp_fails_then_the_log_says_so_with_the_handles(
-    supervised: Supervised, comm_home: Path, monkeypatch: pytest.MonkeyPatch
+    supervised: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """LIV-06: the warning is repeated every minute that stamping fails."""
     del supervised

@@ -27,7 +27,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests import preloaded
 from tests.control_client import hello, request
-from tests.rows.real_rows import capsules_below, end_below
+from tests.rows.real_rows import find_capsules_under, kill_capsules_under
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -104,7 +104,7 @@ class Daemon:
         return json.loads((self.rows / row / "voyages" / run / "run.json").read_text())["ended"]
 
     def capsules(self, row: str) -> list[int]:
-        return capsules_below(f"{self.rows}/{row}")
+        return find_capsules_under(f"{self.rows}/{row}")
 
 
 @pytest.fixture
@@ -114,7 +114,7 @@ def daemon(comm_home: Path) -> Iterator[Daemon]:
     yield found
     found.process.terminate()
     found.process.communicate(timeout=DEADLINE_S)
-    end_below(f"{found.rows}/")
+    kill_capsules_under(f"{found.rows}/")
 
 
 def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_S) -> None:

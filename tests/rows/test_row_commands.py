@@ -32,7 +32,7 @@ from tests.rows.real_rows import DEADLINE_S, until
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from tests.rows.real_rows import Supervised
+    from tests.rows.real_rows import RowManagerFactory
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "echo up; read x")
@@ -48,7 +48,7 @@ ASKS = ("/bin/sh", "-c", ASKING)
 
 
 @pytest.fixture(autouse=True)
-def ended_rows(supervised: Supervised, monkeypatch: pytest.MonkeyPatch) -> None:
+def ended_rows(supervised: RowManagerFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Have every row ended that a test starts."""
     del supervised
     monkeypatch.setenv("SOT_SELF_HOST", "box")

@@ -14,13 +14,13 @@ from textual import events
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.fleet.state import make_agent_key_for_terminal
-from tests.screens.real_engine import Opened, joined, put
+from tests.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
     from pathlib import Path
 
-    from tests.rows.real_rows import Supervised
+    from tests.rows.real_rows import RowManagerFactory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 BASH = ("/bin/bash", "--norc", "--noprofile", "-i")
@@ -50,7 +50,7 @@ Small().run()
 
 
 @pytest.fixture(autouse=True)
-def ended_rows(supervised: Supervised, monkeypatch: pytest.MonkeyPatch) -> None:
+def ended_rows(supervised: RowManagerFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Have every row ended that a test starts."""
     del supervised
     monkeypatch.setenv("SOT_SELF_HOST", "box")
@@ -60,19 +60,19 @@ def ended_rows(supervised: Supervised, monkeypatch: pytest.MonkeyPatch) -> None:
 class Rowed(NamedTuple):
     """A dashboard with one row in it."""
 
-    opened: Opened
+    opened: OpenDashboard
     row: Row
 
     @property
     def view(self):
         return self.opened.nav.pane.view
 
-    def shows(self, words: str) -> bool:
+    def wait_for_text(self, words: str) -> bool:
         """Tell whether the terminal shows some words."""
         return words in self.view.visible_text
 
     async def until_shown(self, words: str) -> None:
-        await self.opened.until(lambda: self.shows(words), words)
+        await self.opened.until(lambda: self.wait_for_text(words), words)
 
     async def until_line(self, key: str) -> None:
         await self.opened.until(lambda: self.opened.lines.selected_key == key, f"its line is {key}")
@@ -84,7 +84,7 @@ class Rowed(NamedTuple):
         await self.opened.pilot.press(*keys)
 
     def says(self, piece: str) -> str:
-        return self.opened.says(f"#{piece}")
+        return self.opened.widget_text(f"#{piece}")
 
     @property
     def agent_size(self) -> tuple[int, int]:
@@ -99,7 +99,7 @@ async def rowed(
     """Open a dashboard, make a row, and open its screen with a key."""
     project = comm_home.parent / "api"
     project.mkdir(exist_ok=True)
-    async with joined(comm_home, size) as opened:
+    async with joined_dashboard(comm_home, size) as opened:
         await opened.until(lambda: opened.engine.rows is not None, "the rows")
         assert opened.engine.rows is not None
         row = await opened.engine.rows.create_terminal(NewTerminalSpec("api", str(project), command=command))
@@ -148,7 +148,7 @@ async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(
     async with rowed(comm_home, *BASH) as one:
         await one.until_shown("$")
         for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_agent_key_for_terminal(one.row.id))):
-            put(comm_home, api_box=said)
+            put_entries(comm_home, api_box=said)
             await one.until_line(key)
             await one.type(*"echo ", *key[:3], "minus", "x", "enter")
             await one.until_shown(f"\n{key[:3]}-x")
@@ -156,11 +156,11 @@ async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(
 
 
 async def test_selection_when_a_session_joins_in_its_row_or_leaves_then_it_goes_along(comm_home: Path) -> None:
-    put(comm_home, anna={}, zoe={})
+    put_entries(comm_home, anna={}, zoe={})
     async with rowed(comm_home, *BASH, key="") as one:
         lines = one.opened.lines
         for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_agent_key_for_terminal(one.row.id))):
-            put(comm_home, api_box=said)
+            put_entries(comm_home, api_box=said)
             await one.until_listed(key)
             assert lines.selected_key == key
 
@@ -305,7 +305,7 @@ async def test_row_when_looked_at_by_one_who_may_only_look_then_no_key_goes_to_i
         await one.type("X", "y")
         assert one.agent_size == before == (120, 40), "who looks changes no size"
         await one.opened.until(lambda: "cut at the right edge" in one.says("card"), "that it is cut")
-        assert not one.shows("X")
+        assert not one.wait_for_text("X")
 
 
 @pytest.mark.parametrize(

@@ -17,12 +17,12 @@ from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.rows.row_manager import RowManager, TerminalInputResult, TerminalRemoved
-from tests.rows.real_rows import capsules_below, until
+from tests.rows.real_rows import find_capsules_under, until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.rows.real_rows import Supervised
+    from tests.rows.real_rows import RowManagerFactory
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "stty -echo; echo up; while read line; do echo got $line; done")
@@ -54,7 +54,7 @@ def folder_of(row: Row) -> str:
 
 
 def capsules(row: Row) -> list[int]:
-    return capsules_below(folder_of(row))
+    return find_capsules_under(folder_of(row))
 
 
 async def text(rows: RowManager, row: Row) -> str:
@@ -86,7 +86,7 @@ def agent_of(capsule: int) -> int:
 
 
 async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires_words(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project, name="api-box", task="say hi")
@@ -108,7 +108,9 @@ async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires
         assert await rows.read_running_agent_addresses() == ("api-box",)
 
 
-async def test_text_when_typed_with_enter_then_the_agent_has_the_line(supervised: Supervised, project: Path) -> None:
+async def test_text_when_typed_with_enter_then_the_agent_has_the_line(
+    supervised: RowManagerFactory, project: Path
+) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
         await shows(rows, row, "up")
@@ -119,7 +121,7 @@ async def test_text_when_typed_with_enter_then_the_agent_has_the_line(supervised
 
 
 async def test_create_when_something_speaks_against_it_then_nothing_changes(
-    supervised: Supervised, project: Path, comm_home: Path
+    supervised: RowManagerFactory, project: Path, comm_home: Path
 ) -> None:
     """Each refusal has its own message and comes before any change of state."""
     file = project.parent / "file"
@@ -185,7 +187,9 @@ async def test_create_when_something_speaks_against_it_then_nothing_changes(
         assert sorted(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*")) == files
 
 
-async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(supervised: Supervised, project: Path) -> None:
+async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(
+    supervised: RowManagerFactory, project: Path
+) -> None:
     broken = project / "broken"
     broken.write_text("#!/no/such/interpreter\n")
     broken.chmod(0o755)
@@ -196,11 +200,11 @@ async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(supervi
         assert said.sentence.startswith("capsule workspace could not be started: ")
         assert rows.list_rows() == ()
         assert list(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*.toml")) == []
-        assert capsules_below(f"{paths.daemon_state_folder(os.environ)}/workspaces/") == []
+        assert find_capsules_under(f"{paths.daemon_state_folder(os.environ)}/workspaces/") == []
 
 
 async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_gone(
-    supervised: Supervised, project: Path, comm_home: Path
+    supervised: RowManagerFactory, project: Path, comm_home: Path
 ) -> None:
     """This covers the local host's entries that point to the row, and the entry under the row's stored name."""
     async with supervised() as rows:
@@ -227,7 +231,7 @@ async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_g
 
 
 async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_why(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     """A capsule ends only when its agent's end is on disk: on a full one its row is not removed, and says why."""
     async with supervised() as rows:
@@ -245,7 +249,9 @@ async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_w
         assert isinstance(await rows.stop_and_remove_terminal("api"), TerminalRemoved)
 
 
-async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(supervised: Supervised, project: Path) -> None:
+async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(
+    supervised: RowManagerFactory, project: Path
+) -> None:
     async with supervised() as rows:
         rows.end_secs = 1.0
         row = await made(rows, project)
@@ -259,7 +265,7 @@ async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(supervi
         assert rows.find_terminal("api") is not None
 
 
-async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Supervised, project: Path) -> None:
+async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: RowManagerFactory, project: Path) -> None:
     async with supervised() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"), name="api-box")
         await rows.type_input("api", b"3\r", enter=False)
@@ -280,29 +286,31 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Su
         await runs_anew(rows, row.run)
 
 
-async def test_end_when_told_once_then_no_later_engine_tells_it_anew(supervised: Supervised, project: Path) -> None:
+async def test_end_when_told_once_then_no_later_engine_tells_it_anew(
+    supervised: RowManagerFactory, project: Path
+) -> None:
     """An end is told once, by the engine that sees it first; one that starts later finds it as it is."""
     told = "agent 'api' has ended: it exited with 3"
     async with supervised() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"))
         await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
-        assert rows.said.count(told) == 1  # type: ignore[attr-defined]  # of the test's
+        assert rows.log_lines.count(told) == 1  # type: ignore[attr-defined]  # of the test's
     for _ in range(2):
         async with supervised() as rows:
             await until(lambda: now(rows).phase is TerminalPhase.ENDED)
-            assert not [words for words in rows.said if "has ended" in words]  # type: ignore[attr-defined]  # as above
+            assert not [words for words in rows.log_lines if "has ended" in words]  # type: ignore[attr-defined]  # as above
     async with supervised() as rows:
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert isinstance(await rows.restart_agent("api"), Row)
         await runs_anew(rows, row.run)
         await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
-        assert rows.said.count(told) == 1, "another run has ended"  # type: ignore[attr-defined]  # as above
+        assert rows.log_lines.count(told) == 1, "another run has ended"  # type: ignore[attr-defined]  # as above
 
 
 async def test_end_when_no_engine_saw_it_then_the_next_one_tells_it_with_its_age(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "sleep 600"))
@@ -314,10 +322,10 @@ async def test_end_when_no_engine_saw_it_then_the_next_one_tells_it_with_its_age
     record.write_text(json.dumps(json.loads(record.read_text()) | {"ended": time.time() - 7200}))
     async with supervised() as rows:
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
-        assert rows.said == ["agent 'api' has ended: it was ended by signal 9, 2h ago"]  # type: ignore[attr-defined]
+        assert rows.log_lines == ["agent 'api' has ended: it was ended by signal 9, 2h ago"]  # type: ignore[attr-defined]
 
 
-async def test_agent_when_killed_then_the_row_says_by_what(supervised: Supervised, project: Path) -> None:
+async def test_agent_when_killed_then_the_row_says_by_what(supervised: RowManagerFactory, project: Path) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
         os.kill(agent_of(capsules(row)[0]), signal.SIGKILL)
@@ -326,7 +334,7 @@ async def test_agent_when_killed_then_the_row_says_by_what(supervised: Supervise
 
 
 async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
@@ -340,7 +348,7 @@ async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was
         assert "got before" in await text(rows, again)
 
 
-async def test_capsule_when_killed_then_its_run_is_resumed(supervised: Supervised, project: Path) -> None:
+async def test_capsule_when_killed_then_its_run_is_resumed(supervised: RowManagerFactory, project: Path) -> None:
     async with supervised(crash_pauses=(0.1, 0.1, 0.1, 0.1, 0.1)) as rows:
         row = await made(rows, project)
         (capsule,) = capsules(row)
@@ -349,11 +357,11 @@ async def test_capsule_when_killed_then_its_run_is_resumed(supervised: Supervise
         await runs_anew(rows, row.run)
         await until(lambda: not Path(f"/proc/{agent}").exists())
         assert len(capsules(row)) == 1
-        assert any("its terminal process is gone" in line for line in rows.said)  # type: ignore[attr-defined]
+        assert any("its terminal process is gone" in line for line in rows.log_lines)  # type: ignore[attr-defined]
 
 
 async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_again(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     """A box that has no thread left, say: the row's watch goes on, and nobody has to find out by its silence."""
     async with supervised(crash_pauses=(0.1, 0.1, 0.1, 0.1, 0.1)) as rows:
@@ -368,11 +376,11 @@ async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_ag
         (capsule,) = capsules(row)
         os.kill(capsule, signal.SIGKILL)
         await runs_anew(rows, row.run)
-        assert "agent 'api': RuntimeError: can't start new thread" in rows.said  # type: ignore[attr-defined]
+        assert "agent 'api': RuntimeError: can't start new thread" in rows.log_lines  # type: ignore[attr-defined]
 
 
 async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_at_the_start(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
@@ -386,7 +394,7 @@ async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_
 
 
 async def test_run_when_it_ended_while_no_daemon_ran_then_is_not_started_again(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
@@ -399,7 +407,7 @@ async def test_run_when_it_ended_while_no_daemon_ran_then_is_not_started_again(
 
 
 async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     """After five restarts in 60 s, the row is left in its terminal state."""
     async with supervised(crash_pauses=(0.05, 0.05)) as rows:
@@ -436,7 +444,7 @@ def lives(pid: int) -> bool:
 
 @pytest.mark.parametrize("how", ["end", "destroy"])
 async def test_end_when_the_agent_has_outlived_its_capsule_then_it_is_over_once_the_agent_is(
-    supervised: Supervised, project: Path, how: str
+    supervised: RowManagerFactory, project: Path, how: str
 ) -> None:
     """Not proved dead is alive: that no capsule holds the row says nothing of an agent that ignores its hangup."""
     async with supervised(crash_pauses=(60.0,)) as rows:
@@ -471,7 +479,7 @@ def other() -> Iterator[subprocess.Popen[bytes]]:
 
 
 async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_nobody_claims_it(
-    supervised: Supervised, project: Path, other: subprocess.Popen[bytes]
+    supervised: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
 ) -> None:
     async with supervised(crash_pauses=(0.1,)) as rows:
         row = await made(rows, project)
@@ -491,19 +499,21 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
 
 
 async def test_row_when_its_agent_does_not_end_then_it_is_not_given_up(
-    supervised: Supervised, project: Path, other: subprocess.Popen[bytes]
+    supervised: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
 ) -> None:
     async with supervised(crash_pauses=()) as rows:
         row = await made(rows, project)
         why = outlived_by(row, other.pid)
-        await until(lambda: f"agent 'api': {why}" in rows.said)  # type: ignore[attr-defined]
+        await until(lambda: f"agent 'api': {why}" in rows.log_lines)  # type: ignore[attr-defined]
         assert now(rows).phase is TerminalPhase.UNREACHABLE
         other.kill()
         other.wait()
         await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
 
 
-async def test_row_when_it_is_given_up_then_no_agent_is_left_of_it(supervised: Supervised, project: Path) -> None:
+async def test_row_when_it_is_given_up_then_no_agent_is_left_of_it(
+    supervised: RowManagerFactory, project: Path
+) -> None:
     """A row that is given up holds its handle no more."""
     async with supervised(crash_pauses=()) as rows:
         row = await made(rows, project, command=STUBBORN)
@@ -516,7 +526,7 @@ async def test_row_when_it_is_given_up_then_no_agent_is_left_of_it(supervised: S
 
 @pytest.mark.parametrize("how", ["end", "destroy"])
 async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_the_same(
-    supervised: Supervised, project: Path, how: str
+    supervised: RowManagerFactory, project: Path, how: str
 ) -> None:
     """A daemon answers as soon as the rows are loaded; many of them are looked at a few at a time."""
     async with supervised() as rows:
@@ -533,7 +543,7 @@ async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_
 
 
 async def test_capsule_when_it_does_not_answer_then_is_unreachable_and_never_replaced(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
@@ -546,7 +556,9 @@ async def test_capsule_when_it_does_not_answer_then_is_unreachable_and_never_rep
         assert now(rows).run == row.run
 
 
-async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(supervised: Supervised, project: Path) -> None:
+async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(
+    supervised: RowManagerFactory, project: Path
+) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
         await rows.stop_agent("api", "for the test")
@@ -563,7 +575,9 @@ async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(supervised
         assert rows.find_terminal("api") is not None
 
 
-async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(supervised: Supervised, project: Path) -> None:
+async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(
+    supervised: RowManagerFactory, project: Path
+) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
         await rows.stop_agent("api", "for the test")
@@ -577,7 +591,7 @@ async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(supervised
 
 
 async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_once(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)
@@ -585,16 +599,18 @@ async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_
     (Path(folder_of(row)) / "voyages" / row.run / "run.json").write_bytes(b"{")
     async with supervised() as rows:
         assert now(rows).phase is TerminalPhase.UNREACHABLE
-        await until(lambda: rows.said)  # type: ignore[attr-defined]
+        await until(lambda: rows.log_lines)  # type: ignore[attr-defined]
         await asyncio.sleep(2.5)  # one look and more
-        assert [line for line in rows.said if "run.json could not be read: it is damaged" in line] == rows.said  # type: ignore[attr-defined]
-        assert len(rows.said) == 1  # type: ignore[attr-defined]
+        assert [
+            line for line in rows.log_lines if "run.json could not be read: it is damaged" in line
+        ] == rows.log_lines  # type: ignore[attr-defined]
+        assert len(rows.log_lines) == 1  # type: ignore[attr-defined]
         assert "run.json could not be read: it is damaged" in now(rows).activation_error
         assert capsules(row) == []
 
 
 async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_more(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     """DEL-06, DEL-07: a handle belongs to whichever row declared it last."""
     two = project.parent / "two"
@@ -619,7 +635,7 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
 
 
 async def test_row_when_its_label_is_made_again_after_it_never_ran_then_keeps_its_id(
-    supervised: Supervised, project: Path
+    supervised: RowManagerFactory, project: Path
 ) -> None:
     async with supervised() as rows:
         row = await made(rows, project)

@@ -42,7 +42,7 @@ def row(comm_home: Path) -> Iterator[CapsuleRow]:
     one = CapsuleRow(comm_home.parent)
     one.folder = Path(paths.row_folder(os.environ, "ws-1"))
     yield one
-    one.clean()
+    one.kill_all_processes()
 
 
 async def in_thread(function: Callable[[], T]) -> T:
@@ -60,7 +60,7 @@ async def live() -> CapsuleClient:
 
 
 async def test_viewer_when_the_row_runs_then_it_is_its_capsules_own_terminal(row: CapsuleRow) -> None:
-    row.up("sh", "-c", "echo up; exec cat").shows("up")
+    row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
     lane = await live()
     assert (await lane.fetch_terminal_status()).row == str(row.folder)
     assert "".join(cell.data for cell in (await lane.fetch_screen_snapshot()).screen.rows[0]).startswith("up")
@@ -69,7 +69,7 @@ async def test_viewer_when_the_row_runs_then_it_is_its_capsules_own_terminal(row
 
 @pytest.mark.parametrize("row_id", ["ws-2", "../ws-1", "", "a/b"])
 async def test_viewer_when_there_is_no_such_row_then_it_is_refused(row: CapsuleRow, row_id: str) -> None:
-    row.up("cat")
+    row.start_and_connect("cat")
     found = await open_terminal_viewer(Disk(), os.environ, row_id, in_thread)
     assert isinstance(found, TerminalUnavailable)
     assert found.sentence in {"it has never run", f"unknown workspace: {row_id}"}
@@ -78,7 +78,7 @@ async def test_viewer_when_there_is_no_such_row_then_it_is_refused(row: CapsuleR
 async def test_viewer_when_the_agent_has_ended_then_its_last_screen_and_its_end_are_told(row: CapsuleRow) -> None:
     """After its agent exits, a row stays in the nav with its last screen and exit status."""
     assert row.start("sh", "-c", "echo the last words; exit 3").code == 0  # and no lane: it may be over by then
-    row.ended()
+    row.wait_for_end()
     found = await looked()
     assert isinstance(found, TerminalUnavailable)
     assert found.sentence == "it exited with 3"
@@ -90,7 +90,7 @@ async def test_viewer_when_the_last_screen_cannot_be_read_then_that_is_said_and_
     row: CapsuleRow,
 ) -> None:
     run = row.start("sh", "-c", "echo words").run
-    row.ended()
+    row.wait_for_end()
     file = Path(run_folder.run_folder_path(str(row.folder), run), last_screen.FILE)
     file.write_text(file.read_text()[:-20])
     found = await looked()
@@ -98,11 +98,11 @@ async def test_viewer_when_the_last_screen_cannot_be_read_then_that_is_said_and_
     assert "is damaged" in found.sentence
     assert found.screen is None
     file.unlink()
-    assert await looked() == TerminalUnavailable("it exited with 0; no screen was kept", None, row.ended().ended)
+    assert await looked() == TerminalUnavailable("it exited with 0; no screen was kept", None, row.wait_for_end().ended)
 
 
 async def test_viewer_when_the_capsule_was_killed_then_its_end_is_not_made_up(row: CapsuleRow) -> None:
-    row.up("cat")
+    row.start_and_connect("cat")
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(row.pids[0]), "it is gone")
     found = await looked()
@@ -110,7 +110,7 @@ async def test_viewer_when_the_capsule_was_killed_then_its_end_is_not_made_up(ro
 
 
 async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_for_ended(row: CapsuleRow) -> None:
-    row.up("cat")
+    row.start_and_connect("cat")
     os.kill(row.pids[0], signal.SIGSTOP)
     try:
         found = await looked()
@@ -127,7 +127,7 @@ async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_
 async def test_paste_when_it_is_longer_than_a_lane_takes_then_it_arrives_whole(row: CapsuleRow) -> None:
     script, file = row.root / "reader.py", row.root / "read.bin"
     script.write_text(READER)
-    row.up(sys.executable, "-I", str(script), str(file)).shows("up")
+    row.start_and_connect(sys.executable, "-I", str(script), str(file)).wait_for_text("up")
     lane = await live()
     text = "".join(f"line {at} é\r\n" for at in range(80_000))
     assert len(text) > 1_000_000
@@ -145,7 +145,7 @@ async def test_paste_when_the_agent_stops_reading_then_how_much_went_is_said(
     row: CapsuleRow, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sot_tui.engine.rows.capsule_client.PASTE_WAIT_SECS", 0.3)
-    row.up("sh", "-c", "stty raw -echo; echo up; exec sleep 1000").shows("up")
+    row.start_and_connect("sh", "-c", "stty raw -echo; echo up; exec sleep 1000").wait_for_text("up")
     lane = await live()
     said = await lane.paste("x" * 1_000_000)
     assert said.endswith("of 1000000 characters were pasted, and then: its agent does not read what is typed; "

@@ -21,10 +21,10 @@ from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.service import Engine
 from sot_tui.wake.prompt import WAKE_LINE
 from tests import machine
-from tests.rows.real_rows import scripted, until
+from tests.rows.real_rows import install_scripted_agents, until
 
 if TYPE_CHECKING:
-    from tests.rows.real_rows import Supervised
+    from tests.rows.real_rows import RowManagerFactory
 
 pytestmark = pytest.mark.e2e
 
@@ -36,7 +36,7 @@ def _submitted(row: Row) -> list[str]:
 
 
 async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_message_says_rung(
-    supervised: Supervised,
+    supervised: RowManagerFactory,
     comm_home: Path,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
@@ -45,7 +45,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
     """WAK-06: waking is the daemon's job. If unread mail causes no wake, the nav and `explain` say why."""
     del supervised  # it ends what this test starts
     monkeypatch.setenv("SOT_SELF_HOST", "box")
-    monkeypatch.setenv("PATH", f"{scripted(tmp_path / 'bin')}:{os.environ['PATH']}")
+    monkeypatch.setenv("PATH", f"{install_scripted_agents(tmp_path / 'bin')}:{os.environ['PATH']}")
     project = tmp_path / "api"
     project.mkdir()
     os.mkfifo(project / "orders")

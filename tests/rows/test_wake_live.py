@@ -32,7 +32,7 @@ from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.waking import WakeService
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.rows.real_rows import DEADLINE_S, scripted, until
+from tests.rows.real_rows import DEADLINE_S, install_scripted_agents, until
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry_json import Registry
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import MailNoticeFailure
-    from tests.rows.real_rows import Supervised
+    from tests.rows.real_rows import RowManagerFactory
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 IDLE_SECS = 1.0
@@ -161,15 +161,15 @@ class Awake:
 
 
 @pytest.fixture
-async def awake(supervised: Supervised, comm_home: Path, tmp_path: Path) -> AsyncIterator[Awake]:
+async def awake(supervised: RowManagerFactory, comm_home: Path, tmp_path: Path) -> AsyncIterator[Awake]:
     """Return what makes rows with scripted agents and wakes them."""
     async with _awake(supervised, comm_home, tmp_path) as made:
         yield made
 
 
 @asynccontextmanager
-async def _awake(supervised: Supervised, comm_home: Path, tmp_path: Path) -> AsyncIterator[Awake]:
-    programs = scripted(tmp_path / "bin")
+async def _awake(supervised: RowManagerFactory, comm_home: Path, tmp_path: Path) -> AsyncIterator[Awake]:
+    programs = install_scripted_agents(tmp_path / "bin")
     base = tmp_path / "projects"
     base.mkdir()
     async with supervised(environ={"PATH": f"{programs}:{os.environ['PATH']}"}) as rows:

@@ -35,8 +35,8 @@ class FakeViewer:
         self.copy: Callable[[str], None] = lambda _: None
 
     async def fetch_terminal_status(self) -> CapsuleStatus:
-        said: dict[str, object] = dict.fromkeys(CapsuleStatus.__slots__, "")
-        return CapsuleStatus(**{**said, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other part is read
+        fields: dict[str, object] = dict.fromkeys(CapsuleStatus.__slots__, "")
+        return CapsuleStatus(**{**fields, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other part is read
 
     async def fetch_screen_snapshot(self) -> TerminalSnapshot:
         return TerminalSnapshot(self.terminal.snapshot(0.0), "ready", self.lag, False)
@@ -88,7 +88,7 @@ class FakeViewer:
             changed()
 
 
-def recorded(name: str) -> bytes:
+def read_recording(name: str) -> bytes:
     """Return all that an agent wrote in a recording."""
     with (FOLDER / f"{name}.cast").open(encoding="utf-8") as file:
         _, *events = map(json.loads, file)

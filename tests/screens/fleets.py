@@ -81,8 +81,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 NOW = 1_780_000_000.0
 """The moment of every picture."""
-FREE = RegistryLockState(RegistryLockPhase.FREE)
-DEAD = RegistryLockState(
+FREE_LOCK = RegistryLockState(RegistryLockPhase.FREE)
+DEAD_HOLDER_LOCK = RegistryLockState(
     RegistryLockPhase.HELD,
     record="box:2f1c9d0e4b7a4c0f:5b1c7a52-9a51-4d0e-8a43-7d5a7c7f0a11:4026531836:4121:88231",
     holder="box pid 4121 start 88231",
@@ -93,7 +93,7 @@ DEAD = RegistryLockState(
     looks=3,
     looked_at=NOW,
 )
-ALIEN = DEAD._replace(
+OTHER_MACHINE_LOCK = DEAD_HOLDER_LOCK._replace(
     record="laptop:77aa:0c0c:4026531836:90:12",
     holder="laptop pid 90 start 12",
     dead=False,
@@ -105,19 +105,19 @@ ALIEN = DEAD._replace(
 
 def entry(host: str = "box", seen: float = 8, at: float | None = 8, **facts: object) -> dict[str, object]:
     """Return a registry entry that was seen `seen` seconds ago and changed `at` seconds ago."""
-    said: dict[str, object] = {"host": host, "workspace_id": "", "repo": "r", "status": "idle"}
-    said |= {"joined": format_timestamp(NOW - 90_000), "last_seen": format_timestamp(NOW - seen)}
+    fields: dict[str, object] = {"host": host, "workspace_id": "", "repo": "r", "status": "idle"}
+    fields |= {"joined": format_timestamp(NOW - 90_000), "last_seen": format_timestamp(NOW - seen)}
     if at is not None:
-        said["status_at"] = format_timestamp(NOW - at)
-    return said | facts
+        fields["status_at"] = format_timestamp(NOW - at)
+    return fields | facts
 
 
 def agents(entries: dict[str, dict[str, object]]) -> MappingProxyType[str, Agent]:
     """Return the agents of entries."""
-    return MappingProxyType({handle: parse_agent(handle, said) for handle, said in sorted(entries.items())})
+    return MappingProxyType({handle: parse_agent(handle, fields) for handle, fields in sorted(entries.items())})
 
 
-def counted(unread: int, oldest: float = 300) -> InboxSummary:
+def unread_summary(unread: int, oldest: float = 300) -> InboxSummary:
     """Return a count of unread mail."""
     return InboxSummary(MailCountStatus.COUNTED, unread, format_timestamp(NOW - oldest) if unread else "")
 
@@ -155,25 +155,25 @@ ENTRIES: dict[str, dict[str, object]] = {
 
 def fleet(**changes: object) -> Fleet:
     """Return the fleet of the pictures, with changes."""
-    plain = Fleet(
+    default = Fleet(
         home="/home/me/.sot-comm",
         host="box",
         operator="operator-box",
         revision=1,
         agents=agents(ENTRIES),
         mail=MappingProxyType(
-            dict.fromkeys(ENTRIES, counted(0))
+            dict.fromkeys(ENTRIES, unread_summary(0))
             | {
-                "MyRepo-box": counted(2),
-                "Analysis-wt-rot-box": counted(1),
-                "Old-laptop": counted(3),
-                "operator-box": counted(2, 240),
+                "MyRepo-box": unread_summary(2),
+                "Analysis-wt-rot-box": unread_summary(1),
+                "Old-laptop": unread_summary(3),
+                "operator-box": unread_summary(2, 240),
             }
         ),
         registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=1),
-        lock=FREE,
+        lock=FREE_LOCK,
     )
-    return plain._replace(**changes)  # type: ignore[arg-type]  # a test names fields
+    return default._replace(**changes)  # type: ignore[arg-type]  # a test names fields
 
 
 ROWS = {
@@ -200,29 +200,29 @@ DIALOG = TerminalDialogContent(
     ),
     ("1", "2", "3"),
 )
-RECENT = ("/home/me/src/Docs", "/home/me/src/MyRepo", "/home/me/work/analysis/fit-of-the-rotation-model")
+RECENT_FOLDERS = ("/home/me/src/Docs", "/home/me/src/MyRepo", "/home/me/work/analysis/fit-of-the-rotation-model")
 
 
-def with_rows(**changes: object) -> Fleet:
+def fleet_with_rows(**changes: object) -> Fleet:
     """Return the fleet of the pictures, with rows."""
     return fleet(rows=MappingProxyType(ROWS), **changes)
 
 
-def letters() -> tuple[InboxMessage, ...]:
+def sample_messages() -> tuple[InboxMessage, ...]:
     """Return the mail of the pictures."""
     schema = (
         "schema v3 is on main\n\nPlease look at the migration before noon: it drops the column `legacy_id`,\n"
         "and two readers still use it.\n\n> which readers?\n\n- Analysis\n- Paper"
     )
     return (
-        letter(1, "Docs-box", "numbers please", 5000, read=True, opened=True),
-        letter(2, "Backend-box", "going down for CI", 900, kind=MessageKind.BROADCAST, read=True, opened=True),
-        letter(3, "Backend-box", schema, 240),
-        letter(4, "", "{not json", None, kind=MessageKind.UNPARSED),
+        inbox_message(1, "Docs-box", "numbers please", 5000, read=True, opened=True),
+        inbox_message(2, "Backend-box", "going down for CI", 900, kind=MessageKind.BROADCAST, read=True, opened=True),
+        inbox_message(3, "Backend-box", schema, 240),
+        inbox_message(4, "", "{not json", None, kind=MessageKind.UNPARSED),
     )
 
 
-def letter(
+def inbox_message(
     line: int,
     sender: str,
     text: str,
@@ -270,7 +270,7 @@ INBOXES = InboxLockScan(
 )
 """One inbox that is written for three seconds, one that is read while a writer waits."""
 EVENTS_FILE = "/home/me/.local/state/sot/tui/events.log"
-HAPPENINGS = (
+EVENTS = (
     EventLogEntry(1, NOW - 90_000, EventTopic.ENGINE, "started, watching /home/me/.sot-comm"),
     EventLogEntry(2, NOW - 3_600, EventTopic.OPERATOR, "joined as @operator-box"),
     EventLogEntry(3, NOW - 1_800, EventTopic.MAIL, "filed -> @Docs-box"),
@@ -293,7 +293,7 @@ HAPPENINGS = (
 )
 
 
-_READ_THE_DISK = (
+_DISK_ONLY_COMMANDS = (
     history_commands.SearchConversations,
     history_commands.ListFinishedWork,
     machine_setup.PreviewHookSetup,
@@ -309,17 +309,17 @@ class FakeClient:
     def __init__(self, shown: Fleet) -> None:
         self.fleet = shown
         self.moment = NOW
-        self.asked: list[Command[object]] = []
+        self.commands: list[Command[object]] = []
         self.answers: dict[type, object] = {
-            ReadInbox: MessagePage("operator-box", letters(), 4),
+            ReadInbox: MessagePage("operator-box", sample_messages(), 4),
             SendMessage: CommandOutcome(good=True, sentence="filed -> @Docs-box"),
             ClearStaleRegistryLock: LockRecoveryResult(
                 LockRecoveryStatus.CLEARED, "cleared registry lock, held by box pid 4121"
             ),
             LoadDrafts: SavedDraftList(),
-            SearchMail: MailSearchResult(tuple(reversed(letters()))),
+            SearchMail: MailSearchResult(tuple(reversed(sample_messages()))),
             ListBranches: BranchSuggestions("main", ("v2", "main", "origin/main", "origin/v2")),
-            ListFolders: FolderSuggestions(RECENT, RECENT, ("default", "work")),
+            ListFolders: FolderSuggestions(RECENT_FOLDERS, RECENT_FOLDERS, ("default", "work")),
             ReadTerminalDialog: DIALOG,
             ReadDialogInEnlargedTerminal: DIALOG,
             GetResumeCommand: ResumeCommandLine(
@@ -329,7 +329,7 @@ class FakeClient:
             SendBroadcast: BroadcastResult(good=True, sentence="Broadcast to 9 agent(s)."),
         }
         self._history: HistoryService | None = None
-        self.kept: dict[str, SavedDraft] = {}
+        self.drafts: dict[str, SavedDraft] = {}
         self.viewers: dict[str, TerminalViewer | TerminalUnavailable] = {}
         self.locks = RegistryAndInboxLockStates(shown.lock, MARKERS, INBOXES)
         self._listeners: list[Callable[[], None]] = []
@@ -342,29 +342,27 @@ class FakeClient:
         return lambda: self._listeners.remove(changed)
 
     async def run_command(self, command: Command[T]) -> T:
-        self.asked.append(cast("Command[object]", command))
+        self.commands.append(cast("Command[object]", command))
         if isinstance(command, InspectRegistryLock):
             return cast("T", self.fleet.lock)
         if isinstance(command, InspectAllLocks):
             return cast("T", replace(self.locks, registry=self.fleet.lock))
         if isinstance(command, ReadEventLog):
-            return cast(
-                "T", EventLogPage(tuple(line for line in HAPPENINGS if line.number > command.after), EVENTS_FILE)
-            )
-        if isinstance(command, _READ_THE_DISK) and type(command) not in self.answers:
+            return cast("T", EventLogPage(tuple(line for line in EVENTS if line.number > command.after), EVENTS_FILE))
+        if isinstance(command, _DISK_ONLY_COMMANDS) and type(command) not in self.answers:
             return cast("T", await self._run_real_handler(command))
         answer = self.answers.get(type(command), CommandOutcome(good=True))
         if isinstance(command, SaveDraft):
-            self.kept[command.draft.slot] = command.draft
+            self.drafts[command.draft.slot] = command.draft
         if isinstance(command, DeleteDraft):
-            self.kept.pop(command.slot, None)
+            self.drafts.pop(command.slot, None)
         if isinstance(command, LoadDrafts) and isinstance(answer, SavedDraftList):
-            return cast("T", replace(answer, drafts=(*answer.drafts, *self.kept.values())))
+            return cast("T", replace(answer, drafts=(*answer.drafts, *self.drafts.values())))
         if callable(answer):
             return cast("T", await answer(command))
         if isinstance(command, ReadInbox) and isinstance(answer, MessagePage):
-            there = [one for one in answer.letters if not command.before or one.line < command.before]
-            newest = tuple(replace(one, inbox=command.handle) for one in there[-command.newest :])
+            matching = [message for message in answer.letters if not command.before or message.line < command.before]
+            newest = tuple(replace(message, inbox=command.handle) for message in matching[-command.newest :])
             return cast("T", replace(answer, handle=command.handle, letters=newest, batch=7 if command.poll else 0))
         return cast("T", answer)
 
@@ -391,22 +389,22 @@ class FakeClient:
         for changed in tuple(self._listeners):
             changed()
 
-    def asked_for(self, kind: type) -> list[Command[object]]:
-        return [command for command in self.asked if isinstance(command, kind)]
+    def commands_of_type(self, kind: type) -> list[Command[object]]:
+        return [command for command in self.commands if isinstance(command, kind)]
 
 
 __all__ = [
-    "ALIEN",
-    "DEAD",
+    "DEAD_HOLDER_LOCK",
     "ENTRIES",
-    "FREE",
+    "FREE_LOCK",
     "NOW",
+    "OTHER_MACHINE_LOCK",
     "FakeClient",
     "State",
     "agents",
-    "counted",
     "entry",
     "fleet",
-    "letter",
-    "letters",
+    "inbox_message",
+    "sample_messages",
+    "unread_summary",
 ]

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
-    from tests.screens.real_engine import Opened
+    from tests.screens.real_engine import OpenDashboard
 
 IDLE: dict[str, object] = {"state": "idle"}
 STALE: dict[str, object] = {"state": "idle", "last_seen": "2001-01-01T00:00:00Z"}
@@ -36,19 +36,19 @@ def mail_to(
         assert isinstance(inbox.append_lines(home, handle, line), inbox.MessagesAppended)
 
 
-def read_by(home: CommHome, handle: str) -> None:
+def mark_all_read(home: CommHome, handle: str) -> None:
     """Show a handle all its mail, as its session's poll does."""
     batch = inbox.read_unread_batch(home, handle)
     assert isinstance(batch, inbox.UnreadMessageBatch)
     assert isinstance(inbox.save_read_position(home, handle, batch), inbox.ReadPositionSaved)
 
 
-def lines_of(path: Path, handle: str) -> list[dict[str, object]]:
+def read_inbox(path: Path, handle: str) -> list[dict[str, object]]:
     inbox_file = path / "inbox" / f"{handle}.jsonl"
     return [json.loads(line) for line in inbox_file.read_text().splitlines()] if inbox_file.exists() else []
 
 
-async def open_mail(opened: Opened, handle: str) -> InboxScreen:
+async def open_mail(opened: OpenDashboard, handle: str) -> InboxScreen:
     opened.nav.select(handle)
     await opened.pilot.press("enter")
     await opened.until(lambda: isinstance(opened.app.screen, InboxScreen), "the mail")
@@ -57,26 +57,26 @@ async def open_mail(opened: Opened, handle: str) -> InboxScreen:
     return screen
 
 
-def index(opened: Opened) -> LineList:
+def index(opened: OpenDashboard) -> LineList:
     return opened.app.screen.query_one("#index", LineList)
 
 
-def listed(opened: Opened) -> list[str]:
+def visible_index_lines(opened: OpenDashboard) -> list[str]:
     """Return the lines of the index that are in sight, as they are painted."""
     lines = index(opened)
     count = min(len(lines.line_keys), lines.size.height)
     return [lines.render_line(y).text.rstrip() for y in range(count)]
 
 
-def body(opened: Opened) -> str:
+def body(opened: OpenDashboard) -> str:
     return opened.app.screen.query_one("#letter-text", TextViewer).text_wrapped_so_far
 
 
-def writing(opened: Opened) -> TextArea:
+def compose_area(opened: OpenDashboard) -> TextArea:
     return opened.app.screen.query_one("#compose-text", TextArea)
 
 
-async def until_on(opened: Opened, kind: type[object]) -> None:
+async def wait_for_screen(opened: OpenDashboard, kind: type[object]) -> None:
     await opened.until(lambda: isinstance(opened.app.screen, kind), f"the {kind.__name__}")
 
 
@@ -88,12 +88,12 @@ __all__ = [
     "InboxScreen",
     "MessageListScreen",
     "body",
+    "compose_area",
     "index",
-    "lines_of",
-    "listed",
     "mail_to",
+    "mark_all_read",
     "open_mail",
-    "read_by",
-    "until_on",
-    "writing",
+    "read_inbox",
+    "visible_index_lines",
+    "wait_for_screen",
 ]

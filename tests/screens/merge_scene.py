@@ -16,14 +16,14 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from tests.screens.list.scenes import Scene
 
-WORK = {
+COMMIT_SUBJECTS = {
     "coupons": "Expire coupons at midnight",
     "invoices": "Split invoices by rate",
     "ledger": "Store amounts in cents",
     "search": "Rank exact matches first",
     "tax": "Add the 7% rate",
 }
-NAMES = list(WORK)
+NAMES = list(COMMIT_SUBJECTS)
 PASSING = ("tests/test_cart.py ............ [ 41%]", "tests/test_coupons.py ........ [ 68%]", "tests/test_totals.py ..")
 FAILING = ("FAILED tests/test_ledger.py::test_sum - KeyError: 'amount'", "1 failed, 213 passed in 8.31s")
 PROMPT = (
@@ -39,7 +39,7 @@ def describe(name, method, clean, commits):
         ("Check", "make test"),
         ("First", "Commits 1 uncommitted file: notes.md" * commits),
         ("Adds", "1 commit, 3 files, +61 -18"),
-        ("", WORK[name]),
+        ("", COMMIT_SUBJECTS[name]),
         ("Conflicts", "rates.py" if conflicts else "None"),
         ("Left out", "1 file not committed: notes.md" * (has_leftovers and not commits)),
         ("Ends", f"shop/{name}" * removes),
@@ -71,7 +71,7 @@ class MergeScene(Scene):
         async def read_output(command):
             return MergeOutputTail(FAILING, PROMPT) if command.id == "ledger" else MergeOutputTail(PASSING)
 
-        super().__init__({f"shop-wt-{name}": f"+ {text}" for name, text in WORK.items()})
+        super().__init__({f"shop-wt-{name}": f"+ {text}" for name, text in COMMIT_SUBJECTS.items()})
         self.answers |= {PreviewMerges: plan, ReadMergeOutput: read_output}
         self.answers[PlanMergeUndo] = MergeUndoPreview(fault="There is no merge to undo")
 

@@ -12,7 +12,7 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
 from tests.screens.fleets import FakeClient
 from tests.screens.pilot import render_screen_lines, settle
-from tests.screens.real_engine import Opened
+from tests.screens.real_engine import OpenDashboard
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -32,18 +32,18 @@ THEMES = pytest.mark.parametrize("theme", ["sot-dark", "sot-mono"], ids=["colour
 
 
 @asynccontextmanager
-async def opened(
+async def open_fleet(
     size: Size,
     shown: Fleet,
     *keys: str,
     theme: str = "sot-dark",
     signs: AsciiFilter | None = None,
-    laid_out: Callable[[FakeClient], None] | None = None,
+    prepare_client: Callable[[FakeClient], None] | None = None,
 ) -> AsyncIterator[Pilot[None]]:
     """Open the dashboard on a fleet and press keys; `laid_out` prepares what the client answers."""
     client = FakeClient(shown)
-    if laid_out is not None:
-        laid_out(client)
+    if prepare_client is not None:
+        prepare_client(client)
     app = SotApp(client, theme=theme, signs=signs)
     async with app.run_test(size=size) as pilot:
         await settle()
@@ -53,7 +53,7 @@ async def opened(
         yield pilot
 
 
-def check(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
+def assert_snapshot(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Compare the screen with its picture, as text and as SVG."""
     for blinking in pilot.app.screen.query("Input, TextArea"):
         assert isinstance(blinking, (Input, TextArea))
@@ -65,14 +65,14 @@ def check(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) ->
     assert pilot.app.export_screenshot(simplify=True) == svg
 
 
-LOOKS = {"S": ((50, 20), "sot-mono"), "M": ((80, 24), "sot-dark"), "L": ((120, 40), "sot-dark")}
+SIZES_AND_THEMES = {"S": ((50, 20), "sot-mono"), "M": ((80, 24), "sot-dark"), "L": ((120, 40), "sot-dark")}
 
 
-def states(table):
+def parametrize_states(table):
     """Parametrize by a table of `name: (sizes, keys, ...)`; a name that ends in a theme's is shown in that."""
     cases = []
     for name, (sizes, keys, *rest) in table.items():
-        for size, usual in map(LOOKS.get, sizes):
+        for size, usual in map(SIZES_AND_THEMES.get, sizes):
             theme = {"light": "sot-light", "ansi": "sot-ansi"}.get(name.split("-")[-1], usual)
             signs = AsciiFilter(all_characters=True) if name.endswith("ascii") else None
             look = {"theme": theme, "signs": signs}
@@ -88,11 +88,11 @@ def _has_stray_amber(app):
     return any(amber in str(part.style).lower() for row in render_screen_lines(app)[1:] for part in row)
 
 
-async def check_when(fact, pilot, svg, txt):
+async def assert_snapshot_when(condition, pilot, svg, txt):
     """Compare the screen once a fact holds of its text; a slow machine has seen the clock tick by then, so all do."""
-    seen = Opened(None, pilot.app.window_state.client, pilot.app, pilot)
-    await seen.until(lambda: fact(seen.screen_text()))
+    dashboard = OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot)
+    await dashboard.until(lambda: condition(dashboard.screen_text()))
     pilot.app._refresh_screens()
     await pilot.pause()
     assert not _has_stray_amber(pilot.app)
-    check(pilot, svg, txt)
+    assert_snapshot(pilot, svg, txt)

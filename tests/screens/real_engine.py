@@ -38,26 +38,26 @@ if TYPE_CHECKING:
 HOST = "box"
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long a fact is waited for; it comes in a fraction of that."""
-_HOLDER = (
+_LOCK_HOLDER_PROGRAM = (
     "import sys, time; from sot_tui.comm import registry_lock; from sot_tui.comm.home import CommHome; "
     "held = registry_lock.acquire_registry_lock(CommHome(sys.argv[1]), registry_lock.RegistryLockTimeout.RULED); "
     "print(type(held).__name__, flush=True); time.sleep(600)"
 )
 
 
-def _holds(fact: Callable[[], object]) -> object:
+def _evaluate(condition: Callable[[], object]) -> object:
     try:
-        return fact()
+        return condition()
     except NoMatches:  # a screen is there before its pieces are
         return False
 
 
-def is_still(lines):
+def is_layout_stable(lines):
     """Tell whether a click is meant for the line that it hits."""
     return not lines._recent_layouts or time.monotonic() - lines._recent_layouts[-1][0] >= the_lines.CLICK_GRACE_SECS
 
 
-class Opened(NamedTuple):
+class OpenDashboard(NamedTuple):
     """A dashboard on a real comm home."""
 
     home: CommHome
@@ -79,10 +79,10 @@ class Opened(NamedTuple):
     def lines(self) -> LineList:
         return self.nav.query_one("#fleet", LineList)
 
-    def says(self, selector: str) -> str:
+    def widget_text(self, selector: str) -> str:
         """Return what a piece of the screen says; empty when it is not displayed."""
-        words = self.app.screen.query_one(selector, SanitizedTextWidget)
-        return str(words.content) if words.display else ""
+        widget = self.app.screen.query_one(selector, SanitizedTextWidget)
+        return str(widget.content) if widget.display else ""
 
     def screen_text(self) -> str:
         """Return the whole screen as text."""
@@ -93,23 +93,23 @@ class Opened(NamedTuple):
         y = self.lines.get_visible_row_of_line_key(handle)
         return self.lines.render_line(y).text
 
-    async def until(self, fact: Callable[[], object], what: str = "") -> None:
+    async def until(self, condition: Callable[[], object], description: str = "") -> None:
         """Wait until a fact holds; say what the screen shows when it never does."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + DEADLINE_SECS
-        while not _holds(fact):
+        while not _evaluate(condition):
             if loop.time() > deadline:
-                raise AssertionError(f"it never came: {what or fact}\n{self.screen_text()}\n{self.fleet}")
+                raise AssertionError(f"it never came: {description or condition}\n{self.screen_text()}\n{self.fleet}")
             await asyncio.sleep(0.03)
         await self.pilot.pause()
 
     async def click_line(self, handle: str, times: int = 1) -> None:
         """Click the line of a handle in the nav."""
-        await self.click_in(self.lines, handle, times=times)
+        await self.click_list_line(self.lines, handle, times=times)
 
-    async def click_in(self, lines: LineList, key: str, x: int = 10, times: int = 1) -> None:
+    async def click_list_line(self, lines: LineList, key: str, x: int = 10, times: int = 1) -> None:
         """Click a line, once it has stood where it stands for as long as a hand needs."""
-        await self.until(lambda: is_still(lines), "the lines rest")
+        await self.until(lambda: is_layout_stable(lines), "the lines rest")
         await self.pilot.click(lines, offset=(x, lines.get_visible_row_of_line_key(key)), times=times)
 
     async def click_key(self, label: str) -> None:
@@ -118,10 +118,10 @@ class Opened(NamedTuple):
         at = f"{line.content}  ".index(f" {label}  ")
         await self.pilot.click(line, offset=(at + 2, 0))
 
-    async def click_top(self, words):
+    async def click_top_bar(self, text):
         """Click words of the top bar."""
-        await self.until(lambda: words in self.says("#top"), words)
-        await self.pilot.click("#top", offset=(self.says("#top").index(words), 0))
+        await self.until(lambda: text in self.widget_text("#top"), text)
+        await self.pilot.click("#top", offset=(self.widget_text("#top").index(text), 0))
 
     async def act(self, way, key, label=""):
         """Press a key, or click it: by its label in the key line, else in the help."""
@@ -131,8 +131,8 @@ class Opened(NamedTuple):
             await self.click_key(label)
         else:
             await self.click_key("help")
-            await self.until(lambda: self.says("#help-text"), "the help")
-            y = [line[:16].strip() for line in self.says("#help-text").split("\n")].index(format_key(key))
+            await self.until(lambda: self.widget_text("#help-text"), "the help")
+            y = [line[:16].strip() for line in self.widget_text("#help-text").split("\n")].index(format_key(key))
             self.app.screen.query_one("#help").scroll_to(y=y, animate=False)
             await self.pilot.pause()
             await self.pilot.click("#help-text", offset=(3, y))
@@ -146,7 +146,7 @@ async def dashboard(
     tick_s: float = TICK_SECS,
     stamp_s: float = LAST_SEEN_SECS,
     reads_git: bool = False,
-) -> AsyncIterator[Opened]:
+) -> AsyncIterator[OpenDashboard]:
     """Open a dashboard on the comm home at `path`."""
     home = CommHome(str(path))
     async with Engine(
@@ -154,20 +154,20 @@ async def dashboard(
     ) as engine:
         app = SotApp(engine)
         async with app.run_test(size=size, notifications=True) as pilot:
-            opened = Opened(home, engine, app, pilot)
+            opened = OpenDashboard(home, engine, app, pilot)
             await opened.until(lambda: engine.fleet.registry.reading.value != "not read yet", "a first look")
             yield opened
 
 
 @asynccontextmanager
-async def joined(
+async def joined_dashboard(
     path: Path,
     size: tuple[int, int] = (100, 30),
     *,
     tick_s: float = TICK_SECS,
     stamp_s: float = LAST_SEEN_SECS,
     reads_git: bool = False,
-) -> AsyncIterator[Opened]:
+) -> AsyncIterator[OpenDashboard]:
     """Open a dashboard, and wait until its operator has joined and every inbox is counted."""
     async with dashboard(path, size, tick_s=tick_s, stamp_s=stamp_s, reads_git=reads_git) as opened:
         await opened.until(lambda: opened.fleet.operator in opened.fleet.agents and opened.fleet.operator, "the join")
@@ -181,20 +181,20 @@ def put_row(path: Path, row_id: str, handle: str) -> None:
     TerminalRecordStore(CommHome(str(path)), os.environ, HOST).save(row)
 
 
-def put(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
+def put_entries(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
     """Put live entries of this box into the registry; a `_` stands for `-`, and None takes an entry out."""
     home = CommHome(str(path))
     ensure_comm_home(home)
     now = format_timestamp(home.clock.now())
 
-    def change(book: registry.Registry) -> bool:
-        for name, said in entries.items():
+    def change(current: registry.Registry) -> bool:
+        for name, fields in entries.items():
             handle = name.replace("_", "-")
-            if said is None:
-                book.entries_by_handle.pop(handle, None)
+            if fields is None:
+                current.entries_by_handle.pop(handle, None)
             else:
-                plain: dict[str, object] = {"host": HOST, "workspace_id": "", "last_seen": now, "status_at": now}
-                book.entries_by_handle[handle] = plain | dict(said)
+                defaults: dict[str, object] = {"host": HOST, "workspace_id": "", "last_seen": now, "status_at": now}
+                current.entries_by_handle[handle] = defaults | dict(fields)
         return True
 
     written = registry.update_registry(home, change, RegistryLockTimeout.RULED)
@@ -204,16 +204,18 @@ def put(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
 
 def entry(home: CommHome, handle: str) -> dict[str, object]:
     """Return an entry as it stands on the disk."""
-    book = registry.read_registry(home)
-    assert not isinstance(book, registry.RegistryReadFailed), book
-    found = book.entry(handle)
-    assert found is not None, handle
-    return found
+    current = registry.read_registry(home)
+    assert not isinstance(current, registry.RegistryReadFailed), current
+    fields = current.entry(handle)
+    assert fields is not None, handle
+    return fields
 
 
 def hold_lock(home: CommHome) -> subprocess.Popen[str]:
     """Start a process that takes the registry lock and keeps it."""
-    holder = subprocess.Popen([sys.executable, "-c", _HOLDER, home.path], stdout=subprocess.PIPE, text=True)
+    holder = subprocess.Popen(
+        [sys.executable, "-c", _LOCK_HOLDER_PROGRAM, home.path], stdout=subprocess.PIPE, text=True
+    )
     assert holder.stdout is not None
     assert holder.stdout.readline().strip() == "HeldRegistryLock"
     return holder

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.screens.real_engine import DEADLINE_SECS, joined, put
+from tests.screens.real_engine import DEADLINE_SECS, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -20,8 +20,8 @@ WORKING = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 async def test_dashboard_when_it_ends_while_a_screen_opens_then_ends_without_a_fault(
     comm_home: Path, action: str, steps: int
 ) -> None:
-    put(comm_home, anna=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
         await opened.nav.run_action(action)
         for _ in range(steps):

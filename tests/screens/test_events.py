@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import SendMessage
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.real_engine import Opened, joined, put
+from tests.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 
 
-async def open_events(opened: Opened) -> LineList:
+async def open_events(opened: OpenDashboard) -> LineList:
     await opened.pilot.press("e")
     await opened.until(lambda: isinstance(opened.app.screen, EventsScreen), "the events")
     lines = opened.app.screen.query_one("#events", LineList)
@@ -28,8 +28,8 @@ def painted(lines: LineList) -> list[str]:
 
 
 async def test_events_when_opened_then_tell_what_was_done_and_where_it_is_kept(comm_home: Path) -> None:
-    put(comm_home, anna=DONE)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=DONE)
+    async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
         await opened.pilot.press("d")
         await opened.until(lambda: not opened.fleet.agents["anna"].done)
@@ -41,7 +41,7 @@ async def test_events_when_opened_then_tell_what_was_done_and_where_it_is_kept(c
             "done      marked @anna as seen",
         ]
         file = comm_home.parent / "state" / "sot" / "tui" / "events.log"
-        assert f"3 lines · also in {file}" in opened.says("#events-title")
+        assert f"3 lines · also in {file}" in opened.widget_text("#events-title")
         await opened.until(lambda: "marked @anna as seen" in file.read_text())
         await opened.pilot.press("escape")
         await opened.until(lambda: opened.app.screen is opened.nav)
@@ -50,8 +50,8 @@ async def test_events_when_opened_then_tell_what_was_done_and_where_it_is_kept(c
 async def test_events_when_something_happens_then_it_appears_and_who_reads_higher_up_stays_there(
     comm_home: Path,
 ) -> None:
-    put(comm_home, anna=DONE)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=DONE)
+    async with joined_dashboard(comm_home) as opened:
         lines = await open_events(opened)
         await opened.engine.run_command(SendMessage("nobody", "x"))
         await opened.until(lambda: len(lines.line_keys) == 3, "it came by itself")
@@ -66,8 +66,8 @@ async def test_events_when_something_happens_then_it_appears_and_who_reads_highe
 
 async def test_duty_when_it_fails_then_each_try_and_the_mending_stand_in_the_events(comm_home: Path) -> None:
     """A failing duty never dies silently: it appears in the events and restarts with back-off."""
-    put(comm_home, anna=DONE)
-    async with joined(comm_home, (140, 30)) as opened:
+    put_entries(comm_home, anna=DONE)
+    async with joined_dashboard(comm_home, (140, 30)) as opened:
         lines = await open_events(opened)
         (comm_home / "read").rmdir()
         await opened.until(lambda: any("next try in 1 s" in line for line in painted(lines)), "two tries")
@@ -80,8 +80,8 @@ async def test_duty_when_it_fails_then_each_try_and_the_mending_stand_in_the_eve
 
 
 async def test_events_when_filtered_then_show_what_fits_and_esc_steps_back_one_at_a_time(comm_home: Path) -> None:
-    put(comm_home, anna=DONE)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=DONE)
+    async with joined_dashboard(comm_home) as opened:
         await opened.engine.run_command(SendMessage("nobody", "x"))
         lines = await open_events(opened)
         await opened.pilot.press("slash", *"kind:mail")

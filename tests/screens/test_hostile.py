@@ -44,7 +44,7 @@ from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.messages.mail_search import MailSearchScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import NOW, FakeClient, agents, entry, fleet
-from tests.screens.list.scenes import Scene, cockpit, press, terminal
+from tests.screens.list.scenes import Scene, open_scene, press, terminal
 from tests.screens.pilot import render_screen_lines
 from tests.unit.screens.test_show import HOSTILE
 
@@ -145,7 +145,7 @@ async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_a
             await pilot.press(*keys)
             await pilot.pause()
             painted(pilot)
-        while SearchMail(("x",)) not in client.asked:
+        while SearchMail(("x",)) not in client.commands:
             await pilot.pause(0.05)
         await pilot.press("enter", "j", "y")
         await pilot.pause()
@@ -232,7 +232,7 @@ async def test_names_notes_and_wall_titles_when_hostile_then_nothing_acts(text):
     said = text[:500].encode(errors="replace").decode()
     scene = Scene({"anna": f"* {said}", f"b{said}": "o"})
     scene.viewers = {row: terminal("$") for row in scene.viewers}  # a terminal may show a font's private signs
-    async with cockpit(scene, (160, 30)) as opened:
+    async with open_scene(scene, (160, 30)) as opened:
         opened.app.window_state.update_agent_marks("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
         opened.nav.select("anna-box")
         for keys in ("p", "w", "I", "N", "x", "v", ("ctrl+p", *"@anna")):

@@ -16,10 +16,10 @@ from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import LOCK_CLEARED_NOTICE_SECS
-from tests.screens.fleets import ALIEN, DEAD, FREE, NOW, FakeClient, fleet
-from tests.screens.list.scenes import cockpit
+from tests.screens.fleets import DEAD_HOLDER_LOCK, FREE_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet
+from tests.screens.list.scenes import open_scene
 from tests.screens.pilot import render_screen_lines
-from tests.screens.real_engine import Opened, hold_lock, joined, kill, put
+from tests.screens.real_engine import OpenDashboard, hold_lock, joined_dashboard, kill, put_entries
 from tests.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ def lockers() -> Iterator[list[Locker]]:
         locker.close()
 
 
-async def open_locks(opened: Opened) -> LineList:
+async def open_locks(opened: OpenDashboard) -> LineList:
     await opened.pilot.press("l")
     await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "the locks")
     lines = opened.app.screen.query_one("#locks", LineList)
@@ -45,13 +45,13 @@ async def open_locks(opened: Opened) -> LineList:
     return lines
 
 
-def flat(opened: Opened) -> str:
+def flat(opened: OpenDashboard) -> str:
     return " ".join(opened.screen_text().split())
 
 
 async def test_locks_when_nothing_is_held_then_says_so(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         lines = await open_locks(opened)
         await opened.until(lambda: "● address book nobody" in flat(opened))
         assert list(lines.line_keys) == ["registry"]
@@ -66,9 +66,9 @@ async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_i
     comm_home: Path, lockers: list[Locker]
 ) -> None:
     """Each held inbox lock is listed with its holder, age, known waiters and a verdict."""
-    put(comm_home, anna=IDLE)
+    put_entries(comm_home, anna=IDLE)
     path = comm_home / "inbox" / "anna.lock"
-    async with joined(comm_home) as opened:
+    async with joined_dashboard(comm_home) as opened:
         lockers.append(holder := await asyncio.to_thread(Locker, path, _WRITER))
         assert holder.says() == "held"
         lockers.append(waiter := await asyncio.to_thread(Locker, path, _READER))
@@ -95,8 +95,8 @@ async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_i
 
 
 async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_from_here(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         holder = await asyncio.to_thread(hold_lock, home)
         kill(holder)
         await open_locks(opened)
@@ -108,14 +108,14 @@ async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_fro
         await opened.pilot.press("ctrl+r")
         await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "it was cleared")
         await opened.until(lambda: "● address book nobody" in flat(opened))
-        assert f"cleared registry lock {home.registry_lock_path}, held by" in opened.says("#message")
+        assert f"cleared registry lock {home.registry_lock_path}, held by" in opened.widget_text("#message")
         await opened.until(lambda: "1 old clearing marker" in flat(opened), "its marker stays")
 
 
 async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(comm_home: Path) -> None:
     """A marker whose maker cannot be proved dead stands in the way, so it is what a person has to look at."""
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         holder = await asyncio.to_thread(hold_lock, home)
         record = (comm_home / ".registry.lock").read_text().strip()
         kill(holder)
@@ -125,7 +125,7 @@ async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(co
         await opened.until(lambda: "marker 0" in lines.line_keys)
         assert "└ clearing marker" in flat(opened)
         assert "made by far pid 4242" in flat(opened)
-        await opened.click_in(lines, "marker 0")
+        await opened.click_list_line(lines, "marker 0")
         await opened.until(lambda: "cannot be proved from here: another machine" in flat(opened))
         marker.write_text("garbage")
         await opened.until(lambda: "made by an unknown process" in flat(opened))
@@ -134,12 +134,12 @@ async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(co
 
 
 async def test_line_when_double_clicked_then_opens_the_dialog_of_the_registry_lock(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         kill(await asyncio.to_thread(hold_lock, home))
         lines = await open_locks(opened)
         await opened.until(lambda: opened.fleet.lock.dead)
-        await opened.click_in(lines, lines.line_keys[0], times=2)
+        await opened.click_list_line(lines, lines.line_keys[0], times=2)
         await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog))
 
 
@@ -167,7 +167,7 @@ async def test_locks_when_something_is_not_known_then_that_is_said(
     inboxes: InboxLockScan, others: int | None, words: str
 ) -> None:
     client = FakeClient(fleet())
-    client.locks = RegistryAndInboxLockStates(FREE, RegistryLockReclaimMarkers((), others), inboxes)
+    client.locks = RegistryAndInboxLockStates(FREE_LOCK, RegistryLockReclaimMarkers((), others), inboxes)
     app = SotApp(client)
     async with app.run_test(size=(140, 30)) as pilot:
         await pilot.press("l")
@@ -179,17 +179,17 @@ async def test_locks_when_something_is_not_known_then_that_is_said(
 
 @pytest.mark.parametrize("width", [50, 80])
 async def test_banner_when_a_lock_is_stuck_then_one_line_has_the_key_and_later_who_cleared_it(width):
-    async with cockpit({"anna": "o"}, (width, 24)) as opened:
+    async with open_scene({"anna": "o"}, (width, 24)) as opened:
         plain = opened.fleet
         for changes, words in (
-            ({"lock": DEAD}, "lost. ^r clears it"),
-            ({"lock": DEAD, "stance": EngineRole.READ_ONLY}, "lost. ^r details"),
-            ({"lock": ALIEN}, "on laptop. Nothing"),
-            ({"lock": ALIEN._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
+            ({"lock": DEAD_HOLDER_LOCK}, "lost. ^r clears it"),
+            ({"lock": DEAD_HOLDER_LOCK, "stance": EngineRole.READ_ONLY}, "lost. ^r details"),
+            ({"lock": OTHER_MACHINE_LOCK}, "on laptop. Nothing"),
+            ({"lock": OTHER_MACHINE_LOCK._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
             ({"lock_cleared": RegistryLockRemoval("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
         ):
             opened.engine.show(plain._replace(**changes))
             await opened.until(lambda words=words: words in opened.screen_text().split("\n")[1], words)
             assert opened.nav.query_one("#lock-banner").size.height == 1
         opened.engine.moment += LOCK_CLEARED_NOTICE_SECS
-        await opened.until(lambda: not opened.says("#lock-banner"))
+        await opened.until(lambda: not opened.widget_text("#lock-banner"))

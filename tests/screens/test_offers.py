@@ -12,7 +12,7 @@ from sot_tui.fleet.values import EngineRole, RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.fleets import ALIEN, DEAD, FakeClient, fleet, with_rows
+from tests.screens.fleets import DEAD_HOLDER_LOCK, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
@@ -63,7 +63,7 @@ async def test_keys_when_another_line_is_selected_then_they_are_those_of_the_lin
     ids=["a row", "a shell", "a run that is over", "a handle without a row"],
 )
 async def test_keys_when_the_window_is_small_then_those_of_the_selected_line_come_first(key: str, first: str) -> None:
-    app = SotApp(FakeClient(with_rows()))
+    app = SotApp(FakeClient(fleet_with_rows()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         app.nav.select(key)
@@ -71,7 +71,7 @@ async def test_keys_when_the_window_is_small_then_those_of_the_selected_line_com
         assert offered(pilot).startswith(first)
 
 
-@pytest.mark.parametrize(("lock", "can"), [(DEAD, True), (ALIEN, False)])
+@pytest.mark.parametrize(("lock", "can"), [(DEAD_HOLDER_LOCK, True), (OTHER_MACHINE_LOCK, False)])
 async def test_locks_when_no_death_is_proved_then_recover_is_not_offered(lock: RegistryLockState, can: bool) -> None:
     app = SotApp(FakeClient(fleet(lock=lock)))
     async with app.run_test(size=SIZE) as pilot:

@@ -14,7 +14,7 @@ from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.list import wording
-from tests.screens.real_engine import Opened, entry, hold_lock, kill, put
+from tests.screens.real_engine import OpenDashboard, entry, hold_lock, kill, put_entries
 from tests.unit.engine.test_clients import DONE, engine_at, environ
 
 if TYPE_CHECKING:
@@ -25,24 +25,24 @@ BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summ
 
 
 @asynccontextmanager
-async def other_window(path: Path) -> AsyncIterator[Opened]:
+async def other_window(path: Path) -> AsyncIterator[OpenDashboard]:
     """Open a dashboard on a client of an engine that nothing but the socket leads to."""
-    home = put(path)
+    home = put_entries(path)
     async with engine_at(home, window=False) as engine:
         await engine.serving.wait()
         async with EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "") as connection:
             app = SotApp(connection)
             async with app.run_test(size=(120, 30)) as pilot:
-                opened = Opened(home, engine, app, pilot)
+                opened = OpenDashboard(home, engine, app, pilot)
                 await opened.until(lambda: connection.fleet.operator in connection.fleet.agents, "the join")
                 yield opened
 
 
 async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_recovers(comm_home: Path) -> None:
-    home = put(comm_home, asks=BLOCKED, ready=DONE)
+    home = put_entries(comm_home, asks=BLOCKED, ready=DONE)
     async with other_window(comm_home) as opened:
         await opened.until(lambda: "ready" in opened.lines.line_keys, "the fleet")
-        assert not opened.says("#stance-banner")
+        assert not opened.widget_text("#stance-banner")
         await opened.click_line("ready")
         await opened.until(lambda: "done" not in entry(home, "ready"), "a click clears a done")
         opened.nav.select("asks")
@@ -57,20 +57,20 @@ async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_
         await opened.pilot.press("escape")
         await opened.until(lambda: opened.app.screen is opened.nav, "back")
         kill(hold_lock(home))
-        await opened.until(lambda: "^r" in opened.says("#lock-banner"), "the banner")
+        await opened.until(lambda: "^r" in opened.widget_text("#lock-banner"), "the banner")
         await opened.pilot.press("ctrl+r")
         await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog), "the proof")
 
 
 async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(comm_home: Path) -> None:
-    home = put(comm_home, ready=DONE)
+    home = put_entries(comm_home, ready=DONE)
     first = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
     async with first:
         second = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
         async with second:
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
-                opened = Opened(home, engine_at(home), app, pilot)
+                opened = OpenDashboard(home, engine_at(home), app, pilot)
                 await opened.until(lambda: "ready" in opened.lines.line_keys, "the fleet")
                 banners = []  # the first one stands for a moment only
                 second.subscribe_to_changes(
@@ -78,7 +78,7 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
                 )
                 await first.close()
                 await opened.until(lambda: any("the engine is gone" in words for words in banners), "it says so")
-                await opened.until(lambda: not banners[-1] and not opened.says("#stance-banner"), "it hosts")
+                await opened.until(lambda: not banners[-1] and not opened.widget_text("#stance-banner"), "it hosts")
                 assert second.fleet.stance is EngineRole.HOST
                 await opened.click_line("ready")
                 await opened.until(lambda: "done" not in entry(home, "ready"), "and writes")
@@ -86,7 +86,7 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
 
 async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(comm_home: Path) -> None:
     """A row that nobody has joined from was gone for a moment, and the next key went to another line."""
-    home = put(comm_home, asks=BLOCKED)
+    home = put_entries(comm_home, asks=BLOCKED)
     first = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
     async with first:
         wish = CreateRow("", str(comm_home), "none", command=("/bin/sh", "-c", "read x"))
@@ -97,7 +97,7 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
         async with second:
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
-                opened = Opened(home, engine_at(home), app, pilot)
+                opened = OpenDashboard(home, engine_at(home), app, pilot)
                 key = rules.make_agent_key_for_terminal(done.row)
                 await opened.until(lambda: key in opened.lines.line_keys, "the row")
                 opened.nav.go_to(key)

@@ -14,15 +14,24 @@ from sot_tui.fleet.values import (
     RegistryReadStatus,
     ServiceFailure,
 )
-from tests.screens.fleets import ALIEN, DEAD, ENTRIES, FREE, NOW, agents, counted, fleet
-from tests.screens.pictures import check_when, opened, states
+from tests.screens.fleets import (
+    DEAD_HOLDER_LOCK,
+    ENTRIES,
+    FREE_LOCK,
+    NOW,
+    OTHER_MACHINE_LOCK,
+    agents,
+    fleet,
+    unread_summary,
+)
+from tests.screens.pictures import assert_snapshot_when, open_fleet, parametrize_states
 from tests.screens.pilot import render_screen_lines
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 
 ME = "operator-box"
-PLAIN, LOCKED, FAR = fleet(), fleet(lock=DEAD), fleet(lock=ALIEN)
-CLEARED = fleet(lock_cleared=RegistryLockRemoval(DEAD.record, "another process (box pid 4390)", NOW))
+PLAIN, LOCKED, FAR = fleet(), fleet(lock=DEAD_HOLDER_LOCK), fleet(lock=OTHER_MACHINE_LOCK)
+CLEARED = fleet(lock_cleared=RegistryLockRemoval(DEAD_HOLDER_LOCK.record, "another process (box pid 4390)", NOW))
 BROKEN = RegistryReadResult(
     RegistryReadStatus.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents"
 )
@@ -35,7 +44,7 @@ STATES = {
     "list-ansi": ("M", "j", LOCKED),
     "list-ascii": ("M", "j", LOCKED),
     "loading": ("S", "", Fleet(home="/home/me/.sot-comm", host="box")),
-    "empty": ("S", "", fleet(agents=agents({ME: ENTRIES[ME]}), mail={ME: counted(0)})),
+    "empty": ("S", "", fleet(agents=agents({ME: ENTRIES[ME]}), mail={ME: unread_summary(0)})),
     "filtered": ("M", "slash w o r k", PLAIN),
     "snoozed": ("S", "", fleet(aside={"MyRepo-box": capture_state_for_snooze(PLAIN, PLAIN.agents["MyRepo-box"])})),
     "unreadable": ("SM", "", fleet(registry=BROKEN)),
@@ -66,22 +75,22 @@ STATES = {
 
 
 def held(client):
-    if client.fleet.lock is FREE:
+    if client.fleet.lock is FREE_LOCK:
         unseen = "this folder is on nfs4: a lock that another machine holds is not shown"
-        client.locks = RegistryAndInboxLockStates(FREE, RegistryLockReclaimMarkers(), InboxLockScan(unseen=unseen))
+        client.locks = RegistryAndInboxLockStates(FREE_LOCK, RegistryLockReclaimMarkers(), InboxLockScan(unseen=unseen))
 
 
-@states(STATES)
+@parametrize_states(STATES)
 async def test_picture(size, look, keys, state, svg, txt):
-    async with opened(size, state[0], *keys, laid_out=held, **look) as pilot:
+    async with open_fleet(size, state[0], *keys, prepare_client=held, **look) as pilot:
         app = pilot.app
         for later in state[1:]:
             app.window_state.client.show(later)
-        await check_when(lambda _: not any(one.node is app.screen for one in app.workers), pilot, svg, txt)
+        await assert_snapshot_when(lambda _: not any(one.node is app.screen for one in app.workers), pilot, svg, txt)
 
 
 async def test_picture_when_a_dialog_is_read_before_it_is_painted_then_the_right_screen_lies_below():
-    async with opened((50, 20), PLAIN, "b", "h", "i", "ctrl+s") as pilot:
+    async with open_fleet((50, 20), PLAIN, "b", "h", "i", "ctrl+s") as pilot:
         pilot.app.screen.refresh()
         await pilot.pause()
         painted = [line.text for line in render_screen_lines(pilot.app)]

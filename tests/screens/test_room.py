@@ -13,9 +13,9 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.fleets import ALIEN, DEAD, NOW, FakeClient, fleet, with_rows
-from tests.screens.pictures import opened
-from tests.screens.real_engine import Opened
+from tests.screens.fleets import DEAD_HOLDER_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows
+from tests.screens.pictures import open_fleet
+from tests.screens.real_engine import OpenDashboard
 
 
 @pytest.mark.parametrize("size", [(45, 16), (60, 16), (80, 16), (99, 20), (140, 16)])
@@ -24,7 +24,7 @@ async def test_nav_when_the_window_is_low_then_its_list_and_its_keys_are_in_sigh
     unread = RegistryReadResult(
         RegistryReadStatus.UNREADABLE, NOW - 40, why="it is not one JSON document with an object .agents"
     )
-    app = SotApp(FakeClient(fleet(registry=unread, lock=ALIEN)))
+    app = SotApp(FakeClient(fleet(registry=unread, lock=OTHER_MACHINE_LOCK)))
     async with app.run_test(size=size) as pilot:
         await pilot.pause()
         nav = app.screen
@@ -59,11 +59,11 @@ async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -
 
 @pytest.mark.parametrize("keys", ["ctrl+p", "question_mark", "ctrl+r", "c", "r", "b x ctrl+s", "x", "N", "T"])
 async def test_dialog_when_opened_at_any_size_then_is_centred_under_the_top_bar_with_its_buttons_in_sight(keys):
-    async with opened((120, 40), with_rows(lock=DEAD), *keys.split()) as pilot:
+    async with open_fleet((120, 40), fleet_with_rows(lock=DEAD_HOLDER_LOCK), *keys.split()) as pilot:
         screen = pilot.app.screen
         for width, height in ((120, 40), (80, 24), (50, 20)):
             await pilot.resize_terminal(width, height)
-            await Opened(None, pilot.app.window_state.client, pilot.app, pilot).until(
+            await OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot).until(
                 lambda w=width: screen.region.width == w
             )
             frame = screen.query("Vertical, VerticalScroll").first()

@@ -14,7 +14,7 @@ from bench.shared.pane import Pane
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.screens.app import SotApp
 from tests.screens.pilot import render_screen_lines
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 from tests.unit.engine.test_clients import until
 
 BEHIND = ("sot_tui.engine.service", "sot_tui.screens.messages.mail", "sot_tui.screens.messages.compose", "watchfiles")
@@ -75,7 +75,7 @@ assert textual.command.CommandPalette.is_open
 
 
 def test_names_when_the_engine_is_slow_to_load_then_they_are_listed_before_it(comm_home) -> None:
-    put(comm_home, early={"state": "idle"})
+    put_entries(comm_home, early={"state": "idle"})
     with Pane([sys.executable, "-c", WITHOUT_ENGINE], os.environ, str(comm_home)) as pane:
         pane.wait_for("early")
         assert "undo" not in pane.get_recent_text()  # no frame offers keys that apply to nothing
@@ -84,7 +84,7 @@ def test_names_when_the_engine_is_slow_to_load_then_they_are_listed_before_it(co
 @pytest.mark.parametrize("has_registry", [False, True])
 def test_session_of_another_terminal_when_the_engine_is_slow_to_load_then_it_is_listed(comm_home, has_registry) -> None:
     if has_registry:
-        put(comm_home, early={"state": "idle"})
+        put_entries(comm_home, early={"state": "idle"})
     folder = Path.home() / ".claude/sessions"
     folder.mkdir(parents=True)
     session = {"sessionId": "1", "cwd": "/src/there-before", "status": "busy"}
@@ -95,7 +95,7 @@ def test_session_of_another_terminal_when_the_engine_is_slow_to_load_then_it_is_
 
 
 async def test_frame_when_the_engine_has_not_started_then_says_that_it_is_loading(comm_home) -> None:
-    connection = EngineConnection(put(comm_home, early={"state": "idle"}), os.environ, readonly=True)
+    connection = EngineConnection(put_entries(comm_home, early={"state": "idle"}), os.environ, readonly=True)
     app = SotApp(connection)
     async with app.run_test(size=(100, 30)) as pilot:
         await app.shown.wait()

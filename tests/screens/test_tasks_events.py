@@ -11,23 +11,23 @@ from textual.widgets import Input
 from sot_tui.engine.client import SendMessage
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.mail_fixtures import IDLE, until_on
-from tests.screens.real_engine import joined, put
+from tests.screens.mail_fixtures import IDLE, wait_for_screen
+from tests.screens.real_engine import joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.screens.real_engine import Opened
+    from tests.screens.real_engine import OpenDashboard
 
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 FAILED = "FAILED -> @nobody"
 
 
-async def open_events(opened: Opened) -> LineList:
+async def open_events(opened: OpenDashboard) -> LineList:
     """Open the events, of which the last one is a refused message."""
     await opened.engine.run_command(SendMessage("nobody", "x"))
     await opened.pilot.press("e")
-    await until_on(opened, EventsScreen)
+    await wait_for_screen(opened, EventsScreen)
     lines = opened.app.screen.query_one("#events", LineList)
     await opened.until(lambda: list(lines.line_keys) == ["1", "2", "3"])
     return lines
@@ -35,34 +35,34 @@ async def open_events(opened: Opened) -> LineList:
 
 @WAYS
 async def test_line_when_selected_then_its_whole_text_is_below_and_can_be_copied(comm_home: Path, way: str) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         lines = await open_events(opened)
         for row, key, words in ((1, "k", "joined as @operator-box"), (0, "g", "started, watching"), (2, "G", FAILED)):
-            await (opened.pilot.press(key) if way == "keys" else opened.click_in(lines, str(row + 1)))
-            await opened.until(lambda words=words: words in opened.says("#events-detail"))  # type: ignore[misc]
+            await (opened.pilot.press(key) if way == "keys" else opened.click_list_line(lines, str(row + 1)))
+            await opened.until(lambda words=words: words in opened.widget_text("#events-detail"))  # type: ignore[misc]
             assert lines.selected_key == str(row + 1)
         await opened.act(way, "y", "copy")
         await opened.until(lambda: opened.app.clipboard.startswith(FAILED))
-        assert opened.says("#message") == "Copied the line (if your terminal allows it)"
+        assert opened.widget_text("#message") == "Copied the line (if your terminal allows it)"
 
 
 @WAYS
 async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_leads_to_the_nav(
     comm_home: Path, way: str
 ) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         lines = await open_events(opened)
         await opened.act(way, "slash", "filter")
         assert isinstance(opened.app.focused, Input)
         await opened.pilot.press(*"kind:mail")
         await opened.until(lambda: list(lines.line_keys) == ["3"])
-        assert "1 of 3" in opened.says("#filter-count")
+        assert "1 of 3" in opened.widget_text("#filter-count")
         if way == "keys":
             await opened.pilot.press("enter", "escape")
         else:
-            await opened.click_in(lines, "3")
+            await opened.click_list_line(lines, "3")
             assert list(lines.line_keys) == ["3"], "a click on a line leaves the filter standing"
             await opened.pilot.click("#filter-count")
         await opened.until(lambda: list(lines.line_keys) == ["1", "2", "3"])
@@ -72,7 +72,7 @@ async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_lea
         await opened.pilot.press("enter")
         if way == "keys":  # the key line offers no copy where no line is
             await opened.pilot.press("y")
-            await opened.until(lambda: opened.says("#message") == "No line is selected")
+            await opened.until(lambda: opened.widget_text("#message") == "No line is selected")
         await opened.act(way, "escape", "back")
         await opened.until(lambda: len(lines.line_keys) == 3, "one step at a time")
         await opened.act(way, "escape", "back")
@@ -80,12 +80,12 @@ async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_lea
 
 
 async def test_wheel_when_turned_over_the_log_then_the_log_alone_scrolls(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home, (80, 12)) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, (80, 12)) as opened:
         for _ in range(20):
             await opened.engine.run_command(SendMessage("nobody", "x"))
         await opened.pilot.press("e")
-        await until_on(opened, EventsScreen)
+        await wait_for_screen(opened, EventsScreen)
         lines = opened.app.screen.query_one("#events", LineList)
         await opened.until(lambda: len(lines.line_keys) == 22 and lines.scroll_offset.y > 0)
         selected, at = lines.selected_key, lines.scroll_offset.y

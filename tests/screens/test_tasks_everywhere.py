@@ -17,8 +17,8 @@ from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.mail import InboxScreen
-from tests.screens.mail_fixtures import STALE, index, mail_to, until_on
-from tests.screens.real_engine import HOST, Opened, dashboard, entry, joined, put, put_row
+from tests.screens.mail_fixtures import STALE, index, mail_to, wait_for_screen
+from tests.screens.real_engine import HOST, OpenDashboard, dashboard, entry, joined_dashboard, put_entries, put_row
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -38,13 +38,13 @@ SCREENS = [
 ONLY_LOOKS = "this dashboard was opened read-only (--readonly)"
 
 
-async def refused(opened: Opened, key: str, label: str) -> None:
+async def refused(opened: OpenDashboard, key: str, label: str) -> None:
     """Press the key of what cannot be done now: it is not offered to a mouse, and the key says why."""
-    await opened.until(lambda: f" {label}  " not in f"{opened.says('#keys')}  ", "it is not offered")
+    await opened.until(lambda: f" {label}  " not in f"{opened.widget_text('#keys')}  ", "it is not offered")
     await opened.pilot.press(key)
 
 
-async def choose(opened: Opened, way: str, words: str) -> None:
+async def choose(opened: OpenDashboard, way: str, words: str) -> None:
     """Type words into the palette, and choose its first line."""
     await opened.until(lambda: isinstance(opened.app.screen, CommandPalette), "the palette")
     await opened.pilot.press(*words)
@@ -61,17 +61,17 @@ async def choose(opened: Opened, way: str, words: str) -> None:
 async def test_help_when_opened_then_is_of_this_screen_and_closes_again(
     comm_home: Path, way: str, key: str | None, kind: type | None, title: str
 ) -> None:
-    home = put(comm_home, ready=DONE)
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, ready=DONE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         if key is not None and kind is not None:
             await opened.pilot.press("g", key)
-            await until_on(opened, kind)
+            await wait_for_screen(opened, kind)
         below = opened.app.screen
         # What is clicked: the words in the frame that say how it is closed, and then beside the frame.
         for close in ("escape", "enter"):
             before = entry(home, "ready")
             await opened.act(way, "question_mark", "help")
-            await until_on(opened, HelpScreen)
+            await wait_for_screen(opened, HelpScreen)
             assert title in opened.screen_text()
             frame = opened.app.screen.query_one("#help").region
             if way == "keys":
@@ -86,11 +86,11 @@ async def test_help_when_opened_then_is_of_this_screen_and_closes_again(
 
 @WAYS
 async def test_palette_when_a_handle_is_chosen_then_it_is_selected_in_the_nav(comm_home: Path, way: str) -> None:
-    home = put(comm_home, aa=DONE, bb=DONE)
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, aa=DONE, bb=DONE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("aa")
         await opened.pilot.press("l")
-        await until_on(opened, LocksScreen)
+        await wait_for_screen(opened, LocksScreen)
         await opened.act(way, "ctrl+p")
         await choose(opened, way, "@bb")
         await opened.until(lambda: opened.app.screen is opened.nav)
@@ -100,8 +100,8 @@ async def test_palette_when_a_handle_is_chosen_then_it_is_selected_in_the_nav(co
 
 @WAYS
 async def test_palette_when_left_then_nothing_is_done(comm_home: Path, way: str) -> None:
-    home = put(comm_home, aa=DONE)
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, aa=DONE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         before = entry(home, "aa")
         await opened.act(way, "ctrl+p")
         await opened.until(lambda: isinstance(opened.app.screen, CommandPalette))
@@ -112,8 +112,8 @@ async def test_palette_when_left_then_nothing_is_done(comm_home: Path, way: str)
 
 @WAYS
 async def test_end_when_asked_for_then_the_app_ends_well(comm_home: Path, way: str) -> None:
-    put(comm_home, aa=DONE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, aa=DONE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.act(way, "q", "quit")
         await opened.until(lambda: opened.app._exit)
         assert opened.app.return_code == 0
@@ -123,14 +123,14 @@ async def test_end_when_asked_for_then_the_app_ends_well(comm_home: Path, way: s
 
 
 @asynccontextmanager
-async def looking(path: Path) -> AsyncIterator[Opened]:
+async def looking(path: Path) -> AsyncIterator[OpenDashboard]:
     """Open a dashboard that was opened read-only."""
     async with Engine(
         CommHome(str(path)), {**os.environ, "SOT_SELF_HOST": HOST}, read_only_reason=ONLY_LOOKS
     ) as engine:
         app = SotApp(engine)
         async with app.run_test(size=ROOMY) as pilot:
-            opened = Opened(CommHome(str(path)), engine, app, pilot)
+            opened = OpenDashboard(CommHome(str(path)), engine, app, pilot)
             await opened.until(lambda: "ready" in opened.lines.line_keys, "a first look")
             yield opened
 
@@ -152,7 +152,7 @@ WRITING = [
 async def test_writing_when_only_looking_then_every_key_is_refused_with_its_reason_and_no_byte_changes(
     comm_home: Path,
 ) -> None:
-    put(comm_home, asks=BLOCKED, gone=STALE, ready=DONE)
+    put_entries(comm_home, asks=BLOCKED, gone=STALE, ready=DONE)
     before = (comm_home / "registry.json").read_bytes()
     async with looking(comm_home) as opened:
         for key, label in WRITING:
@@ -160,7 +160,7 @@ async def test_writing_when_only_looking_then_every_key_is_refused_with_its_reas
             opened.app.window_state.last_outcome = None
             await opened.pilot.pause()
             await refused(opened, key, label)
-            await opened.until(lambda: opened.says("#message") == ONLY_LOOKS)
+            await opened.until(lambda: opened.widget_text("#message") == ONLY_LOOKS)
             assert opened.app.screen is opened.nav
         assert (comm_home / "registry.json").read_bytes() == before
         assert not (comm_home.parent / "state" / "sot" / "tui").exists()
@@ -170,7 +170,7 @@ async def test_writing_when_only_looking_then_every_key_is_refused_with_its_reas
 async def test_mail_when_only_looking_then_is_a_look_and_its_writing_keys_are_refused(
     comm_home: Path, way: str
 ) -> None:
-    home = put(comm_home, asks=BLOCKED, ready=DONE)
+    home = put_entries(comm_home, asks=BLOCKED, ready=DONE)
     mail_to(home, "ready", "hello", sender="asks")
     async with looking(comm_home) as opened:
         if way == "keys":
@@ -178,23 +178,23 @@ async def test_mail_when_only_looking_then_is_a_look_and_its_writing_keys_are_re
             await opened.pilot.press("enter")
         else:
             await opened.click_line("ready", times=2)
-        await until_on(opened, InboxScreen)
+        await wait_for_screen(opened, InboxScreen)
         await opened.until(lambda: len(index(opened).line_keys) == 1)
-        assert "they stay unread" in opened.says("#mail-title")
+        assert "they stay unread" in opened.widget_text("#mail-title")
         for key, label in (("r", "reply"), ("c", "new message"), ("b", "to all"), ("o", "editor")):
             opened.app.window_state.last_outcome = None
             await refused(opened, key, label)
-            await opened.until(lambda: opened.says("#message") == ONLY_LOOKS)
+            await opened.until(lambda: opened.widget_text("#message") == ONLY_LOOKS)
             assert isinstance(opened.app.screen, InboxScreen)
         assert not list((comm_home / "read").iterdir())
         assert entry(home, "ready")["done"] is True
 
 
 async def test_own_mail_when_the_person_has_no_handle_here_then_says_so(comm_home: Path) -> None:
-    put(comm_home, operator_box={"workspace_id": "ws-1"})
+    put_entries(comm_home, operator_box={"workspace_id": "ws-1"})
     put_row(comm_home, "ws-1", "operator-box")
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: "is held by a row" in opened.says("#message"))
+        await opened.until(lambda: "is held by a row" in opened.widget_text("#message"))
         mail_to(opened.home, "operator-box", "for the agent of that name")
         await opened.until(lambda: opened.fleet.get_mail("operator-box").unread)
-        assert "message" not in opened.says("#top")
+        assert "message" not in opened.widget_text("#top")

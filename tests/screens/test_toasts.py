@@ -4,7 +4,7 @@ from textual.widgets._toast import Toast
 
 from sot_tui.screens.app import SotApp
 from tests.screens.list.scenes import Scene
-from tests.screens.real_engine import Opened
+from tests.screens.real_engine import OpenDashboard
 
 
 async def test_toast_when_it_expires_just_as_it_is_drawn_then_the_dashboard_goes_on(monkeypatch):
@@ -18,7 +18,7 @@ async def test_toast_when_it_expires_just_as_it_is_drawn_then_the_dashboard_goes
     monkeypatch.setattr(Toast, "__init__", late)
     app = SotApp(scene := Scene({"a": "o"}))
     async with app.run_test(notifications=True) as pilot:
-        opened = Opened(None, scene, app, pilot)
+        opened = OpenDashboard(None, scene, app, pilot)
         app.show_toast("pushed", good=True, secs=600)
         await opened.until(lambda: made and made[0].is_mounted)
         await pilot.press("w")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cli_sandbox import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, CliSandbox
 
 OWN = b'\xef\xbb\xbf{\r\n\t"model": "opus",\r\n\t"statusLine": {"type": "command", "command": "echo hi"}\r\n}'
 PLUGIN = "skills/sot-tui"
@@ -18,7 +18,7 @@ def box(comm_home):
     for name in (".claude", ".claude-auth/work", ".codex", ".gemini", ".copilot"):
         (Path.home() / name).mkdir(parents=True)
     (Path.home() / ".claude/settings.json").write_bytes(OWN)
-    return Box(comm_home.parent)
+    return CliSandbox(comm_home.parent)
 
 
 def home_files():

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cli_sandbox import Box
+from tests.e2e.cli_sandbox import CliSandbox
 
 
 @pytest.fixture
@@ -17,7 +17,7 @@ def box(comm_home):
     (Path.home() / "claude").write_text(
         'export CLAUDE_PID=$$\nwhile read -r line; do eval "$line" 2>&1; echo "<end>"; done\n'
     )
-    return Box(comm_home.parent)
+    return CliSandbox(comm_home.parent)
 
 
 class Claude:
@@ -56,7 +56,7 @@ def test_sessions_when_set_up_then_each_has_its_own_address_until_it_ends(box, c
     second.hook("session-end", reason="clear")
     assert "[alpha-term-box:alpha] hello" in second.run(". ~/env; comm-poll.sh")
     first.hook("session-end", reason="prompt_input_exit")
-    assert {"alpha-term-box", "alpha-term2-box"} & set(box.book()["agents"]) == {"alpha-term2-box"}
+    assert {"alpha-term-box", "alpha-term2-box"} & set(box.read_registry()["agents"]) == {"alpha-term2-box"}
 
 
 def test_address_when_its_session_was_killed_then_the_next_one_takes_it(box, claude):
@@ -83,7 +83,7 @@ def test_session_when_the_user_joined_before_then_it_keeps_that_address_and_neve
     assert "You are @mine " in first.hook("session-start", session_id="a")
     assert "You are @alpha-term-box " in claude().hook("session-start", session_id="b")
     first.hook("session-end")
-    assert "mine" in box.book()["agents"]
+    assert "mine" in box.read_registry()["agents"]
 
 
 @pytest.mark.parametrize(

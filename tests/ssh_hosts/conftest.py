@@ -15,16 +15,16 @@ from tests.ssh_hosts import virtual_network
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-refusal = cache(virtual_network.refusal)
+why_unsupported = cache(virtual_network.why_unsupported)
 
 
 @pytest.fixture
-def rig() -> Iterator[virtual_network.Rig]:
+def rig() -> Iterator[virtual_network.VirtualNetwork]:
     """Return a rig with no box yet."""
-    if refusal():
-        pytest.skip(f"no boxes can be made here: {refusal()}")
+    if why_unsupported():
+        pytest.skip(f"no boxes can be made here: {why_unsupported()}")
     folder = Path(tempfile.mkdtemp(prefix="sot-", dir="/tmp"))
-    rig = virtual_network.Rig(folder)
+    rig = virtual_network.VirtualNetwork(folder)
     yield rig
     rig.end()
     shutil.rmtree(folder, ignore_errors=True)

@@ -19,10 +19,10 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
-from tests.ssh_hosts.virtual_network import until, until_filed
+from tests.ssh_hosts.virtual_network import send_until_filed, until
 
 if TYPE_CHECKING:
-    from tests.ssh_hosts.virtual_network import Box, Rig
+    from tests.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 
 pytestmark = pytest.mark.e2e
 
@@ -42,9 +42,9 @@ frontend = true
 class Three(NamedTuple):
     """A hub and two boxes with comm folders of their own, each with one session; `daemons` by the box's name."""
 
-    hub: Box
-    lab: Box
-    desk: Box
+    hub: VirtualHost
+    lab: VirtualHost
+    desk: VirtualHost
     daemons: dict[str, subprocess.Popen[bytes]]
 
     def linked(self, *names: str) -> bool:
@@ -58,11 +58,11 @@ class Three(NamedTuple):
 
 
 @pytest.fixture
-def three(rig: Rig) -> Three:
+def three(rig: VirtualNetwork) -> Three:
     """Return the three boxes, all daemons up and both links."""
     hub, lab, desk = rig.make("hub", "lab", "desk")
     if not mounts.identify_file_locking_system(CommHome(str(lab.comm))).startswith("local "):
-        pytest.skip(f"a box files what it is offered on a disk of its own alone, and {lab.own} lies on none")
+        pytest.skip(f"a box files what it is offered on a disk of its own alone, and {lab.folder} lies on none")
     daemons = {}
     for box in (hub, lab, desk):
         box.topology(TOPOLOGY)
@@ -73,12 +73,12 @@ def three(rig: Rig) -> Three:
     return boxes
 
 
-def words_of(box: Box, handle: str) -> list[str]:
+def words_of(box: VirtualHost, handle: str) -> list[str]:
     return [str(line["msg"]) for line in box.inbox(handle)]
 
 
 def until_the_lab_files(three: Three) -> None:
-    until_filed(lambda words: three.hub.send("api-lab", words), lambda: words_of(three.lab, "api-lab"))
+    send_until_filed(lambda words: three.hub.send("api-lab", words), lambda: words_of(three.lab, "api-lab"))
 
 
 def is_awaited(lock: int) -> bool:
@@ -119,7 +119,7 @@ def test_send_when_a_box_that_should_be_linked_is_not_then_it_is_named(three: Th
 
 
 def check_a_session_that_is_not_live(three: Three) -> None:
-    agents = three.lab.book()["agents"]
+    agents = three.lab.read_registry()["agents"]
     agents["api-lab"]["last_seen"] = format_timestamp(time.time() - 700)
     three.lab.write_agents(agents)
     assert three.hub.send("api-lab", "hi") == "FAILED -> @api-lab: no live session holds @api-lab"
@@ -128,7 +128,7 @@ def check_a_session_that_is_not_live(three: Three) -> None:
 
 def check_a_handle_of_another_host(three: Three) -> None:
     """RT2-06: a linked daemon files only for handles registered to its own host; the rest get `not_here`."""
-    three.lab.list_there("web-moon", "moon")
+    three.lab.add_remote_entry("web-moon", "moon")
     assert three.hub.send("web-moon", "hi") == "FAILED -> @web-moon: no box knows that handle: web-moon"
     assert not three.lab.inbox("web-moon")
 
@@ -136,7 +136,7 @@ def check_a_handle_of_another_host(three: Three) -> None:
 def check_a_locked_inbox_holds_up_no_other(
     three: Three,
 ) -> None:
-    three.lab.list_there("free-lab", "lab")
+    three.lab.add_remote_entry("free-lab", "lab")
     lock = os.open(three.lab.comm / "inbox" / "api-lab.lock", os.O_RDWR | os.O_CREAT, 0o600)
     fcntl.flock(lock, fcntl.LOCK_EX)
     held = three.hub.start("sot-tui", "send", "@api-lab", "held", stdout=-1, stderr=-1)
@@ -165,13 +165,13 @@ def test_send_when_the_linked_daemon_is_frozen_then_it_may_still_be_filed_and_is
     assert words_of(three.lab, "api-lab").count("late") <= 1
 
 
-def test_send_when_the_cable_is_cut_then_it_may_still_be_filed_and_is_not(rig: Rig, three: Three) -> None:
-    rig.cut(three.lab)
+def test_send_when_the_cable_is_cut_then_it_may_still_be_filed_and_is_not(rig: VirtualNetwork, three: Three) -> None:
+    rig.disconnect(three.lab)
     said = three.hub.send("api-lab", "nobody hears this")
     assert said == "FAILED -> @api-lab: the daemon on lab did not answer within 3s; @api-lab may still be filed"
     assert not three.lab.inbox("api-lab")
     assert three.hub.send("api-desk", "fine") == "filed -> @api-desk"
-    rig.mend(three.lab)
+    rig.reconnect(three.lab)
     until_the_lab_files(three)
 
 

@@ -19,7 +19,7 @@ import pytest
 
 from tests.e2e.terminal import READ_SECS, Terminal
 from tests.live import agent_setup
-from tests.live.fake_api import REPLY, Call, StandIn
+from tests.live.fake_api import REPLY, FakeModelApi, ToolCall
 from tests.live.first_day import NewUser
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]
@@ -31,7 +31,7 @@ class LaptopShell(Terminal):
     def __init__(self, laptop):
         self._socket, self._tmux = str(laptop.rig.folder / "tmux"), "tmux"
         variables = [f"{name}={value}" for name, value in laptop.env.items()]
-        shell = laptop.inside("env", "-i", *variables, "TERM=tmux-256color", "PS1=shell> ", "bash", "--norc")
+        shell = laptop.nsenter_command("env", "-i", *variables, "TERM=tmux-256color", "PS1=shell> ", "bash", "--norc")
         self.tmux("-f", "/dev/null", "new-session", "-d", "-x", "120", "-y", "40", shlex.join(shell))
 
 
@@ -70,7 +70,7 @@ class FlakyLink:
 
     def _cut(self):
         if self._random.random() < 0.5:
-            self._rig.cut(self._server)
+            self._rig.disconnect(self._server)
         else:
             assert self._server.run("ip", "route", "add", "blackhole", self._laptop.address)[0] == 0
 
@@ -86,9 +86,9 @@ class FlakyLink:
             for pid in self._laptop.run("pgrep", "-x", "ssh")[1].split():  # only this machine's processes are visible
                 self._laptop.run("kill", "-KILL", pid)
         self._screen.until(self._is_offline, "the top bar names the server")
-        assert not self._screen.says("Nobody needs you")
+        assert not self._screen.has_text("Nobody needs you")
         time.sleep(self._random.choice([0, 0, 6]))
-        self._rig.mend(self._server)
+        self._rig.reconnect(self._server)
         self._server.run("ip", "route", "del", "blackhole", self._laptop.address)
         self._screen.until(lambda: not self._is_offline(), "it reconnects by itself")
 
@@ -96,7 +96,7 @@ class FlakyLink:
         return "atlas offline" in self._screen.text().partition("\n")[0]
 
     def _read_log(self):
-        log = self._laptop.path(self._laptop.own / "state/sot/tui/events.log")
+        log = self._laptop.path(self._laptop.folder / "state/sot/tui/events.log")
         return "".join(line for line in log.read_text().splitlines(keepends=True) if " for atlas " in line)
 
 
@@ -120,7 +120,7 @@ def git(server, *words):
 
 def set_up_server(server, api):
     """Give the server a project, and a Claude Code that only its login shell finds."""
-    home = server.own / "home"
+    home = server.folder / "home"
 
     def write(name, fields):
         (home / name).parent.mkdir(exist_ok=True)
@@ -144,9 +144,9 @@ def world(rig):
         pytest.skip("claude is not installed here, so it was not driven")
     laptop, server = rig.make("laptop", "atlas")
     for box, other in ((laptop, server), (server, laptop)):
-        assert box.run("mount", "-t", "tmpfs", "none", str(other.own))[0] == 0
+        assert box.run("mount", "-t", "tmpfs", "none", str(other.folder))[0] == 0
     calls = {
-        "make one": Call(
+        "make one": ToolCall(
             "Bash",
             {
                 "command": "touch one && echo made >> one && git add one && git commit -qm One",
@@ -154,14 +154,14 @@ def world(rig):
             },
         )
     }
-    with listen_inside(server, lambda: StandIn(2.0, calls)) as api:
+    with listen_inside(server, lambda: FakeModelApi(2.0, calls)) as api:
         set_up_server(server, api)
         screen = LaptopShell(laptop)
         seed = int(os.environ.get("SEED") or random.randrange(1 << 16))
         link = FlakyLink(laptop, server, screen, seed)
         yield NewUser(screen, "claude", api), server, link
-        print(f"SEED={seed}", link.fates, server.run("cat", f"{server.own}/state/sot/tui/events.log")[1])  # noqa: T201
-        api.open.set()
+        print(f"SEED={seed}", link.fates, server.run("cat", f"{server.folder}/state/sot/tui/events.log")[1])  # noqa: T201
+        api.replies_allowed.set()
         screen.tmux("kill-server")
 
 
@@ -170,79 +170,83 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     screen, api = user.terminal, user.api
 
     def open_start_form():
-        if not screen.says("^s start"):
+        if not screen.has_text("^s start"):
             screen.press("@")
-            screen.shows("connected")
+            screen.wait_for_text("connected")
             screen.press("n")
-        screen.shows("● atlas")
+        screen.wait_for_text("● atlas")
 
     def fill_in_start_form():
         open_start_form()
         user.write(TASK)
         screen.press("BTab", "C-e", "C-u")
         screen.type("~/shop")
-        screen.shows("~/shop")
-        screen.until(lambda: screen.click("a new worktree") or screen.says("● a new worktree"), "a worktree is chosen")
+        screen.wait_for_text("~/shop")
+        screen.until(
+            lambda: screen.click("a new worktree") or screen.has_text("● a new worktree"), "a worktree is chosen"
+        )
 
     def read_request():
-        screen.until(lambda: screen.says("touch one") and re.search(r"(?m)^ (\d )+answer", screen.text()), "it asks")
+        screen.until(
+            lambda: screen.has_text("touch one") and re.search(r"(?m)^ (\d )+answer", screen.text()), "it asks"
+        )
         time.sleep(READ_SECS)
 
     def prompt(text):
         def write():
             screen.press("r")
-            screen.shows("enter send")
+            screen.wait_for_text("enter send")
             user.write(text)
 
         def open_draft():
-            screen.shows("1 not sent")
-            if not screen.says("enter send"):
+            screen.wait_for_text("1 not sent")
+            if not screen.has_text("enter send"):
                 screen.press("r")
-            screen.shows("enter send")
-            screen.shows(text)
+            screen.wait_for_text("enter send")
+            screen.wait_for_text(text)
 
         link.send_despite_cuts(write, "Enter", open_draft)
-        screen.hides("1 not sent")
-        screen.hides("enter send")
+        screen.wait_for_text_gone("1 not sent")
+        screen.wait_for_text_gone("enter send")
 
     def choose_merge():
         screen.press("M")
-        screen.shows("1 commit")
+        screen.wait_for_text("1 commit")
 
-    screen.shows("shell>")
+    screen.wait_for_text("shell>")
     screen.press("sot-tui machine add atlas", "Enter")
-    screen.shows("Added atlas")
+    screen.wait_for_text("Added atlas")
     user.open_dashboard()
     link.send_despite_cuts(fill_in_start_form, "C-s", retry=open_start_form)
-    screen.hides("^s start")
-    screen.shows("1 needs you")
+    screen.wait_for_text_gone("^s start")
+    screen.wait_for_text("1 needs you")
     screen.press("Space")
     link.send_despite_cuts(read_request, "1")
-    screen.shows("Finished")
+    screen.wait_for_text("Finished")
     user.expect_prompts()
 
-    api.open.clear()  # the second turn lasts until the user is back
+    api.replies_allowed.clear()  # the second turn lasts until the user is back
     prompt("now explain it")
     user.expect_prompts()
     prompt("then tidy up")
-    screen.shows("1 queued")
+    screen.wait_for_text("1 queued")
     user.quit_dashboard()
     user.open_dashboard()
-    screen.shows("1 queued")
+    screen.wait_for_text("1 queued")
     user.expect_prompts(queued=1)
-    api.open.set()
+    api.replies_allowed.set()
     link.cut_and_mend()
     user.expect_prompts()
-    screen.shows("1 needs you")
+    screen.wait_for_text("1 needs you")
     screen.press("Space")
-    screen.shows("Finished")
+    screen.wait_for_text("Finished")
 
     screen.press("f")
-    screen.hides(REPLY)
-    screen.shows("made")
+    screen.wait_for_text_gone(REPLY)
+    screen.wait_for_text("made")
     screen.press("Escape")
-    screen.shows(REPLY)
-    link.send_despite_cuts(choose_merge, "C-s", retry=lambda: screen.shows("Merge (y)"))
+    screen.wait_for_text(REPLY)
+    link.send_despite_cuts(choose_merge, "C-s", retry=lambda: screen.wait_for_text("Merge (y)"))
     screen.until((server.project / "one").exists, "the work is merged")
     assert (server.project / "one").read_text() == "made\n", "the command was allowed once"
     assert git(server, "log", "--format=%s", "--", "one").splitlines() == ["One"]

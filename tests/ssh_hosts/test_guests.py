@@ -14,13 +14,13 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from tests.oracles import file_version
-from tests.ssh_hosts.virtual_network import until, until_filed
+from tests.ssh_hosts.virtual_network import send_until_filed, until
 
 if TYPE_CHECKING:
     import subprocess
     from pathlib import Path
 
-    from tests.ssh_hosts.virtual_network import Box, Rig
+    from tests.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 
 pytestmark = [pytest.mark.e2e, pytest.mark.mail]
 
@@ -39,9 +39,9 @@ frontend = true
 class Sharing(NamedTuple):
     """A hub, a guest on its folder, and a box with a folder of its own."""
 
-    hub: Box
-    wing: Box
-    lab: Box
+    hub: VirtualHost
+    wing: VirtualHost
+    lab: VirtualHost
     daemons: dict[str, subprocess.Popen[bytes]]
 
     @property
@@ -56,16 +56,16 @@ class Sharing(NamedTuple):
         until(self.wing.path(here).exists, "the socket is carried")
         return tunnel
 
-    def machine(self, box: Box) -> str:
-        return (box.own / "machine-id").read_text(encoding="ascii").strip()
+    def machine(self, box: VirtualHost) -> str:
+        return (box.folder / "machine-id").read_text(encoding="ascii").strip()
 
 
-def _relay(box: Box) -> str:
+def _relay(box: VirtualHost) -> str:
     return f"{box.env['XDG_RUNTIME_DIR']}/sot-relay.sock"
 
 
 @pytest.fixture
-def sharing(rig: Rig) -> Sharing:
+def sharing(rig: VirtualNetwork) -> Sharing:
     """Return the boxes; the daemons of hub and guest are up, the guest's way to the hub stands (`tunnel`)."""
     hub, wing, lab = rig.make("hub", "wing", "lab", sharing=("wing",))
     daemons = {}
@@ -78,7 +78,7 @@ def sharing(rig: Rig) -> Sharing:
     return boxes
 
 
-def words_of(box: Box, handle: str) -> list[str]:
+def words_of(box: VirtualHost, handle: str) -> list[str]:
     return [str(line["msg"]) for line in box.inbox(handle)]
 
 
@@ -146,12 +146,12 @@ def test_send_when_the_hub_is_frozen_then_the_guest_says_that_it_did_not_answer(
     said = sharing.wing.send("api-hub", "hi")
     assert said.startswith("FAILED -> @api-hub: the hub did not answer at unix:"), said
     sharing.hub.signal(sharing.daemons["hub"], signal.SIGCONT)
-    until_filed(lambda words: sharing.wing.send("api-hub", words), lambda: words_of(sharing.hub, "api-hub"))
+    send_until_filed(lambda words: sharing.wing.send("api-hub", words), lambda: words_of(sharing.hub, "api-hub"))
     assert words_of(sharing.hub, "api-hub").count("hi") <= 1
 
 
 def check_a_stale_session(sharing: Sharing) -> None:
-    agents = sharing.hub.book()["agents"]
+    agents = sharing.hub.read_registry()["agents"]
     agents["api-hub"]["last_seen"] = format_timestamp(time.time() - 700)
     sharing.hub.write_agents(agents)
     assert sharing.wing.send("api-hub", "hi") == "FAILED -> @api-hub: no live session holds @api-hub"
@@ -169,7 +169,9 @@ def check_to_a_linked_box(sharing: Sharing) -> None:
 
 
 @pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.torture)])
-def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_refuses(rig: Rig, rounds: int) -> None:
+def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_refuses(
+    rig: VirtualNetwork, rounds: int
+) -> None:
     """RT1-14: both believe they are the hub, and the exclusive create lets just one win."""
     hub, wing = rig.make("hub", "wing", sharing=("wing",))
     for _ in range(rounds):
@@ -180,7 +182,7 @@ def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_re
             until(box.path(f"{box.env['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock").exists, "it serves")
             box.join("api")
         lines = record.read_text(encoding="ascii").splitlines()
-        ids = {box.name: (box.own / "machine-id").read_text(encoding="ascii").strip() for box in (hub, wing)}
+        ids = {box.name: (box.folder / "machine-id").read_text(encoding="ascii").strip() for box in (hub, wing)}
         assert lines in [[f"none@{machine}", machine] for machine in ids.values()]
         winner, loser = (hub, wing) if lines[1] == ids["hub"] else (wing, hub)
         assert winner.send(f"api-{winner.name}", "hi") == f"filed -> @api-{winner.name}"

@@ -21,7 +21,7 @@ from tests.ssh_hosts.virtual_network import until
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.ssh_hosts.virtual_network import Box, Rig
+    from tests.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
 
 pytestmark = [pytest.mark.mail, pytest.mark.e2e, pytest.mark.timeout(900)]
 
@@ -103,13 +103,13 @@ for _ in range(count):
 
 
 @contextmanager
-def mounted(rig: Rig, how: str) -> Iterator[tuple[Box, Box]]:
+def mounted(rig: VirtualNetwork, how: str) -> Iterator[tuple[VirtualHost, VirtualHost]]:
     """Give two boxes that have mounted the first one's export as their comm home; skip where that is refused.
 
     Both name the server by the same address, so the mount has the same identity on both.
     """
     server, client = rig.make("server", "client")
-    on: list[Box] = []
+    on: list[VirtualHost] = []
     try:
         (rig.folder / "export").mkdir(mode=0o700)
         code, _, err = server.run("sh", "-c", _EXPORTING, "sh", str(rig.folder / "export"))
@@ -131,19 +131,19 @@ def mounted(rig: Rig, how: str) -> Iterator[tuple[Box, Box]]:
         server.run("rpc.nfsd", "0")
 
 
-def source(rig: Rig) -> str:
+def source(rig: VirtualNetwork) -> str:
     """Return what is mounted: `<server>:<export>`."""
     return f"{rig.boxes[0].address}:{rig.folder}/export"
 
 
-def options(box: Box) -> frozenset[str]:
+def options(box: VirtualHost) -> frozenset[str]:
     """Return the options of the comm home's mount, as the kernel has them."""
     mount = mounts.find_mount(str(box.comm), mounts.parse_mountinfo(box.run("cat", "/proc/self/mountinfo")[1].encode()))
     assert mount is not None
     return mount.options
 
 
-def begun(box: Box, script: str, *words: str) -> subprocess.Popen[bytes]:
+def begun(box: VirtualHost, script: str, *words: str) -> subprocess.Popen[bytes]:
     """Start a script that waits for the word to go."""
     patience = f"SOT_LOCK_WAIT_SECS={PATIENCE_S}"
     told = (patience, sys.executable, "-c", script, str(box.comm), *words)
@@ -168,7 +168,7 @@ def run_together(processes: list[subprocess.Popen[bytes]], seconds: float) -> No
     "appends", [APPENDS, pytest.param(5000, marks=[pytest.mark.torture, pytest.mark.timeout(7200)])]
 )
 def test_appends_when_two_clients_write_one_inbox_then_each_line_is_there_once_and_is_read_once(
-    rig: Rig, appends: int
+    rig: VirtualNetwork, appends: int
 ) -> None:
     """RT1-08: both clients compute `nfs4 <server>:<export>`, which matches the record, so both append."""
     with mounted(rig, "vers=4.2") as (server, client):
@@ -197,7 +197,7 @@ def test_appends_when_two_clients_write_one_inbox_then_each_line_is_there_once_a
         assert shown.read_bytes() == lines
 
 
-def test_registry_when_two_clients_change_it_at_the_same_time_then_no_change_is_lost(rig: Rig) -> None:
+def test_registry_when_two_clients_change_it_at_the_same_time_then_no_change_is_lost(rig: VirtualNetwork) -> None:
     with mounted(rig, "vers=4.2") as (server, client):
         server.join("api")
         run_together([begun(box, _CHANGING, box.name, str(CHANGES)) for box in (server, client)], 800)
@@ -206,7 +206,9 @@ def test_registry_when_two_clients_change_it_at_the_same_time_then_no_change_is_
         assert not (rig.folder / "export/registry.lock").exists()
 
 
-def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_finds_no_fault(rig: Rig) -> None:
+def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_finds_no_fault(
+    rig: VirtualNetwork,
+) -> None:
     """LAY-22: hosts that mount the same comm home exchange mail through its files alone."""
     with mounted(rig, "vers=4.2") as (server, client):
         server.daemon()
@@ -222,18 +224,20 @@ def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_fi
             assert '"level": "FAULT"' not in told
 
 
-def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(rig: Rig) -> None:
+def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(rig: VirtualNetwork) -> None:
     """NFSv3 with `nolock` is what the kernel lists as `local_lock=all`."""
     with mounted(rig, "vers=3,nolock") as (server, _):
         assert "local_lock=all" in options(server)
         server.daemon()
-        machine = (server.own / "machine-id").read_text(encoding="ascii").strip()
+        machine = (server.folder / "machine-id").read_text(encoding="ascii").strip()
         record = server.path(server.comm / "inbox-lock-manager").read_text(encoding="utf-8")
         assert record == f"none@{machine}\n{machine}\n"
         assert "its locks do not work across machines (local_lock=all)" in server.run("sot-tui", "doctor")[1]
 
 
-def test_mount_when_local_locks_were_asked_of_version_4_then_what_the_kernel_made_of_it_counts(rig: Rig) -> None:
+def test_mount_when_local_locks_were_asked_of_version_4_then_what_the_kernel_made_of_it_counts(
+    rig: VirtualNetwork,
+) -> None:
     """It drops the option: the locks of NFSv4 are always the server's, so both boxes append."""
     with mounted(rig, "vers=4.2,local_lock=all") as (server, _):
         local = "local_lock=all" in options(server)

@@ -25,13 +25,13 @@ def add(laptop, host):
 
 def test_server_behind_a_jump_host_is_reached_by_one_connection_that_forwards_nothing(rig):
     laptop, gate, atlas = rig.make("laptop", "gate", "atlas")
-    with (laptop.own / "ssh/ssh_config").open("a") as config:
+    with (laptop.folder / "ssh/ssh_config").open("a") as config:
         config.write(
             "Host atlas\nProxyJump gate\nForwardAgent yes\nRemoteForward 2222 localhost:22\nRequestTTY force\n"
         )
-    laptop.env["SSH_AUTH_SOCK"] = str(laptop.own / "agent")
+    laptop.env["SSH_AUTH_SOCK"] = str(laptop.folder / "agent")
     laptop.start("ssh-agent", "-D", "-a", laptop.env["SSH_AUTH_SOCK"], stdout=subprocess.DEVNULL)
-    until((laptop.own / "agent").exists, "the ssh agent listens")
+    until((laptop.folder / "agent").exists, "the ssh agent listens")
     add(laptop, "atlas")
     assert laptop.run("sot-tui", "spawn", f"atlas:{atlas.project}", "--agent", "none")[0] == 0
     until(lambda: list_there(laptop) == ("connected", ["work@atlas"]), "the server's terminal is listed")
@@ -40,9 +40,9 @@ def test_server_behind_a_jump_host_is_reached_by_one_connection_that_forwards_no
     assert ":2222" not in atlas.run("ss", "-Htln")[1]
     assert "ssh-" not in atlas.run("ss", "-Hxl")[1], "sshd has made no socket for a forwarded agent"
 
-    rig.cut(atlas)
+    rig.disconnect(atlas)
     assert list_there(laptop) == ("lost", [])
-    rig.mend(atlas)
+    rig.reconnect(atlas)
     until(lambda: list_there(laptop) == ("connected", ["work@atlas"]), "the server is back", 120)
 
 
@@ -53,8 +53,11 @@ def test_key_with_the_documented_forced_command_serves_the_list_and_nothing_else
     add(laptop, "atlas")
     assert laptop.run("sot-tui", "spawn", f"atlas:{atlas.project}", "--agent", "none")[0] == 0
     until(lambda: list_there(laptop) == ("connected", ["work@atlas"]), "the server's terminal is listed")
-    for command in (("sot-tui", "--on", "atlas", "info"), ("ssh", "atlas", f"touch {shlex.quote(str(atlas.own))}/x")):
+    for command in (
+        ("sot-tui", "--on", "atlas", "info"),
+        ("ssh", "atlas", f"touch {shlex.quote(str(atlas.folder))}/x"),
+    ):
         code, out, err = laptop.run(*command)
         assert (code, out) == (1, "")
         assert "this key only serves" in err
-    assert not (atlas.own / "x").exists()
+    assert not (atlas.folder / "x").exists()

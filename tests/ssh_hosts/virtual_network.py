@@ -32,9 +32,9 @@ DEADLINE_S = 60.0
 _BIN = os.path.dirname(sys.executable)
 _DAEMON = [f"{_BIN}/sotd", "run"]
 _NET = "10.77.0"
-_APART = ("unshare", "--net", "--uts", "--mount", "--pid", "--fork", "--kill-child")
+_UNSHARE = ("unshare", "--net", "--uts", "--mount", "--pid", "--fork", "--kill-child")
 
-_INSIDE = r"""
+_INIT_SCRIPT = r"""
 set -e
 mount --make-rprivate /
 mount -t proc proc /proc
@@ -56,58 +56,60 @@ exec sleep infinity
 """
 
 
-def refusal() -> str:
+def why_unsupported() -> str:
     """Return why boxes cannot be made here, in the words of who refuses; "" when they can."""
-    for words in (("/usr/sbin/sshd", "-?"), ("ip", "-V"), ("ssh", "-V"), ("nsenter", "-V")):
+    for args in (("/usr/sbin/sshd", "-?"), ("ip", "-V"), ("ssh", "-V"), ("nsenter", "-V")):
         try:
-            subprocess.run(words, capture_output=True, check=False)
+            subprocess.run(args, capture_output=True, check=False)
         except OSError as error:
-            return f"{words[0]}: {error.strerror}"
+            return f"{args[0]}: {error.strerror}"
     shell = "mount --make-rprivate / && mount -t tmpfs tmpfs /run && ip link add sotx type veth peer name soty"
-    tried = subprocess.run([*_APART, "sh", "-c", shell], capture_output=True, text=True, check=False)
-    return tried.stderr.strip() or f"unshare ended with {tried.returncode}" if tried.returncode else ""
+    result = subprocess.run([*_UNSHARE, "sh", "-c", shell], capture_output=True, text=True, check=False)
+    return result.stderr.strip() or f"unshare ended with {result.returncode}" if result.returncode else ""
 
 
-class Box:
+class VirtualHost:
     """One box of a rig."""
 
-    def __init__(self, rig: Rig, name: str, number: int) -> None:
+    def __init__(self, network: VirtualNetwork, name: str, number: int) -> None:
         """`number` is its place on the network."""
-        self.rig, self.name, self.address = rig, name, f"{_NET}.{number}"
-        self.own = rig.folder / name
-        self.comm = self.own / "comm"
+        self.rig, self.name, self.address = network, name, f"{_NET}.{number}"
+        self.folder = network.folder / name
+        self.comm = self.folder / "comm"
         self.env = {
-            "HOME": str(self.own / "home"),
+            "HOME": str(self.folder / "home"),
             "SOT_COMM_HOME": str(self.comm),
-            "XDG_CONFIG_HOME": str(self.own / "config"),
-            "XDG_STATE_HOME": str(self.own / "state"),
+            "XDG_CONFIG_HOME": str(self.folder / "config"),
+            "XDG_STATE_HOME": str(self.folder / "state"),
             "XDG_RUNTIME_DIR": f"/run/user/{os.geteuid()}",
             "PATH": f"{_BIN}:/usr/sbin:/usr/bin:/sbin:/bin",
             "LANG": "C.UTF-8",
         }
         for folder in ("home", "config/sot", "state", "ssh", "work"):
-            (self.own / folder).mkdir(mode=0o700, parents=True)
-        self.project = self.own / "work"
+            (self.folder / folder).mkdir(mode=0o700, parents=True)
+        self.project = self.folder / "work"
         """Where its commands are run: the project that joined last."""
-        self.first: subprocess.Popen[str] | None = None
+        self._unshare: subprocess.Popen[str] | None = None
         self.started: list[subprocess.Popen[bytes]] = []
 
     # -- made and ended ----------------------------------------------------------------------------------------------
 
-    def make(self, hosts: str, beside: Box | None = None, shared: Path | None = None) -> None:
+    def make(self, hosts: str, beside: VirtualHost | None = None, shared: Path | None = None) -> None:
         """Make the namespaces, and all that is mounted in them; the network and sshd come with `go`.
 
         The mounts are those of the box `beside`, where there is one; a file system that both have is made at `shared`.
         """
-        (self.own / "machine-id").write_text(f"{uuid.uuid4().hex}\n", encoding="ascii")
-        (self.own / "boot-id").write_text(f"{uuid.uuid4()}\n", encoding="ascii")
-        (self.own / "hosts").write_text(hosts, encoding="ascii")
-        ssh = self.own / "ssh"
-        _ran("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", self.name, "-f", str(ssh / "host"))
-        known = [f"{box.name} {(box.own / 'ssh/host.pub').read_text()}" for box in self.rig.boxes if box.is_keyed]
+        (self.folder / "machine-id").write_text(f"{uuid.uuid4().hex}\n", encoding="ascii")
+        (self.folder / "boot-id").write_text(f"{uuid.uuid4()}\n", encoding="ascii")
+        (self.folder / "hosts").write_text(hosts, encoding="ascii")
+        ssh = self.folder / "ssh"
+        _run_checked("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", self.name, "-f", str(ssh / "host"))
+        known = [
+            f"{box.name} {(box.folder / 'ssh/host.pub').read_text()}" for box in self.rig.boxes if box.has_host_key
+        ]
         for box in self.rig.boxes:
-            if box.is_keyed:
-                (box.own / "ssh/known").write_text("".join(known), encoding="ascii")
+            if box.has_host_key:
+                (box.folder / "ssh/known").write_text("".join(known), encoding="ascii")
         variables = " ".join(f'{name}="{value}"' for name, value in self.env.items())
         (ssh / "sshd_config").write_text(
             f"HostKey {ssh}/host\nAuthorizedKeysFile {self.rig.key}.pub\nStrictModes no\nPidFile none\n"
@@ -119,74 +121,74 @@ class Box:
             "StrictHostKeyChecking yes\nKexAlgorithms curve25519-sha256\n",  # the default costs far more CPU
             encoding="ascii",
         )
-        self.first = subprocess.Popen(
-            [*(["nsenter", "-t", str(beside.pid), "-m", "--"] if beside else []), *_APART, "sh", "-c", _INSIDE],
-            env={**os.environ, "NAME": self.name, "OWN": str(self.own), "SHARED": str(shared or "")},
+        self._unshare = subprocess.Popen(
+            [*(["nsenter", "-t", str(beside.pid), "-m", "--"] if beside else []), *_UNSHARE, "sh", "-c", _INIT_SCRIPT],
+            env={**os.environ, "NAME": self.name, "OWN": str(self.folder), "SHARED": str(shared or "")},
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
         )
-        self._hear("made")
+        self._expect_line("made")
 
     @property
-    def is_keyed(self) -> bool:
-        return (self.own / "ssh/host.pub").exists()
+    def has_host_key(self) -> bool:
+        return (self.folder / "ssh/host.pub").exists()
 
     @property
     def pid(self) -> int:
         """The first process inside, as the machine counts it."""
-        assert self.first is not None
-        return _child_of(self.first)
+        assert self._unshare is not None
+        return _child_of(self._unshare)
 
-    def go(self) -> None:
+    def start_sshd(self) -> None:
         """Let sshd be started: the network stands."""
-        assert self.first is not None
-        assert self.first.stdin is not None
-        self.first.stdin.write("go\n")
-        self.first.stdin.flush()
-        self._hear("up")
+        assert self._unshare is not None
+        assert self._unshare.stdin is not None
+        self._unshare.stdin.write("go\n")
+        self._unshare.stdin.flush()
+        self._expect_line("up")
 
-    def _hear(self, word: str) -> None:
-        assert self.first is not None
-        assert self.first.stdout is not None
-        assert self.first.stderr is not None
-        said = self.first.stdout.readline().strip()
-        assert said == word, f"{self.name}: {said} {self.first.stderr.read()}"
+    def _expect_line(self, word: str) -> None:
+        assert self._unshare is not None
+        assert self._unshare.stdout is not None
+        assert self._unshare.stderr is not None
+        line = self._unshare.stdout.readline().strip()
+        assert line == word, f"{self.name}: {line} {self._unshare.stderr.read()}"
 
     def end(self) -> None:
         """End all that runs in it."""
-        if self.first is None:
+        if self._unshare is None:
             return
-        self.first.kill()
-        self.first.wait()
+        self._unshare.kill()
+        self._unshare.wait()
         for process in self.started:
             process.kill()
             process.wait()
-        for stream in (self.first.stdin, self.first.stdout, self.first.stderr):
+        for stream in (self._unshare.stdin, self._unshare.stdout, self._unshare.stderr):
             if stream is not None:
                 stream.close()
 
     # -- what a person does there ------------------------------------------------------------------------------------
 
-    def inside(self, *words: str) -> list[str]:
+    def nsenter_command(self, *args: str) -> list[str]:
         """Return the command that runs these words in the box."""
-        return ["nsenter", "-t", str(self.pid), "-n", "-u", "-m", "-p", "--", *words]
+        return ["nsenter", "-t", str(self.pid), "-n", "-u", "-m", "-p", "--", *args]
 
-    def cabled(self, *words: str) -> list[str]:
+    def ip_command(self, *args: str) -> list[str]:
         """Return the `ip` command that works on its network; it sees the processes of the machine."""
-        return ["nsenter", "-t", str(self.pid), "-n", "--", "ip", *words]
+        return ["nsenter", "-t", str(self.pid), "-n", "--", "ip", *args]
 
-    def start(self, *words: str, **more: Any) -> subprocess.Popen[bytes]:
+    def start(self, *args: str, **options: Any) -> subprocess.Popen[bytes]:
         """Start a command there."""
-        told = {"env": {**self.env, "PWD": str(self.project)}, "stdin": subprocess.DEVNULL, **more}
-        process = subprocess.Popen(self.inside("env", "-C", str(self.project), *words), **told)
+        popen_options = {"env": {**self.env, "PWD": str(self.project)}, "stdin": subprocess.DEVNULL, **options}
+        process = subprocess.Popen(self.nsenter_command("env", "-C", str(self.project), *args), **popen_options)
         self.started.append(process)
         return process
 
-    def run(self, *words: str, **more: Any) -> tuple[int, str, str]:
+    def run(self, *args: str, **options: Any) -> tuple[int, str, str]:
         """Run a command there; return its exit code, and what it said."""
-        process = self.start(*words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **more)
+        process = self.start(*args, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options)
         out, err = process.communicate(timeout=60)
         assert b"Traceback" not in out + err, out + err
         return process.returncode, out.decode(), err.decode()
@@ -210,7 +212,7 @@ class Box:
         bridge.stdin.write("".join(json.dumps(frame, separators=(",", ":")) + "\n" for frame in frames).encode())
         bridge.stdin.flush()
         answer: dict[str, Any] = next(
-            said["payload"] for said in map(json.loads, iter(bridge.stdout.readline, b"")) if said["id"] == 2
+            frame["payload"] for frame in map(json.loads, iter(bridge.stdout.readline, b"")) if frame["id"] == 2
         )
         bridge.stdin.close()
         bridge.wait(timeout=60)
@@ -219,12 +221,12 @@ class Box:
 
     def query(self, op: str, **payload: object) -> dict[str, Any]:
         """Ask this box's daemon at its socket, which starts no process."""
-        with socket.socket(socket.AF_UNIX) as one:
-            one.settimeout(DEADLINE_S)
-            one.connect(str(self.path(f"{self.env['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock")))
-            one.sendall(hello(host=self.name) + request(op, payload))
-            with one.makefile("rb") as lines:
-                return dict(next(said["payload"] for said in map(json.loads, lines) if said["op"] == op))
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(DEADLINE_S)
+            connection.connect(str(self.path(f"{self.env['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock")))
+            connection.sendall(hello(host=self.name) + request(op, payload))
+            with connection.makefile("rb") as lines:
+                return dict(next(frame["payload"] for frame in map(json.loads, lines) if frame["op"] == op))
 
     def linked(self) -> set[str]:
         """Return the boxes that are linked to this one."""
@@ -239,7 +241,7 @@ class Box:
 
     def row(self, project: str) -> str:
         """Start a row with a shell in it, whose session joins; return the row's id."""
-        root = self.own / "work" / project
+        root = self.folder / "work" / project
         root.mkdir(exist_ok=True)
         row = str(
             self.ask("workspace.create", label=project, project_root=str(root), agent="none", autostart_claude=False)[
@@ -248,27 +250,27 @@ class Box:
         )
         until(lambda: self.phase(row) == "ready", "the row is ready")
         self.type(row, "sot-tui join")
-        until(lambda: f"{project}-{self.name}" in self.book()["agents"], "its session has joined")
+        until(lambda: f"{project}-{self.name}" in self.read_registry()["agents"], "its session has joined")
         return row
 
     def phase(self, row: str) -> str:
         """Return where a row's run stands."""
         rows = self.query("workspace.list")["workspaces"]
-        return next(str(one["phase"]) for one in rows if one["workspace_id"] == row)
+        return next(str(entry["phase"]) for entry in rows if entry["workspace_id"] == row)
 
-    def type(self, row: str, words: str) -> None:
+    def type(self, row: str, text: str) -> None:
         """Type a line into a row, and Enter."""
-        data = base64.b64encode(words.encode()).decode()
+        data = base64.b64encode(text.encode()).decode()
         assert self.ask("pty.input", workspace_id=row, data_b64=data, enter=True)["enter"] == "sent"
 
-    def send(self, to: str, words: str) -> str:
+    def send(self, to: str, text: str) -> str:
         """Send a message as the session of `join`; return the one result, without the indent of a script's own."""
-        _, out, err = self.run("sot-tui", "send", f"@{to}", words)
+        _, out, err = self.run("sot-tui", "send", f"@{to}", text)
         return (out.strip() or err.strip()).splitlines()[-1]
 
     def daemon(self) -> subprocess.Popen[bytes]:
         """Start the daemon, and wait until it serves."""
-        log = self.own / "sotd.out"
+        log = self.folder / "sotd.out"
         with log.open("wb") as out:
             streams = {"stdin": subprocess.DEVNULL, "stdout": out, "stderr": out}
             env = {**self.env, "PWD": str(self.project)}
@@ -287,14 +289,14 @@ class Box:
 
     def join(self, project: str) -> str:
         """Let a session of this project join; return its handle."""
-        self.project = self.own / "work" / project
+        self.project = self.folder / "work" / project
         self.project.mkdir(exist_ok=True)
         code, out, err = self.run("sot-tui", "join")
         assert code == 0, out + err
         return f"{project}-{self.name}"
 
     def topology(self, text: str) -> None:
-        (self.own / "config/sot/hosts.toml").write_text(text, encoding="utf-8")
+        (self.folder / "config/sot/hosts.toml").write_text(text, encoding="utf-8")
 
     # -- what lies there ---------------------------------------------------------------------------------------------
 
@@ -310,40 +312,40 @@ class Box:
             return []
         return [json.loads(line) for line in data.splitlines()]
 
-    def book(self) -> dict[str, Any]:
-        found: dict[str, Any] = json.loads(self.path(self.comm / "registry.json").read_bytes())
-        return found
+    def read_registry(self) -> dict[str, Any]:
+        registry: dict[str, Any] = json.loads(self.path(self.comm / "registry.json").read_bytes())
+        return registry
 
-    def list_there(self, handle: str, host: str) -> None:
+    def add_remote_entry(self, handle: str, host: str) -> None:
         """Write an entry of another host into the registry, as a join over there has done it."""
-        agents = self.book()["agents"]
-        like = next(iter(agents.values()))
-        entry = {**like, "host": host, "root": "/elsewhere", "last_seen": format_timestamp(time.time())}
+        agents = self.read_registry()["agents"]
+        template = next(iter(agents.values()))
+        entry = {**template, "host": host, "root": "/elsewhere", "last_seen": format_timestamp(time.time())}
         self.write_agents({**agents, handle: entry})
 
     def write_agents(self, agents: dict[str, Any]) -> None:
         """Put these entries into the registry, whole at once."""
         draft = self.path(self.comm / "draft")
-        draft.write_text(json.dumps({**self.book(), "agents": agents}), encoding="utf-8")
+        draft.write_text(json.dumps({**self.read_registry(), "agents": agents}), encoding="utf-8")
         draft.chmod(0o600)
         draft.rename(self.path(self.comm / "registry.json"))
 
 
-class Rig:
+class VirtualNetwork:
     """Boxes, and the cables between them."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.key = folder / "key"
-        self.boxes: list[Box] = []
-        _ran("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "person", "-f", str(self.key))
+        self.boxes: list[VirtualHost] = []
+        _run_checked("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "person", "-f", str(self.key))
 
-    def make(self, *names: str, sharing: tuple[str, ...] = ()) -> list[Box]:
+    def make(self, *names: str, sharing: tuple[str, ...] = ()) -> list[VirtualHost]:
         """Make boxes with these names, each on one cable to the first; those `sharing` have its comm home, too.
 
         What they share is a file system of which nobody knows the lock, so the hub alone writes there by itself.
         """
-        self.boxes = [Box(self, name, number) for number, name in enumerate(names, 1)]
+        self.boxes = [VirtualHost(self, name, number) for number, name in enumerate(names, 1)]
         shared = self.folder / "shared" if sharing else None
         if shared:
             shared.mkdir()
@@ -356,26 +358,28 @@ class Rig:
         first.make(hosts, shared=shared)
         for box in others:
             box.make(hosts, beside=first if box.name in sharing else None)
-        _ran(*first.cabled("link", "add", "bridge0", "type", "bridge"))
-        _ran(*first.cabled("address", "add", f"{first.address}/24", "dev", "bridge0"))
-        _ran(*first.cabled("link", "set", "bridge0", "up"))
+        _run_checked(*first.ip_command("link", "add", "bridge0", "type", "bridge"))
+        _run_checked(*first.ip_command("address", "add", f"{first.address}/24", "dev", "bridge0"))
+        _run_checked(*first.ip_command("link", "set", "bridge0", "up"))
         for box in others:
             cable = f"to-{box.name}"
-            _ran(*first.cabled("link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", str(box.pid)))
-            _ran(*first.cabled("link", "set", cable, "master", "bridge0", "up"))
-            _ran(*box.cabled("address", "add", f"{box.address}/24", "dev", "eth0"))
-            _ran(*box.cabled("link", "set", "eth0", "up"))
+            _run_checked(
+                *first.ip_command("link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", str(box.pid))
+            )
+            _run_checked(*first.ip_command("link", "set", cable, "master", "bridge0", "up"))
+            _run_checked(*box.ip_command("address", "add", f"{box.address}/24", "dev", "eth0"))
+            _run_checked(*box.ip_command("link", "set", "eth0", "up"))
         for box in self.boxes:
-            box.go()
+            box.start_sshd()
         return self.boxes
 
-    def cut(self, box: Box) -> None:
+    def disconnect(self, box: VirtualHost) -> None:
         """Pull the cable of a box: nothing goes through, and neither end is told."""
-        _ran(*self.boxes[0].cabled("link", "set", f"to-{box.name}", "down"))
+        _run_checked(*self.boxes[0].ip_command("link", "set", f"to-{box.name}", "down"))
 
-    def mend(self, box: Box) -> None:
+    def reconnect(self, box: VirtualHost) -> None:
         """Put the cable back."""
-        _ran(*self.boxes[0].cabled("link", "set", f"to-{box.name}", "up"))
+        _run_checked(*self.boxes[0].ip_command("link", "set", f"to-{box.name}", "up"))
 
     def end(self) -> None:
         """End all that runs in the boxes."""
@@ -384,15 +388,15 @@ class Rig:
                 box.end()
 
 
-def until(fact: Callable[[], object], what: str, seconds: float = DEADLINE_S, pause: float = 0.05) -> None:
+def until(condition: Callable[[], object], description: str, seconds: float = DEADLINE_S, pause: float = 0.05) -> None:
     """Wait for a fact."""
     end = time.monotonic() + seconds
-    while not fact():
-        assert time.monotonic() < end, f"never: {what}"
+    while not condition():
+        assert time.monotonic() < end, f"never: {description}"
         time.sleep(pause)
 
 
-def until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]]) -> None:
+def send_until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]]) -> None:
     """Send until a message is filed, and hold each answer to the inbox.
 
     Each try has words of its own: one that was not answered in time may be filed all the same.
@@ -400,15 +404,15 @@ def until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]]) -> N
     answers: dict[str, str] = {}
 
     def is_filed() -> bool:
-        words = f"after {len(answers)}"
-        answers[words] = send(words)
-        return answers[words].startswith("filed -> ")
+        text = f"after {len(answers)}"
+        answers[text] = send(text)
+        return answers[text].startswith("filed -> ")
 
     until(is_filed, "mail goes through again", 2 * DEADLINE_S, pause=0.5)
-    there = inbox()
-    for words, said in answers.items():
-        allowed = {0, 1} if "did not answer" in said else {int(said.startswith("filed -> "))}
-        assert there.count(words) in allowed, (answers, there)
+    messages = inbox()
+    for text, result in answers.items():
+        allowed = {0, 1} if "did not answer" in result else {int(result.startswith("filed -> "))}
+        assert messages.count(text) in allowed, (answers, messages)
 
 
 def _child_of(process: subprocess.Popen[Any]) -> int:
@@ -418,6 +422,6 @@ def _child_of(process: subprocess.Popen[Any]) -> int:
     return int(children[0])
 
 
-def _ran(*words: str) -> None:
-    ran = subprocess.run(words, capture_output=True, text=True, check=False)
-    assert ran.returncode == 0, f"{' '.join(words)}: {ran.stderr}"
+def _run_checked(*args: str) -> None:
+    result = subprocess.run(args, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, f"{' '.join(args)}: {result.stderr}"

@@ -30,40 +30,40 @@ from sot_tui.base.race_points import set_race_point_listener
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry import Registry, RegistryLockTimeout, RegistryWriteSucceeded, update_registry_while_locked
 from sot_tui.comm.registry_lock import LockNotAcquired, acquire_registry_lock, release_registry_lock
-from tests.faults.disks import Counting, Step
+from tests.faults.disks import CountingDisk, Step
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-CROWD = 3
+WRITER_COUNT = 3
 """Who write at once after each death."""
-HOLDING = range(2, 14)
+HOLDING_STEPS = range(2, 14)
 """Before which of its steps on the disk, from its written record on, a process has the lock."""
-RECLAIMING = range(1, 28)
+RECLAIMING_STEPS = range(1, 28)
 """Before which steps, from the proof of a death on, a process reclaims the lock or has it."""
 LAST_PID = "/proc/sys/kernel/ns_last_pid"
 
 
-class JumpingWall(SystemClock):
+class ErraticWallClock(SystemClock):
     """The machine's clocks, the wall clock off by up to a day, another time at each look."""
 
     def now(self) -> float:
         return super().now() + random.SystemRandom().uniform(-86_400, 86_400)  # a fork would go on with one sequence
 
 
-class Mortal(Counting):
+class CountdownDisk(CountingDisk):
     """The real disk; its process meets its end before a step, counted from when it is told of it."""
 
-    left = 0
+    steps_left = 0
 
     def __init__(self, end: Callable[[], None]) -> None:
         super().__init__()
         self.end = end
 
     def step(self, step: Step, act: Callable[[], Any]) -> Any:
-        if self.left:
-            self.left -= 1
-            if not self.left:
+        if self.steps_left:
+            self.steps_left -= 1
+            if not self.steps_left:
                 self.end()
         return super().step(step, act)
 
@@ -82,19 +82,21 @@ def fork(work: Callable[[], None]) -> int:
     return child
 
 
-def stamp(path: str, word: str, name: str) -> None:
+def log_transition(path: str, word: str, name: str) -> None:
     """Note when somebody came (`in`) or was last alive inside (`out`)."""
     log = os.open(f"{path}.stamps", os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     os.write(log, f"{time.monotonic_ns()} {word} {name}\n".encode())
     os.close(log)
 
 
-def write(path: str, name: str, wait: RegistryLockTimeout, disk: Disk, last: Callable[[], None] | None = None) -> str:
+def write_entry(
+    path: str, name: str, wait: RegistryLockTimeout, disk: Disk, last: Callable[[], None] | None = None
+) -> str:
     """Add an entry to the registry, under watch; return why not, or "". `last` is what a holder does at the latest."""
-    home = CommHome(path, disk, JumpingWall())
+    home = CommHome(path, disk, ErraticWallClock())
 
-    def adds(found: Registry) -> bool:
-        found.entries_by_handle[name] = {}
+    def add_entry(registry: Registry) -> bool:
+        registry.entries_by_handle[name] = {}
         return True
 
     held = acquire_registry_lock(home, wait)
@@ -102,124 +104,126 @@ def write(path: str, name: str, wait: RegistryLockTimeout, disk: Disk, last: Cal
         return held.message
     with open(f"{path}.inside", "w", encoding="ascii") as inside:
         fcntl.flock(inside, fcntl.LOCK_EX | fcntl.LOCK_NB)  # an error here: two are inside
-        stamp(path, "in", name)
-        written = update_registry_while_locked(home, held, adds)
+        log_transition(path, "in", name)
+        written = update_registry_while_locked(home, held, add_entry)
         if last is not None:
             last()
-        stamp(path, "out", name)
+        log_transition(path, "out", name)
     release_registry_lock(home, held)
     return "" if isinstance(written, RegistryWriteSucceeded) else written.message
 
 
-def holds(path: str, name: str, step: int, *, since: str = "lock.recorded", frozen: bool = False) -> None:
+def die_holding_lock(path: str, name: str, step: int, *, since: str = "lock.recorded", frozen: bool = False) -> None:
     """Write, and die or freeze at a step after a point."""
 
     def end() -> None:
         if frozen:
             os.kill(os.getpid(), signal.SIGSTOP)
-        stamp(path, "out", name)
+        log_transition(path, "out", name)
         os.kill(os.getpid(), signal.SIGKILL)
 
-    def at(point: str) -> None:
+    def on_race_point(point: str) -> None:
         if point == since:
             set_race_point_listener(None)
-            disk.left = step
+            disk.steps_left = step
 
-    disk = Mortal(end)
-    set_race_point_listener(at)
-    write(path, name, RegistryLockTimeout.RULED, disk, end)
+    disk = CountdownDisk(end)
+    set_race_point_listener(on_race_point)
+    write_entry(path, name, RegistryLockTimeout.RULED, disk, end)
 
 
-def crowd(path: str, name: str, wait: RegistryLockTimeout, reclaimers: list[int]) -> list[dict[str, Any]]:
+def run_writers(path: str, name: str, wait: RegistryLockTimeout, reclaimers: list[int]) -> list[dict[str, Any]]:
     """Let processes write at once, and others die at a step of their reclaim; return what the living say."""
     reader, writer = os.pipe()
     began = time.monotonic()
 
-    def writes(own: str) -> None:
-        said = write(path, own, wait, Disk())
-        answer = {"name": own, "said": said, "took": time.monotonic() - began}
+    def write_and_report(writer_name: str) -> None:
+        error = write_entry(path, writer_name, wait, Disk())
+        answer = {"name": writer_name, "said": error, "took": time.monotonic() - began}
         os.write(writer, json.dumps(answer).encode() + b"\n")
 
     children = [
-        fork(partial(holds, path, f"{name}.dead{number}", step, since="lock.judged"))
+        fork(partial(die_holding_lock, path, f"{name}.dead{number}", step, since="lock.judged"))
         for number, step in enumerate(reclaimers)
     ]
-    children += [fork(partial(writes, f"{name}.{number}")) for number in range(CROWD)]
+    children += [fork(partial(write_and_report, f"{name}.{number}")) for number in range(WRITER_COUNT)]
     os.close(writer)
     ended = dict(os.wait() for _ in children)  # at once: until somebody has waited for it, a dead one has its pid
-    with open(reader, encoding="utf-8") as said:
-        answers = [json.loads(line) for line in said]
-    assert [ended[child] for child in children] == [signal.SIGKILL] * len(reclaimers) + [0] * CROWD
+    with open(reader, encoding="utf-8") as error:
+        answers = [json.loads(line) for line in error]
+    assert [ended[child] for child in children] == [signal.SIGKILL] * len(reclaimers) + [0] * WRITER_COUNT
     return answers
 
 
-def start_of(pid: int) -> str:
+def read_start_time(pid: int) -> str:
     with open(f"/proc/{pid}/stat", encoding="ascii") as file:
         return file.read().rpartition(")")[2].split()[19]
 
 
-def reuse(pid: int, start: str) -> int:
+def reuse_pid(pid: int, start: str) -> int:
     """Give a dead process's pid to a new one, which lives on; a tick later, as no pid comes round within one."""
     while True:
         with open(LAST_PID, "w", encoding="ascii") as file:
             file.write(str(pid - 1))
         child = fork(signal.pause)
         assert child == pid
-        if start_of(child) != start:
+        if read_start_time(child) != start:
             return child
-        end(child)
+        kill_and_reap(child)
 
 
-def end(child: int) -> None:
+def kill_and_reap(child: int) -> None:
     os.kill(child, signal.SIGKILL)
     os.waitpid(child, 0)
 
 
-def lock_of(path: str) -> tuple[str, int, int]:
+def read_lock(path: str) -> tuple[str, int, int]:
     """Return the lock's record, and which file it is."""
     with open(f"{path}/.registry.lock", encoding="ascii") as file:
-        found = os.fstat(file.fileno())
-        return file.read(), found.st_ino, found.st_mtime_ns
+        status = os.fstat(file.fileno())
+        return file.read(), status.st_ino, status.st_mtime_ns
 
 
-def one_death(path: str, kind: str, name: str, chance: random.Random) -> dict[str, Any]:
+def run_scenario(path: str, kind: str, name: str, rng: random.Random) -> dict[str, Any]:
     """Let a holder die, and see what a crowd of writers makes of it."""
-    step = chance.choice(HOLDING)
+    step = rng.choice(HOLDING_STEPS)
     holder = other = 0
     if kind == "foreign":
-        from tests.lock_process import NAMESPACE
+        from tests.lock_process import NEW_PID_NAMESPACE
 
-        subprocess.run([*NAMESPACE, sys.executable, "-P", __file__, path, f"{name}.dead", str(step)], check=True)
+        subprocess.run(
+            [*NEW_PID_NAMESPACE, sys.executable, "-P", __file__, path, f"{name}.dead", str(step)], check=True
+        )
     else:
-        holder = fork(partial(holds, path, f"{name}.dead", step, frozen=kind == "frozen"))
+        holder = fork(partial(die_holding_lock, path, f"{name}.dead", step, frozen=kind == "frozen"))
         _, status = os.waitpid(holder, os.WUNTRACED)
         assert os.WIFSTOPPED(status) if kind == "frozen" else os.WIFSIGNALED(status)
-    left = lock_of(path)
-    record = left[0].strip().split(":")
+    lock_before = read_lock(path)
+    record = lock_before[0].strip().split(":")
     refused, untouched = [], True
     if kind == "reused":
-        other = reuse(holder, record[5])
+        other = reuse_pid(holder, record[5])
     elif kind == "rebooted":
         record[2] = "00000000-0000-4000-8000-000000000000"
         with open(f"{path}/.registry.lock", "w", encoding="ascii") as file:
             file.write(":".join(record) + "\n")
     elif kind in {"frozen", "foreign"}:
-        refused = crowd(
-            path, f"{name}.refused", chance.choice([RegistryLockTimeout.HEARTBEAT, RegistryLockTimeout.TOUCH]), []
+        refused = run_writers(
+            path, f"{name}.refused", rng.choice([RegistryLockTimeout.HEARTBEAT, RegistryLockTimeout.TOUCH]), []
         )
-        untouched = lock_of(path) == left
+        untouched = read_lock(path) == lock_before
         if kind == "foreign":
             os.unlink(f"{path}/.registry.lock")  # by hand, as the sentence says
         else:
-            stamp(path, "out", f"{name}.dead")
-            end(holder)
-    reclaimers = [chance.choice(RECLAIMING) for _ in range(chance.randrange(1, 3))]
+            log_transition(path, "out", f"{name}.dead")
+            kill_and_reap(holder)
+    reclaimers = [rng.choice(RECLAIMING_STEPS) for _ in range(rng.randrange(1, 3))]
     reclaimers = reclaimers if kind == "reclaimer" else []
-    answers = crowd(path, name, RegistryLockTimeout.RULED, reclaimers)
+    answers = run_writers(path, name, RegistryLockTimeout.RULED, reclaimers)
     if reclaimers:  # the last of them may have died with the lock
-        answers += crowd(path, f"{name}.after", RegistryLockTimeout.RULED, [])
+        answers += run_writers(path, f"{name}.after", RegistryLockTimeout.RULED, [])
     if other:
-        end(other)
+        kill_and_reap(other)
     return {
         "kind": kind,
         "step": step,
@@ -234,12 +238,12 @@ def one_death(path: str, kind: str, name: str, chance: random.Random) -> dict[st
 def main() -> None:
     path, name, number, *kinds = sys.argv[1:]
     if not kinds:  # the one holder of this pid namespace, whose first process cannot kill itself
-        os.waitpid(fork(partial(holds, path, name, int(number))), 0)
+        os.waitpid(fork(partial(die_holding_lock, path, name, int(number))), 0)
         return
-    chance = random.Random(int(name))
+    rng = random.Random(int(name))
     for death in range(int(number)):
-        found = one_death(path, kinds[(int(name) + death) % len(kinds)], str(death), chance)
-        sys.stdout.write(json.dumps(found) + "\n")
+        result = run_scenario(path, kinds[(int(name) + death) % len(kinds)], str(death), rng)
+        sys.stdout.write(json.dumps(result) + "\n")
         sys.stdout.flush()
 
 

@@ -18,15 +18,15 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.session import routes
-from tests.mailbox import Machine
+from tests.mailbox import MachineWithId
 
-BOXES = 8
-SIGNS = 'abcdefghij klmnop\n\t"\\{}[]é🚢\x1b\x7f'
+INBOX_COUNT = 8
+ALPHABET = 'abcdefghij klmnop\n\t"\\{}[]é🚢\x1b\x7f'
 LARGE_EVERY, DEATH_EVERY = 60, 90
 """About one message in so many is large, and in so many writes the writer dies half way."""
 
 
-class DyingInWrites(Disk):
+class DiskThatDiesMidWrite(Disk):
     """The real disk, whose process kills itself in the middle of the next write of a message when told to."""
 
     armed = False
@@ -40,28 +40,28 @@ class DyingInWrites(Disk):
 
 def writer(folder: str, journal: str, name: str, first: int, last: int) -> None:
     """File the messages `first` to before `last`; the journal says each try before it and each answer after it."""
-    disk = DyingInWrites()
-    home = CommHome(folder, disk, procs=Machine())
-    notes = os.open(journal, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+    disk = DiskThatDiesMidWrite()
+    home = CommHome(folder, disk, procs=MachineWithId())
+    journal_file = os.open(journal, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     for number in range(first, last):
-        payload = "".join(random.choices(SIGNS, k=random.randrange(300)))
+        payload = "".join(random.choices(ALPHABET, k=random.randrange(300)))
         if not random.randrange(LARGE_EVERY):
             payload *= 1000
-        said = payload.encode()
-        handle, key = f"box{random.randrange(BOXES)}", f"{name}-{number}"
-        body = f"<<{key} {hashlib.sha256(said).hexdigest()} {len(said)} {payload}>>"
-        os.write(notes, f"try {number}\n".encode())
+        encoded = payload.encode()
+        handle, key = f"box{random.randrange(INBOX_COUNT)}", f"{name}-{number}"
+        body = f"<<{key} {hashlib.sha256(encoded).hexdigest()} {len(encoded)} {payload}>>"
+        os.write(journal_file, f"try {number}\n".encode())
         disk.armed = not random.randrange(DEATH_EVERY)
         sent = routes.send_message(home, name, "stress", handle, body)
         answer = "filed" if isinstance(sent, routes.SendSuccess) else "failed"
-        os.write(notes, f"{answer} {key} {handle} {'cut' if sent.note else '-'}\n".encode())
+        os.write(journal_file, f"{answer} {key} {handle} {'cut' if sent.note else '-'}\n".encode())
         if answer == "failed" and "was held for" not in sent.message:
             sys.exit(sent.message)
 
 
 def poller(folder: str, shown: str, stop: str, handles: list[str]) -> None:
     """Show what is new in each inbox, then move its cursor, until `stop` exists and a whole round was empty."""
-    home = CommHome(folder, procs=Machine())
+    home = CommHome(folder, procs=MachineWithId())
     out = {handle: os.open(f"{shown}.{handle}", os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600) for handle in handles}
     while True:
         stopping, quiet = Path(stop).exists(), True
@@ -92,7 +92,7 @@ if __name__ == "__main__":
     elif kind == "poller":
         poller(words[0], words[1], words[2], words[3:])
     elif kind == "record":
-        mounts.write_lock_manager_file_if_hub(CommHome(words[0], procs=Machine()), named_hub=True)
+        mounts.write_lock_manager_file_if_hub(CommHome(words[0], procs=MachineWithId()), named_hub=True)
     else:
-        outcome = routes.send_message(CommHome(words[0], procs=Machine()), "w99", "stress", words[1], words[2])
+        outcome = routes.send_message(CommHome(words[0], procs=MachineWithId()), "w99", "stress", words[1], words[2])
         sys.stdout.write(f"{outcome.message}|{outcome.note}")

@@ -29,24 +29,24 @@ def main() -> None:
     home, name, writes = CommHome(sys.argv[1]), sys.argv[2], int(sys.argv[3])
     inside = f"{home.path}/inside"
 
-    def at(point: str) -> None:
+    def on_race_point(point: str) -> None:
         if point == "lock.taken":
             with suppress(FileNotFoundError), open(inside, encoding="ascii") as file:
-                found = file.read()
-                if found and is_alive(int(found)):
-                    sys.exit(f"two inside: {found} and {os.getpid()}")
+                holder = file.read()
+                if holder and is_alive(int(holder)):
+                    sys.exit(f"two inside: {holder} and {os.getpid()}")
             with open(inside, "w", encoding="ascii") as file:
                 file.write(str(os.getpid()))
         elif point == "registry.renamed":
             os.unlink(inside)
 
-    def change(found: Registry) -> bool:
+    def change(registry: Registry) -> bool:
         for key in (name, "all"):
-            entry = found.entries_by_handle.setdefault(key, {"n": 0})
+            entry = registry.entries_by_handle.setdefault(key, {"n": 0})
             entry["n"] += 1
         return True
 
-    set_race_point_listener(at)
+    set_race_point_listener(on_race_point)
     for number in range(1, writes + 1):
         written = update_registry(home, change, RegistryLockTimeout.RULED)
         if not isinstance(written, RegistryWriteSucceeded):

@@ -16,22 +16,22 @@ from sot_tui.comm.home import CommHome
 from sot_tui.wake.prompt import WAKE_LINE
 from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from pathlib import Path
 
-KEYS = WAKE_LINE + "\r"
+WAKE_KEYS = WAKE_LINE + "\r"
 """All that is ever typed into a row by itself, once for a wake."""
 DRAFT = "half a thought"
 """What a person has in the box while mail comes."""
-WIPED = "\x7f" * len(DRAFT)
+ERASE_DRAFT = "\x7f" * len(DRAFT)
 BUDGET_SECS = 0.25
 """The longest a hook waits for the daemon (NAK-07); one that ends sooner has had its answer."""
 
 
-class Life(NamedTuple):
+class AgentRun(NamedTuple):
     """What one agent process of a row told, from its start on."""
 
     pid: int
@@ -45,13 +45,13 @@ class Life(NamedTuple):
         return self.typed.endswith(DRAFT)
 
     @property
-    def typed_by_itself(self) -> str:
+    def typed_automatically(self) -> str:
         """What no person typed; a draft into which something came is left in it."""
         # Who wipes one out as its agent dies wipes in the next agent's empty box.
-        return re.sub(f"{DRAFT}(?:{WIPED})+", "", self.typed).removesuffix(DRAFT).lstrip("\x7f")
+        return re.sub(f"{DRAFT}(?:{ERASE_DRAFT})+", "", self.typed).removesuffix(DRAFT).lstrip("\x7f")
 
 
-class Sessions:
+class ScriptedSessions:
     """The sessions in the rows of one box."""
 
     def __init__(self, comm: Path, folder: Path, environ: Mapping[str, str]) -> None:
@@ -64,16 +64,16 @@ class Sessions:
         if not root.exists():
             root.mkdir(parents=True)
             os.mkfifo(root / "orders")
-        wanted = {"label": handle, "project_root": str(root), "agent": "claude", "agent_name": handle}
-        made = ask("workspace.create", wanted)
-        assert made is not None
-        assert "workspace_id" in made, made
-        put(self.comm, **{handle: {"state": "idle", "workspace_id": made["workspace_id"]}})
-        return str(made["workspace_id"])
+        request = {"label": handle, "project_root": str(root), "agent": "claude", "agent_name": handle}
+        created = ask("workspace.create", request)
+        assert created is not None
+        assert "workspace_id" in created, created
+        put_entries(self.comm, **{handle: {"state": "idle", "workspace_id": created["workspace_id"]}})
+        return str(created["workspace_id"])
 
     def end_turn(self, number: int) -> subprocess.Popen[bytes]:
         """Run the hook that tells of the end of a turn; its push says `turn NUMBER`."""
-        said = {
+        event = {
             "schema_version": 1,
             "harness": "pi",
             "message": "do it",
@@ -83,17 +83,17 @@ class Sessions:
             "cwd": str(self.folder),
             "last_assistant_message": f"turn {number} is done",
         }
-        one = preloaded.popen(
+        process = preloaded.popen(
             [COMMAND, "notify", "--harness", "pi"],
             env=self.environ,
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
         )
-        assert one.stdin is not None
-        with one.stdin as stdin:
-            stdin.write(json.dumps(said).encode())
-        return one
+        assert process.stdin is not None
+        with process.stdin as stdin:
+            stdin.write(json.dumps(event).encode())
+        return process
 
     def unread(self, handle: str) -> int:
         """Return how much mail is unread; one that cannot be counted just now has some."""
@@ -107,16 +107,16 @@ class Sessions:
         assert data.endswith(b"\n") or not data, f"the last line of {path.name} is torn"
         return [json.loads(line)["msg"] for line in data.splitlines()]
 
-    def lives(self, handle: str) -> list[Life]:
+    def agent_runs(self, handle: str) -> list[AgentRun]:
         """Return what the agents of a handle told, one after the other; half a line is not told yet."""
         log = self.folder / "src" / handle / "agent.log"
-        found: list[Life] = []
+        runs: list[AgentRun] = []
         for line in (log.read_text() if log.exists() else "").split("\n")[:-1]:
-            said = json.loads(line)
-            if "began" in said:
-                found.append(Life(said["began"], "", []))
-            elif "got" in said:
-                found[-1] = found[-1]._replace(typed=found[-1].typed + said["got"])
-            elif "polled" in said:
-                found[-1].polled.append(said["polled"])
-        return found
+            event = json.loads(line)
+            if "began" in event:
+                runs.append(AgentRun(event["began"], "", []))
+            elif "got" in event:
+                runs[-1] = runs[-1]._replace(typed=runs[-1].typed + event["got"])
+            elif "polled" in event:
+                runs[-1].polled.append(event["polled"])
+        return runs

@@ -33,15 +33,15 @@ from tests.control_client import hello, request
 from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.test_many_windows import asked
 from tests.notify.ntfy import serving
-from tests.rows.real_rows import end_below, scripted
+from tests.rows.real_rows import install_scripted_agents, kill_capsules_under
 from tests.rows.test_kills import Daemon, child_of, kill, until, zombies_of
-from tests.screens.real_engine import put
-from tests.stress.scripted_sessions import BUDGET_SECS, DRAFT, KEYS, WIPED, Sessions
+from tests.screens.real_engine import put_entries
+from tests.stress.scripted_sessions import BUDGET_SECS, DRAFT, ERASE_DRAFT, WAKE_KEYS, ScriptedSessions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = [pytest.mark.daemon, pytest.mark.stress]
 
@@ -96,13 +96,13 @@ class Turn(NamedTuple):
 class Box:
     """The box, what is done to it, and what was answered."""
 
-    def __init__(self, comm: Path, folder: Path, topic: Ntfy) -> None:
+    def __init__(self, comm: Path, folder: Path, topic: ScriptedNtfy) -> None:
         self.folder, self.topic = comm.parent, topic
-        programs = scripted(folder / "bin")
+        programs = install_scripted_agents(folder / "bin")
         environ = {"PATH": f"{programs}:{os.environ['PATH']}", "STEWARD_HELPER_BIN": ""}
         self.daemon = Daemon(self.folder, STEWARD_NTFY_URL=f"{topic.url}/daemon", **environ)
         # The topic sees by the path who has pushed: a hook that had no answer does it by itself.
-        self.sessions = Sessions(comm, folder, {**self.daemon.env, "STEWARD_NTFY_URL": f"{topic.url}/hook"})
+        self.sessions = ScriptedSessions(comm, folder, {**self.daemon.env, "STEWARD_NTFY_URL": f"{topic.url}/hook"})
         self.peer = folder / "peer"
         """Where the session works that sends."""
         self.peer.mkdir()
@@ -193,9 +193,9 @@ class Box:
 
     def _wipe(self, handle: str) -> bool:
         """Wipe a draft out; tell whether there was one."""
-        lives = self.sessions.lives(handle)
+        lives = self.sessions.agent_runs(handle)
         if lives and lives[-1].has_draft:
-            self._press(WIPED, handle)
+            self._press(ERASE_DRAFT, handle)
             return True
         return False
 
@@ -355,16 +355,16 @@ class Box:
         """See that all mail is read, by one line for what was unread, and that no other key came to any agent."""
         for handle in self.rows:
             until(partial(self._is_woken, handle), f"@{handle} is woken for its mail")
-            lives = self.sessions.lives(handle)
-            assert lives[-1].typed_by_itself[-1:] in {"", "\r"}, f"@{handle} owes an Enter: {lives[-1].typed!r}"
+            lives = self.sessions.agent_runs(handle)
+            assert lives[-1].typed_automatically[-1:] in {"", "\r"}, f"@{handle} owes an Enter: {lives[-1].typed!r}"
             polled = [count for life in lives for count in life.polled]
             assert polled == sorted(set(polled)), f"@{handle} was woken for nothing: {polled}"
 
     def _is_woken(self, handle: str) -> bool:
         """Tell whether its mail is read; a draft that nobody could wipe out in time holds the wake, and goes now."""
-        for life in self.sessions.lives(handle):
-            typed = life.typed_by_itself
-            assert (KEYS * len(typed)).startswith(typed), f"@{handle} was typed {life.typed!r}"
+        for life in self.sessions.agent_runs(handle):
+            typed = life.typed_automatically
+            assert (WAKE_KEYS * len(typed)).startswith(typed), f"@{handle} was typed {life.typed!r}"
         return not self._wipe(handle) and not self.sessions.unread(handle)
 
     def _check_pushes(self) -> None:
@@ -374,7 +374,7 @@ class Box:
         def pushed() -> Counter[tuple[int, str]]:
             return Counter(
                 (int(got.body.split()[1]), Path(got.path).name)
-                for got in list(self.topic.got)
+                for got in list(self.topic.requests)
                 if "crashed" not in got.body
             )
 
@@ -390,7 +390,7 @@ class Box:
 
     def _check_registry(self) -> None:
         """See that the next write goes through, whoever died with the lock, and that each row has its entry."""
-        put(Path(self.home.path), peer_box={"state": "idle"})
+        put_entries(Path(self.home.path), peer_box={"state": "idle"})
         until(lambda: not os.path.lexists(self.home.registry_lock_path), "the registry lock is free")
         book = json.loads(Path(self.home.registry_path).read_bytes())
         assert book["protocol_version"] == 1
@@ -459,7 +459,7 @@ def _died(one: subprocess.Popen[bytes], blow: Blow | None) -> bool:
 @pytest.fixture
 def box(comm_home: Path, tmp_path: Path) -> Iterator[Box]:
     ensure_comm_home(CommHome(str(comm_home)))
-    put(comm_home, peer_box={"state": "idle"})
+    put_entries(comm_home, peer_box={"state": "idle"})
     with serving() as topic:
         found = Box(comm_home, tmp_path, topic)
         try:
@@ -467,7 +467,7 @@ def box(comm_home: Path, tmp_path: Path) -> Iterator[Box]:
         finally:
             found.daemon.process.kill()
             found.daemon.process.communicate()
-            end_below(f"{found.daemon.rows}/")
+            kill_capsules_under(f"{found.daemon.rows}/")
 
 
 @pytest.mark.parametrize(
@@ -494,4 +494,4 @@ def test_box_when_anything_is_killed_at_any_instant_then_keeps_what_it_promises(
         box.live(number, kinds, chance)
         box.check()
     sys.stderr.write(f"{told.total()} blows, {len(box.killed)} of them deadly; {len(box.filed)} messages, ")
-    sys.stderr.write(f"{len(box.turns)} turns, {len(box.topic.got)} pushes\n")
+    sys.stderr.write(f"{len(box.turns)} turns, {len(box.topic.requests)} pushes\n")

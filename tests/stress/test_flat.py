@@ -24,8 +24,8 @@ from bench.shared.pane import Pane
 from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.test_many_windows import SOTD, asked
 from tests.notify.ntfy import serving
-from tests.rows.real_rows import end_below, scripted
-from tests.screens.real_engine import put
+from tests.rows.real_rows import install_scripted_agents, kill_capsules_under
+from tests.screens.real_engine import put_entries
 from tests.stress.test_soak import Day
 
 SECONDS = max(60, int(os.environ.get("FLAT_SECS", "3600")))
@@ -45,7 +45,7 @@ GROWS = {
 
 
 def test_hour_when_lived_at_ten_times_the_pace_then_its_end_is_as_after_ten_minutes(comm_home, tmp_path):
-    programs = scripted(tmp_path / "bin")
+    programs = install_scripted_agents(tmp_path / "bin")
     (programs / "logs").write_text(SHELL)
     (programs / "logs").chmod(0o755)
     settings = Path(os.environ["XDG_CONFIG_HOME"], "sot/tui.toml")
@@ -67,7 +67,7 @@ def test_hour_when_lived_at_ten_times_the_pace_then_its_end_is_as_after_ten_minu
         finally:
             daemon.terminate()
             daemon.communicate()
-            end_below(f"{comm_home.parent}/state/sot/workspaces/")
+            kill_capsules_under(f"{comm_home.parent}/state/sot/workspaces/")
 
 
 class Hour(Day):
@@ -80,7 +80,9 @@ class Hour(Day):
         for second in range(SECONDS):
             handle = next(handles)
             (self.sessions.folder / "src" / handle / "orders").write_text("work 5\n")
-            put(self.comm, **{handle: {"state": "idle", "summary": f"turn {second}", "workspace_id": rows[handle]}})
+            put_entries(
+                self.comm, **{handle: {"state": "idle", "summary": f"turn {second}", "workspace_id": rows[handle]}}
+            )
             self._file(self.chance.choice(list(self.filed)))
             self._end_turn()
             if second % 2:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from tests.contract.test_daemon_sentences import boxes, home_at, live
-from tests.control_client import burst
+from tests.control_client import request_like_script
 from tests.in_process_daemon import daemon
 from tests.unit.engine.test_link import Kept, kept, put_in_the_place_of_ssh
 
@@ -59,7 +59,7 @@ async def test_offers_when_the_link_is_cut_again_and_again_then_each_answer_agre
         while not over.is_set():
             text = f"m{next(numbers)}"
             message = {"from": "web-atlas", "to": "far-lab", "text": text, "broadcast": False}
-            said = await burst(path, "comm.file", message)
+            said = await request_like_script(path, "comm.file", message)
             answers[text] = "filed" if said == {"ok": True} else said["error"]
             if _kind(answers[text]) == "refused":
                 await asyncio.sleep(0.02)  # the link comes back meanwhile
@@ -83,7 +83,7 @@ async def test_offers_when_the_link_is_cut_again_and_again_then_each_answer_agre
             await asyncio.gather(cut(link), *(send(one.path) for _ in range(AT_ONCE)))
             await link.until(lambda: link.link.status().up)
             last = {"from": "a", "to": "far-lab", "text": "last", "broadcast": False}
-            assert await burst(one.path, "comm.file", last) == {"ok": True}
+            assert await request_like_script(one.path, "comm.file", last) == {"ok": True}
             await link.until(lambda: not link.link._filing)
     there = Counter(_texts(lab, "far-lab"))
     assert there.pop("last") == 1

@@ -22,9 +22,9 @@ import pytest
 from sot_tui.base.process_proof import ProcessRecord, SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock
-from tests.lock_process import NAMESPACE, Actor, make_reclaimable_home
+from tests.lock_process import NEW_PID_NAMESPACE, LockProcess, make_reclaimable_home
 from tests.oracles import file_version
-from tests.stress.dying_lock_holders import CROWD
+from tests.stress.dying_lock_holders import WRITER_COUNT
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -57,7 +57,7 @@ def test_deaths_when_holders_die_in_every_way_then_each_proved_one_is_reclaimed_
     tmp_path: Path, deaths: int, homes: int
 ) -> None:
     """Where the kernel refuses a pid namespace, or to choose a pid in it, the rest is tested, and then it is said."""
-    namespace = [*NAMESPACE, "--kill-child"]
+    namespace = [*NEW_PID_NAMESPACE, "--kill-child"]
     refusal = refused(*namespace, *namespace, "sh", "-c", "echo 99 > /proc/sys/kernel/ns_last_pid")
     kinds = [kind for kind in (*PROVED, *UNPROVED) if not refusal or kind not in {"reused", "foreign"}]
     paths = [make_reclaimable_home(tmp_path / str(number)).path for number in range(homes)]
@@ -95,10 +95,12 @@ def deaths_of(path: str, arena: subprocess.Popen[bytes]) -> list[dict[str, Any]]
         assert [answer["said"] for answer in one["answers"] if answer["said"]] == [], one
         assert one["marked"] == (one["kind"] != "foreign"), one
         if one["kind"] != "foreign":
-            assert min(answer["took"] for answer in one["answers"][:CROWD]) >= 1.0, one  # the settle is never skipped
+            assert min(answer["took"] for answer in one["answers"][:WRITER_COUNT]) >= 1.0, (
+                one
+            )  # the settle is never skipped
         if one["kind"] in UNPROVED:
             assert one["untouched"], one
-            assert len(one["refused"]) == CROWD
+            assert len(one["refused"]) == WRITER_COUNT
             assert all(f": {UNPROVED[one['kind']]}. " in answer["said"] for answer in one["refused"]), one
     return found
 
@@ -125,12 +127,12 @@ def check_stamps(path: str) -> None:
 def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> None:
     """Nobody takes or clears the lock, whoever asks and however long; the lock is the same file afterwards."""
     stood = file_version(home.registry_lock_path), home.disk.read(home.registry_lock_path)
-    with Actor(home, before, SOT_LOCK_WAIT_SECS="1") as writer:
+    with LockProcess(home, before, SOT_LOCK_WAIT_SECS="1") as writer:
         for wait in ("HEARTBEAT", "RULED"):
-            answer = writer.asks(do="write", wait=wait, name="x")
+            answer = writer.request(do="write", wait=wait, name="x")
             assert not answer["written"]
             assert f": {why}" in answer["said"]
-        refused = writer.asks(do="clear")
+        refused = writer.request(do="clear")
         assert refused["cleared"] == "RegistryLockNotCleared"
         assert why in refused["said"]
     assert (file_version(home.registry_lock_path), home.disk.read(home.registry_lock_path)) == stood
@@ -139,36 +141,36 @@ def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> N
 
 def test_holder_when_it_is_frozen_then_it_is_never_forced_and_goes_on(tmp_path: Path) -> None:
     home = make_reclaimable_home(tmp_path)
-    with Actor(home) as holder, Actor(home) as writer:
-        assert holder.asks(do="write", wait="HEARTBEAT", name="frozen", stop="registry.flushed") == {
+    with LockProcess(home) as holder, LockProcess(home) as writer:
+        assert holder.request(do="write", wait="HEARTBEAT", name="frozen", stop="registry.flushed") == {
             "at": "registry.flushed"
         }
         holder.freeze()
         check_untouched(home, "it is running")
         holder.thaw()
-        assert holder.asks()["written"]
-        assert writer.asks(do="write", wait="HEARTBEAT", name="next")["written"]
+        assert holder.request()["written"]
+        assert writer.request(do="write", wait="HEARTBEAT", name="next")["written"]
     assert {"frozen", "next"} <= set(json.loads(home.disk.read(home.registry_path))["agents"])
 
 
 def test_holder_when_its_reclaimer_is_frozen_then_nobody_else_acts_for_it(tmp_path: Path) -> None:
     home = make_reclaimable_home(tmp_path)
-    with Actor(home) as holder, Actor(home) as reclaimer:
-        assert holder.asks(do="take", wait="HEARTBEAT")["taken"]
+    with LockProcess(home) as holder, LockProcess(home) as reclaimer:
+        assert holder.request(do="take", wait="HEARTBEAT")["taken"]
         holder.kill()
-        assert reclaimer.asks(do="write", wait="HEARTBEAT", name="r", stop="lock.settled") == {"at": "lock.settled"}
+        assert reclaimer.request(do="write", wait="HEARTBEAT", name="r", stop="lock.settled") == {"at": "lock.settled"}
         reclaimer.freeze()
         check_untouched(home, "it is dead, but its reclaim by ")
         reclaimer.thaw()
-        assert reclaimer.asks()["written"]
+        assert reclaimer.request()["written"]
 
 
 def test_holder_when_it_is_in_another_pid_namespace_then_it_is_never_forced_alive_or_dead(tmp_path: Path) -> None:
-    if refusal := refused(*NAMESPACE, "true"):
+    if refusal := refused(*NEW_PID_NAMESPACE, "true"):
         pytest.skip(refusal)
     home = make_reclaimable_home(tmp_path)
-    with Actor(home, NAMESPACE) as holder:
-        assert holder.asks(do="take", wait="HEARTBEAT")["taken"]
+    with LockProcess(home, NEW_PID_NAMESPACE) as holder:
+        assert holder.request(do="take", wait="HEARTBEAT")["taken"]
         record = inspect_lock(home).record
         assert record is not None
         assert record.namespace != SystemProcessInfo().pid_namespace()
@@ -185,8 +187,8 @@ def test_holder_when_one_of_two_counts_from_another_boot_then_it_is_never_forced
     if refusal := refused(*BOOT_CLOCK, "true"):
         pytest.skip(refusal)
     home = make_reclaimable_home(tmp_path)
-    with Actor(home, of_holder) as holder:
-        assert holder.asks(do="take", wait="HEARTBEAT")["taken"]
+    with LockProcess(home, of_holder) as holder:
+        assert holder.request(do="take", wait="HEARTBEAT")["taken"]
         check_untouched(home, "it is running", of_writer)
 
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.cli_sandbox import Box
+from tests.e2e.cli_sandbox import CliSandbox
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -25,7 +25,7 @@ SIZE_KIB = 1024
 
 
 @pytest.fixture
-def small(comm_home: Path) -> Iterator[Box]:
+def small(comm_home: Path) -> Iterator[CliSandbox]:
     """Return a box whose comm home is a file system of its own, of one mebibyte."""
     comm_home.mkdir(mode=0o700)
     image = comm_home.parent / "image"
@@ -36,20 +36,20 @@ def small(comm_home: Path) -> Iterator[Box]:
     if mounted.returncode:
         pytest.skip(f"no file system can be mounted here: {mounted.stderr}")
     comm_home.chmod(0o700)
-    box = Box(comm_home.parent)
+    box = CliSandbox(comm_home.parent)
     box.join()
     yield box
     subprocess.run(["umount", "-l", comm_home], check=True)
 
 
-def words_of(box: Box) -> list[str]:
+def words_of(box: CliSandbox) -> list[str]:
     path = box.comm / "inbox" / "beta-box.jsonl"
     data = path.read_bytes() if path.exists() else b""
     assert data.endswith(b"\n") or not data, "no line is torn"
     return [str(json.loads(line)["msg"]) for line in data.splitlines()]
 
 
-def fill(box: Box, left: int) -> Path:
+def fill(box: CliSandbox, left: int) -> Path:
     """Leave so many bytes free."""
     ballast = box.comm / "ballast"
     with ballast.open("wb", buffering=0) as file:
@@ -62,7 +62,7 @@ def fill(box: Box, left: int) -> Path:
     return ballast
 
 
-def test_send_when_the_disk_fills_up_then_what_is_filed_is_there_and_the_rest_is_refused(small: Box) -> None:
+def test_send_when_the_disk_fills_up_then_what_is_filed_is_there_and_the_rest_is_refused(small: CliSandbox) -> None:
     told: Counter[str] = Counter()
     filed: list[str] = []
     ballast = fill(small, 12_000)
@@ -84,31 +84,31 @@ def test_send_when_the_disk_fills_up_then_what_is_filed_is_there_and_the_rest_is
     assert words_of(small) == [*filed, "there is room again"]
 
 
-def test_registry_when_the_disk_is_full_then_it_stands_as_it_was_and_the_lock_is_let_go(small: Box) -> None:
+def test_registry_when_the_disk_is_full_then_it_stands_as_it_was_and_the_lock_is_let_go(small: CliSandbox) -> None:
     ballast = fill(small, 0)
-    before = small.book()
+    before = small.read_registry()
     failures = 0
     for number in range(4):
         code, out, err = small.run("status", "working", f"note {number} " + "y" * 2000)
         failures += code != 0
         if code:
             assert b"FAILED" in out + err or b"ERROR" in out + err, out + err
-            assert {**small.book()["agents"]["alpha-box"], "last_seen": 0} == {
+            assert {**small.read_registry()["agents"]["alpha-box"], "last_seen": 0} == {
                 **before["agents"]["alpha-box"],
                 "last_seen": 0,
             }
         else:
-            before = small.book()
+            before = small.read_registry()
         assert not (small.comm / ".registry.lock").exists()
     assert failures
     doctor = small.run("doctor")[1].decode()
     assert "is full" in doctor or "KiB are left" in doctor
     ballast.unlink()
     assert small.run("status", "working", "again")[0] == 0
-    assert small.book()["agents"]["alpha-box"]["summary"] == "again"
+    assert small.read_registry()["agents"]["alpha-box"]["summary"] == "again"
 
 
-def test_everything_when_the_disk_turns_read_only_then_it_is_said_and_nothing_is_lost(small: Box) -> None:
+def test_everything_when_the_disk_turns_read_only_then_it_is_said_and_nothing_is_lost(small: CliSandbox) -> None:
     assert small.run("send", "@beta-box", "before")[0] == 0
     subprocess.run(["mount", "-o", "remount,ro", small.comm], check=True)
     try:

@@ -24,11 +24,11 @@ import pytest
 
 from tests.e2e.test_many_windows import SOTD, asked, until
 from tests.notify.ntfy import serving
-from tests.rows.real_rows import end_below, scripted
-from tests.stress.scripted_sessions import BUDGET_SECS, KEYS, Sessions
+from tests.rows.real_rows import install_scripted_agents, kill_capsules_under
+from tests.stress.scripted_sessions import BUDGET_SECS, WAKE_KEYS, ScriptedSessions
 
 if TYPE_CHECKING:
-    from tests.notify.ntfy import Ntfy
+    from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = [pytest.mark.soak, pytest.mark.stress]
 MAIL_SECS, TURN_SECS = 0.5, 2.0
@@ -57,7 +57,7 @@ class Sample(NamedTuple):
 def test_day_when_it_is_lived_then_nothing_is_lost_or_doubled_and_nothing_grows(
     comm_home: Path, tmp_path: Path, rows: int, seconds: float
 ) -> None:
-    programs = scripted(tmp_path / "bin")
+    programs = install_scripted_agents(tmp_path / "bin")
     with serving() as topic:
         environ = {
             **os.environ,
@@ -78,15 +78,15 @@ def test_day_when_it_is_lived_then_nothing_is_lost_or_doubled_and_nothing_grows(
         finally:
             daemon.terminate()
             daemon.communicate()
-            end_below(f"{comm_home.parent}/state/sot/workspaces/")
+            kill_capsules_under(f"{comm_home.parent}/state/sot/workspaces/")
 
 
 class Day:
     """What happens on a box, and what is seen of it."""
 
-    def __init__(self, comm: Path, folder: Path, daemon: int, environ: dict[str, str], topic: Ntfy) -> None:
+    def __init__(self, comm: Path, folder: Path, daemon: int, environ: dict[str, str], topic: ScriptedNtfy) -> None:
         self.comm, self.daemon, self.topic = comm, daemon, topic
-        self.sessions = Sessions(comm, folder, environ)
+        self.sessions = ScriptedSessions(comm, folder, environ)
         self.socket = str(comm.parent / "run" / "sot" / "sessions" / "sot.sock")
         self.filed: dict[str, int] = {}
         self.turns: dict[int, tuple[subprocess.Popen[bytes], float]] = {}
@@ -142,9 +142,9 @@ class Day:
         """See that all of it came, each thing once, and that nothing grew."""
         until(lambda: not any(self.sessions.unread(handle) for handle in self.filed), "all mail is polled", 60)
         for handle, filed in self.filed.items():
-            (life,) = self.sessions.lives(handle)
-            wakes = life.typed.count(KEYS)
-            assert life.typed == KEYS * wakes, f"{handle} was typed something else"
+            (life,) = self.sessions.agent_runs(handle)
+            wakes = life.typed.count(WAKE_KEYS)
+            assert life.typed == WAKE_KEYS * wakes, f"{handle} was typed something else"
             assert wakes <= filed
             assert sorted(map(int, self.sessions.inbox(handle))) == list(range(filed))
         until(lambda: not self._reap(), "every hook has ended", 60)

@@ -7,9 +7,9 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 
 
-def git(folder, *words):
-    who = ["-c", "user.name=a", "-c", "user.email=a@example.org"]
-    return subprocess.check_output(["git", *who, *words], cwd=folder, text=True).strip()
+def git(folder, *args):
+    author = ["-c", "user.name=a", "-c", "user.email=a@example.org"]
+    return subprocess.check_output(["git", *author, *args], cwd=folder, text=True).strip()
 
 
 def commit(folder):

@@ -14,7 +14,7 @@ from sot_tui.comm import facts, frames, inbox
 from sot_tui.engine import screen_verb
 from sot_tui.wake import asciicast
 from tests.mailbox import mail_home
-from tests.properties.examples import drawn
+from tests.properties.examples import given_few_or_many
 
 pytestmark = pytest.mark.bytes
 
@@ -23,14 +23,14 @@ WORDS = st.lists(st.sampled_from(["--file", "--all", "--", "-h"]) | st.text("-a=
 ODD = "ab \\'\"$~ü#=\n"
 
 
-@drawn(WORDS, few=60, many=5000)
+@given_few_or_many(WORDS, few=60, many=5000)
 def test_words_when_after_two_dashes_or_within_text_then_none_is_changed(words):
     assert options.parse_args(["--all", "--", *words], USAGE) == ([("--all", "")], words, "")
     assert options.parse_args(["hi", *words], USAGE, 0) == ([], ["hi", *words], "")
     assert options.parse_args(["-x", *words], USAGE, 0).error
 
 
-@drawn(st.text(ODD.replace("$", "").replace("~", "")), st.lists(st.text(ODD)), few=60, many=5000)
+@given_few_or_many(st.text(ODD.replace("$", "").replace("~", "")), st.lists(st.text(ODD)), few=60, many=5000)
 def test_command_when_it_has_nothing_to_expand_then_it_splits_as_shlex_does(text, words):
     assert user_input.split_shell_command(shlex.join(words), {"a": "no"}) == words
     expected = found = None
@@ -41,7 +41,7 @@ def test_command_when_it_has_nothing_to_expand_then_it_splits_as_shlex_does(text
     assert found == expected
 
 
-@drawn(st.text(ODD, max_size=8), few=40, many=3000)
+@given_few_or_many(st.text(ODD, max_size=8), few=40, many=3000)
 def test_folder_when_plain_quoted_or_escaped_then_it_is_found(middle):
     name = f"x{middle}x"
     with TemporaryDirectory() as home:
@@ -51,19 +51,19 @@ def test_folder_when_plain_quoted_or_escaped_then_it_is_found(middle):
             assert user_input.resolve_typed_path(text, {"HOME": home}, home) == f"{home}/{name}"
 
 
-@drawn(st.text("aü项😀\r\n"), few=30, many=3000)
+@given_few_or_many(st.text("aü项😀\r\n"), few=30, many=3000)
 def test_text_when_saved_in_any_unicode_encoding_then_no_letter_changes(text):
     for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
         assert text_encoding.decode_text(f"\ufeff{text}".encode(encoding)) == text
 
 
-@drawn(st.lists(st.sampled_from(["=", " ", "Yes", "#", '"', "'", "\n", ","])), few=30, many=3000)
+@given_few_or_many(st.lists(st.sampled_from(["=", " ", "Yes", "#", '"', "'", "\n", ","])), few=30, many=3000)
 def test_toml_when_a_string_resembles_a_truth_value_then_it_is_untouched(parts):
     text = "".join(parts)
     assert config.parse_toml(f"a = {json.dumps(text)}\nb = No") == {"a": text, "b": False}
 
 
-@drawn(st.sets(st.text("aAbB", min_size=1, max_size=2)), few=20, many=1000)
+@given_few_or_many(st.sets(st.text("aAbB", min_size=1, max_size=2)), few=20, many=1000)
 def test_handle_when_typed_exactly_then_no_other_is_chosen(known):
     assert all(user_input.parse_handle(f"@{name}", known) == name for name in known)
 
@@ -77,7 +77,7 @@ def test_entry_when_any_verb_writes_it_then_every_text_is_bounded(verb):
 ANY = st.sampled_from([0.5, -1, float("nan"), 10**400, None, [], "x", "\ud83d", "0x0", "3x2", "99999x9"])
 
 
-@drawn(st.lists(st.tuples(st.just(1) | ANY, st.sampled_from("orix"), ANY), max_size=3), few=60, many=3000)
+@given_few_or_many(st.lists(st.tuples(st.just(1) | ANY, st.sampled_from("orix"), ANY), max_size=3), few=60, many=3000)
 def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
     try:
         cast = asciicast.parse_asciicast("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())
@@ -105,7 +105,7 @@ def test_count_when_one_message_is_added_then_only_that_is_parsed(comm_home, mon
 STEPS = st.lists(st.sampled_from(["h", "h", "", "half", "cut", "poll", "4", "3 1-1", "t2"]), min_size=1, max_size=3)
 
 
-@drawn(st.lists(STEPS, max_size=8), few=30, many=2000)
+@given_few_or_many(st.lists(STEPS, max_size=8), few=30, many=2000)
 def test_count_when_it_goes_on_from_the_last_then_it_equals_a_fresh_one(rounds):
     with TemporaryDirectory() as folder:
         home, data, serial = mail_home(Path(folder)), b"", 0

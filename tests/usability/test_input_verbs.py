@@ -10,7 +10,7 @@ import pytest
 from sot_tui import cli, sotd
 from sot_tui.base import options
 from sot_tui.setup.scripts import SCRIPTS
-from tests.e2e.cli_sandbox import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, CliSandbox
 
 FILES = Path(__file__).parents[1] / "data" / "input"
 BEFORE_TEXT = ["send @beta-box", "send --broadcast", "relay send @beta-box", "relay send --all", "status working"]
@@ -18,7 +18,7 @@ BEFORE_TEXT = ["send @beta-box", "send --broadcast", "relay send @beta-box", "re
 
 @pytest.fixture
 def box(comm_home):
-    box = Box(comm_home.parent)
+    box = CliSandbox(comm_home.parent)
     box.join()
     return box
 
@@ -30,12 +30,12 @@ def sent(box):
 
 @pytest.mark.parametrize("start", BEFORE_TEXT)
 def test_option_when_unknown_or_help_then_it_is_never_the_text(box, start):
-    before = box.book()
+    before = box.read_registry()
     for option in ("--flie", "-f", "--flie=x"):
         code, _, err = box.run(*start.split(), option, "x")
         assert (code, b"unknown option" in err) == (2, True)
     assert box.run(*start.split(), "--help")[1].startswith(b"Examples:")
-    assert (sent(box), box.book()) == ([], before)
+    assert (sent(box), box.read_registry()) == ([], before)
 
 
 @pytest.mark.parametrize("start", BEFORE_TEXT[:3])
@@ -47,7 +47,7 @@ def test_text_when_it_only_resembles_an_option_then_it_is_sent(box, start):
 
 def test_help_option_when_inside_a_status_or_prompt_then_it_is_part_of_the_text(box):
     assert box.run("status", "working", "document", "--help")[0] == 0
-    assert "document --help" in str(box.book())
+    assert "document --help" in str(box.read_registry())
     code, out, _ = box.run("prompt", "@nobody", "document", "--help")
     assert (code, out) == (1, b""), "a prompt that was not sent must not pass for sent"
 
@@ -89,7 +89,7 @@ def test_handle_when_spelled_another_way_then_every_verb_finds_it(box, spelled):
     assert box.run("send", other, "hi")[1] == box.run("relay", "send", other, "hi")[1] == b"  filed -> @beta-box\n"
     assert box.run("explain", other)[1].startswith(b"@beta-box")
     assert box.run("leave", "--name", other)[0] == 0
-    assert list(box.book()["agents"]) == ["alpha-box"]
+    assert list(box.read_registry()["agents"]) == ["alpha-box"]
 
 
 def test_handle_when_two_differ_only_in_case_then_neither_is_taken_for_the_other(box):
@@ -97,7 +97,7 @@ def test_handle_when_two_differ_only_in_case_then_neither_is_taken_for_the_other
     assert b"could be @Beta-box or @beta-box" in box.run("send", "@BETA-box", "hi")[2]
     for _ in range(2):
         box.run("leave", "--name", "Beta-box")
-    assert (box.book()["agents"]["beta-box"]["root"], sent(box)) == ("/elsewhere", [])
+    assert (box.read_registry()["agents"]["beta-box"]["root"], sent(box)) == ("/elsewhere", [])
 
 
 def test_handle_when_another_machine_may_have_that_spelling_then_it_is_not_delivered_here(box):
@@ -114,14 +114,14 @@ def test_registry_when_given_huge_texts_then_it_stays_small(box):
     for verb in ("working", "waiting", "dialog"):
         assert box.run("status", verb, huge)[0] == 0
     box.run("hook", "blocked", body=json.dumps(asked).encode())
-    assert box.book()["agents"]["alpha-box"]["question"].endswith("…")
-    assert len(json.dumps(box.book())) < 15_000
+    assert box.read_registry()["agents"]["alpha-box"]["question"].endswith("…")
+    assert len(json.dumps(box.read_registry())) < 15_000
 
 
 def test_hooks_when_turned_off_by_another_word_then_they_do_nothing(box):
-    before = box.book()
+    before = box.read_registry()
     box.run("hook", "prompt", body=b'{"prompt":"go"}', env=box.env | {"SOT_COMM_HOOKS": "False"})
-    assert box.book() == before
+    assert box.read_registry() == before
 
 
 def test_sotd_comm_when_given_a_scripts_name_then_it_answers_as_the_script(capfd):

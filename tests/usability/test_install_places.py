@@ -16,7 +16,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.row import Row
 from sot_tui.setup import services
-from tests.e2e.cli_sandbox import Box
+from tests.e2e.cli_sandbox import CliSandbox
 
 
 def write(name, text=""):
@@ -167,7 +167,7 @@ def test_dashboard_when_another_program_replaced_a_library_then_one_sentence_say
 ):
     name, version = library.split("-")
     write(f"site/{library}.dist-info/METADATA")
-    site, box = write(f"site/{name}.py").parent, Box(comm_home.parent)
+    site, box = write(f"site/{name}.py").parent, CliSandbox(comm_home.parent)
     box.env["PYTHONPATH"] = str(site)
     box.env["TEXTUAL_DRIVER"] = "textual.drivers.headless_driver:HeadlessDriver"
     code, _, said = box.run(real=True)

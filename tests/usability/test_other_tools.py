@@ -12,7 +12,7 @@ from hypothesis import given, strategies as st
 from sot_tui.wire import client as wire
 from sot_tui.wire.endpoints import SshEndpoint
 from sot_tui.work import worktrees
-from tests.e2e.cli_sandbox import Box
+from tests.e2e.cli_sandbox import CliSandbox
 
 OLD_GIT = f"""#!/bin/sh
 case "$*" in
@@ -32,7 +32,7 @@ def git(folder, words):
     ("clone", "old"), [("api", True), ("api/.bare", True), ("api/.git", False), ("api.git", False)]
 )
 def test_worktree_verbs_when_git_is_old_or_the_clone_is_bare_then_they_work(comm_home, tmp_path, clone, old):
-    box, cwd = Box(comm_home.parent), tmp_path / clone.partition("/")[0]
+    box, cwd = CliSandbox(comm_home.parent), tmp_path / clone.partition("/")[0]
     git(box.work, "init -b trunk")
     git(box.work, "commit --allow-empty -m a")
     git(tmp_path, f"clone {'--bare' * (clone != 'api')} {box.work} {clone}")

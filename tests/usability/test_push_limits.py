@@ -15,7 +15,7 @@ from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 from sot_tui.notify.sender import PushSender
 from sot_tui.notify.settings import PushTarget
 from sot_tui.setup import services
-from tests.e2e.cli_sandbox import Box
+from tests.e2e.cli_sandbox import CliSandbox
 from tests.fake_system import JumpingClock
 from tests.notify.ntfy import serving
 from tests.rows.real_rows import until
@@ -38,7 +38,7 @@ def topic(monkeypatch):
 def test_push_when_a_proxy_is_set_then_it_goes_through_it_within_the_size_limit(topic, monkeypatch):
     monkeypatch.setenv("HTTP_PROXY", f"ann:p%40@{urlsplit(topic.url).netloc}")
     assert PushSender(PushTarget("http://u:p@push.invalid/t", ""), "").send(NOTICE._replace(body="ä" * 3000)).delivered
-    (got,) = topic.got
+    (got,) = topic.requests
     assert (got.path, got.headers["host"], got.body) == ("http://push.invalid/t", "push.invalid", "ä" * 2047)
     assert got.headers["proxy-authorization"] == "Basic YW5uOnBA"
 
@@ -87,9 +87,9 @@ def test_push_when_each_hook_is_refused_for_an_hour_then_few_requests_and_succes
     topic.script = [429] * 6
     for _ in range(360):
         assert not PushSender(target, "", clock, shared).send(NOTICE).delivered
-        clock.pass_(10)
-    assert len(topic.got) == 6
-    clock.pass_(3600)
+        clock.advance(10)
+    assert len(topic.requests) == 6
+    clock.advance(3600)
     assert PushSender(target, "", clock, shared).send(NOTICE).delivered
     assert shared.read() == RateLimitPause()
 
@@ -105,7 +105,7 @@ def test_pause_when_clock_and_server_say_anything_then_between_five_seconds_and_
 
 async def test_limit_when_it_is_reached_then_test_doctor_and_dashboard_say_so(topic, comm_home, monkeypatch):
     monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
-    box, topic.script = Box(comm_home.parent), [429]
+    box, topic.script = CliSandbox(comm_home.parent), [429]
     assert b"daily limit" in box.run("notify", "test")[2]
     assert b"daily limit" in box.run("doctor")[1]
     async with engine_on(comm_home) as engine:

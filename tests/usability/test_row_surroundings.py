@@ -18,9 +18,9 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.work import project_environment
-from tests.e2e.cli_sandbox import Box
+from tests.e2e.cli_sandbox import CliSandbox
 from tests.e2e.test_sotd import Daemons, asked
-from tests.rows.real_rows import DEADLINE_S, capsules_below, supervised, until
+from tests.rows.real_rows import DEADLINE_S, find_capsules_under, supervised, until
 from tests.rows.test_row_commands import project
 
 __all__ = ["supervised"]
@@ -42,7 +42,7 @@ asyncio.run(main())
 
 def agent():
     """Return the only row's capsule, and its agent's environment and folder."""
-    (capsule,) = capsules_below(os.environ["XDG_STATE_HOME"])
+    (capsule,) = find_capsules_under(os.environ["XDG_STATE_HOME"])
     pid = int(Path(f"/proc/{capsule}/comm").read_text().partition(":")[2])
     return (
         capsule,
@@ -59,7 +59,7 @@ def program(path, text):
 
 @pytest.mark.usefixtures("supervised")
 def test_row_when_a_verb_then_a_dashboard_starts_it_then_it_has_their_environment_and_the_named_folder(comm_home):
-    box, package = Box(comm_home.parent), project(comm_home, "mono") / "packages/api"
+    box, package = CliSandbox(comm_home.parent), project(comm_home, "mono") / "packages/api"
     package.mkdir(parents=True)
     daemons = Daemons(box)
     try:

@@ -9,21 +9,21 @@ import pytest
 
 from tests.e2e.terminal import Terminal
 from tests.e2e.test_many_windows import Session, until, windows
-from tests.rows.real_rows import scripted
+from tests.rows.real_rows import install_scripted_agents
 
 __all__ = ["windows"]
 
 
 @pytest.fixture(autouse=True)
 def _scripted_agent(comm_home, monkeypatch):
-    monkeypatch.setenv("PATH", str(scripted(comm_home.parent / "bin")), prepend=":")
+    monkeypatch.setenv("PATH", str(install_scripted_agents(comm_home.parent / "bin")), prepend=":")
     monkeypatch.setenv("SHELL", "/bin/sh")
 
 
 @contextmanager
 def blocked(terminal: Terminal):
     """Stop a terminal's output, as Ctrl+S or a dead ssh link does: every write to it blocks."""
-    tty = os.open(terminal.flag("pane_tty"), os.O_RDWR | os.O_NOCTTY)
+    tty = os.open(terminal.tmux_variable("pane_tty"), os.O_RDWR | os.O_NOCTTY)
     try:
         termios.tcflow(tty, termios.TCOOFF)
         yield
@@ -39,7 +39,7 @@ def keep_drawing(terminal: Terminal, width: int = 111):
         time.sleep(0.03)  # resizes that come together make one frame
 
 
-def wakes(session: Session):
+def assert_mail_wakes_agent(session: Session):
     """Send the agent a message, and see the engine wake it."""
     session.mail()
     until(lambda: session.said("polled")[-1:] == [session.filed], "the wake")

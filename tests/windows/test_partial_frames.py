@@ -52,24 +52,24 @@ def wait_for_exact_log(terminal, end):
 
 
 def scribble(terminal):
-    Path(terminal.flag("pane_tty")).write_text("\x1b[7;41m\x1b[12;2Hscribble\x1b[14;90Hscribble")
-    terminal.shows("scribble")
+    Path(terminal.tmux_variable("pane_tty")).write_text("\x1b[7;41m\x1b[12;2Hscribble\x1b[14;90Hscribble")
+    terminal.wait_for_text("scribble")
 
 
 def test_log_when_the_terminal_is_resized_stalled_or_drawn_on_then_tmux_shows_it_exactly(comm_home, with_row):
     with_row(sys.executable, "-I", "-c", LOGS)
     terminal = Terminal(comm_home.parent, 140, 30, fork=True)
     try:
-        terminal.shows("api")
-        terminal.until_joined()
+        terminal.wait_for_text("api")
+        terminal.wait_until_joined()
         terminal.press("g")
-        terminal.shows("line 39")
+        terminal.wait_for_text("line 39")
         terminal.press("Enter")
-        terminal.shows("every other key")
+        terminal.wait_for_text("every other key")
         terminal.press("x")
         wait_for_exact_log(terminal, 80)
 
-        dashboard = terminal.dashboard()
+        dashboard = terminal.dashboard_pid()
         scribble(terminal)
         os.kill(dashboard, signal.SIGWINCH)  # as after shrinking and growing back
         wait_for_exact_log(terminal, 80)

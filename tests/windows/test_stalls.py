@@ -13,8 +13,8 @@ from sot_tui.base import crash_log, processes
 from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.terminal import Terminal
 from tests.e2e.test_many_windows import DONE, Session, holder, until
-from tests.screens.real_engine import put
-from tests.windows.conftest import blocked, keep_drawing, wakes
+from tests.screens.real_engine import put_entries
+from tests.windows.conftest import assert_mail_wakes_agent, blocked, keep_drawing
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 
@@ -34,13 +34,13 @@ def test_host_when_its_terminal_is_blocked_then_agents_are_woken_and_it_catches_
     session = Session(windows)
     with blocked(host):
         keep_drawing(host)
-        wakes(session)
-        put(windows.comm, latecomer=DONE)
-        windows.open().shows("latecomer")
-        assert not host.says("latecomer")
-    host.shows("latecomer")
+        assert_mail_wakes_agent(session)
+        put_entries(windows.comm, latecomer=DONE)
+        windows.open().wait_for_text("latecomer")
+        assert not host.has_text("latecomer")
+    host.wait_for_text("latecomer")
     host.press("?")
-    host.shows("Keys in")
+    host.wait_for_text("Keys in")
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
@@ -52,20 +52,20 @@ def test_host_when_told_to_end_while_blocked_then_it_ends_and_leaves_a_daemon(wi
         Session(windows)
     else:
         host.press("A")
-        host.shows("You are away")
+        host.wait_for_text("You are away")
     with blocked(host):
         keep_drawing(host)
         os.kill(pid, number)
         windows.served_by(pid)
         assert holder().process_kind == "daemon"
-        host.until_gone(pid)
+        host.wait_for_process_exit(pid)
 
 
 def test_host_when_away_and_its_terminal_hangs_up_then_it_leaves_a_daemon(windows):
     host = windows.open()
     pid = windows.served_by(0)
     host.press("A")
-    host.shows("You are away")
+    host.wait_for_text("You are away")
     host.tmux("kill-server")
     windows.served_by(pid)
     assert holder().process_kind == "daemon"
@@ -78,24 +78,24 @@ def test_client_when_its_terminal_is_blocked_then_it_still_takes_over(windows):
     with blocked(client):
         keep_drawing(client)
         host.press("q")
-        assert windows.served_by(pid) == client.dashboard()
-        wakes(session)
+        assert windows.served_by(pid) == client.dashboard_pid()
+        assert_mail_wakes_agent(session)
 
 
 def test_client_when_stopped_then_a_daemon_takes_over_and_the_client_rejoins(windows):
     host = windows.open()
     pid = windows.served_by(0)
     session, client = Session(windows), windows.open()
-    os.kill(client.dashboard(), signal.SIGSTOP)
+    os.kill(client.dashboard_pid(), signal.SIGSTOP)
     try:
-        wakes(session)
+        assert_mail_wakes_agent(session)
         host.press("q")
         windows.served_by(pid)
         assert holder().process_kind == "daemon"
-        put(windows.comm, latecomer=DONE)
+        put_entries(windows.comm, latecomer=DONE)
     finally:
-        os.kill(client.dashboard(), signal.SIGCONT)
-    client.shows("latecomer")
+        os.kill(client.dashboard_pid(), signal.SIGCONT)
+    client.wait_for_text("latecomer")
 
 
 @pytest.mark.parametrize("handler", ["time.sleep(0.05)", "pass"], ids=["sleeping", "spinning"])
@@ -116,18 +116,18 @@ SotApp.action_help = action_help
     host.press("?")
     until(stuck.exists, "the handler blocks")
     try:
-        wakes(session)
-        put(windows.comm, latecomer=DONE)
+        assert_mail_wakes_agent(session)
+        put_entries(windows.comm, latecomer=DONE)
     finally:
         stuck.unlink()
-    host.shows("latecomer")
+    host.wait_for_text("latecomer")
 
 
 def open_shell(windows):
     """Open a shell with job control; without one, the kernel discards the signals that stop a job."""
     plant = "import os; os.execvpe('bash', ['bash', '--norc'], {**os.environ, 'PS1': 'shell> '})"
     shell = open_with(windows, plant, fork=False)
-    shell.shows("shell>")
+    shell.wait_for_text("shell>")
     return shell
 
 
@@ -139,8 +139,8 @@ def test_host_when_sent_job_control_signals_then_it_keeps_running(windows):
         for number in (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU):
             os.kill(pid, number)
         shell.press("C-z", "C-s", "?")
-        shell.shows("Keys in")
-        wakes(Session(windows))
+        shell.wait_for_text("Keys in")
+        assert_mail_wakes_agent(Session(windows))
     finally:
         os.kill(pid, signal.SIGKILL)
 
@@ -152,18 +152,18 @@ def test_host_when_in_the_background_then_it_works_leaves_the_shell_alone_and_re
     pid = windows.served_by(0)
     try:
         if "bg" in way:
-            shell.until_joined()
+            shell.wait_until_joined()
             os.kill(pid, signal.SIGSTOP)
-            shell.shows("Stopped")
+            shell.wait_for_text("Stopped")
             shell.press("clear; bg", "Enter")
-        wakes(Session(windows))
+        assert_mail_wakes_agent(Session(windows))
         shell.press("echo $((6 * 7))nd", "Enter")
-        shell.shows("42nd")
+        shell.wait_for_text("42nd")
         assert not processes.is_stopped_by_signal(pid)
         shell.press("fg", "Enter")
-        shell.until_joined()
+        shell.wait_until_joined()
         shell.press("?")
-        shell.shows("Keys in")
+        shell.wait_for_text("Keys in")
     finally:
         os.kill(pid, signal.SIGKILL)
 
@@ -176,14 +176,14 @@ def test_host_when_stopped_by_sigstop_then_windows_and_commands_name_it(windows)
     try:
         done = subprocess.run([COMMAND, "needs"], capture_output=True, text=True, check=False)
         assert (done.returncode, advice in done.stderr) == (1, True), done
-        client.shows(advice)
+        client.wait_for_text(advice)
         late = Terminal(windows.comm.parent, 200, name="late", fork=True)
         windows.terminals.append(late)
-        late.shows(advice)
+        late.wait_for_text(advice)
     finally:
         os.kill(pid, signal.SIGCONT)
-    client.hides(advice)
-    late.hides(advice)
+    client.wait_for_text_gone(advice)
+    late.wait_for_text_gone(advice)
     assert holder().pid == str(pid)
 
 
@@ -201,9 +201,9 @@ async def noisy_exit(self, *error):
 Engine.__aexit__ = noisy_exit
 """
     host = open_with(windows, plant)
-    host.until_joined()
+    host.wait_until_joined()
     host.press("q")
-    host.shows("ended with 0")
+    host.wait_for_text("ended with 0")
     assert "noise" not in host.text()
     with open(crash_log.warnings_log_path(os.environ), encoding="utf-8") as file:
         logged = file.read()
@@ -233,15 +233,15 @@ async def fail_later(*_):
 {CRASHES[where]}
 """
     terminal = open_with(windows, plant)
-    terminal.shows("ended with 1")
+    terminal.wait_for_text("ended with 1")
     shown = terminal.tmux("capture-pane", "-p", "-J")
     assert f"LookupError. The traceback is in {crash_log.crash_log_path(os.environ)}" in shown
     with open(crash_log.crash_log_path(os.environ), encoding="utf-8") as file:
         logged = file.read()
     assert re.search(r"planted.py.*in fail\n", logged)
     assert "hunter2" not in logged + shown
-    assert terminal.flag("alternate_on") == "0"
-    tty = os.open(terminal.flag("pane_tty"), os.O_RDONLY | os.O_NOCTTY)
+    assert terminal.tmux_variable("alternate_on") == "0"
+    tty = os.open(terminal.tmux_variable("pane_tty"), os.O_RDONLY | os.O_NOCTTY)
     modes = termios.tcgetattr(tty)
     os.close(tty)
     assert modes[3] & termios.ECHO

@@ -15,7 +15,7 @@ from sot_tui.agents import report
 from sot_tui.screens.terminal_tab import NO_STATUS, TabStatusReport, TabTitleAndStatus, TerminalTabUpdater
 from tests.e2e.terminal import Terminal
 from tests.machine import until
-from tests.screens.real_engine import put
+from tests.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.e2e
 
@@ -67,18 +67,18 @@ def write_settings(text):
 
 def test_tab_when_agents_change_then_each_state_is_sent_once_and_withdrawn_for_an_editor_and_at_exit(comm_home, outer):
     write_settings("""editor = "sh -c 'echo EDITING; read line' sh"\n""")
-    put(comm_home, anna=WORKS)
+    put_entries(comm_home, anna=WORKS)
     terminal = outer(sys.executable, "-m", "sot_tui")
     assert terminal.until_state("working") == "1 working"
-    put(comm_home, anna={"state": "idle"})
+    put_entries(comm_home, anna={"state": "idle"})
     assert terminal.until_state("idle") == "Nobody needs you"
-    put(comm_home, anna={"state": "done", "done": True})
+    put_entries(comm_home, anna={"state": "done", "done": True})
     assert terminal.until_state("done") == "1 needs you · anna: it has finished"
-    put(comm_home, **{"bo\x1b]0;evil\x07": ASKS})
+    put_entries(comm_home, **{"bo\x1b]0;evil\x07": ASKS})
     question = terminal.until_state("blocked")
     assert question.startswith("2 need you · bo")
     assert question.isprintable()
-    put(comm_home, carl=WORKS)
+    put_entries(comm_home, carl=WORKS)
     until(lambda: terminal.titles()[-1] == "sot box: 2 need you, 1 working", terminal.titles)
     assert [state for state, _ in terminal.reports()] == ["working", "idle", "done", "blocked"]
 
@@ -103,16 +103,16 @@ def test_tab_when_agents_change_then_each_state_is_sent_once_and_withdrawn_for_a
 
 
 def test_tab_when_the_dashboard_is_in_tmux_then_the_status_reaches_the_outer_terminal(comm_home, outer):
-    put(comm_home, anna=WORKS)
+    put_entries(comm_home, anna=WORKS)
     pane = Terminal(comm_home.parent, fork=True)
     try:
         pane.tmux("set", "-g", "allow-passthrough", "on")
-        terminal = outer("tmux", "-S", pane.flag("socket_path"), "attach")
+        terminal = outer("tmux", "-S", pane.tmux_variable("socket_path"), "attach")
 
         def is_passed_on():  # tmux drops a report that meets a redraw, such as the one after attaching
             for state, title in ((WORKS, "nobody needs you, 1 working"), (ASKS, "1 needs you")):
-                put(comm_home, anna=state)
-                pane.until(lambda title=title: pane.flag("pane_title") == f"sot box: {title}", title)
+                put_entries(comm_home, anna=state)
+                pane.until(lambda title=title: pane.tmux_variable("pane_title") == f"sot box: {title}", title)
             return ("blocked", "1 needs you · anna: it is waiting for your answer") in terminal.reports()
 
         pane.until(is_passed_on, "a report outside tmux")

@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.screens.terminal.question import READ_SECS
 from tests.answers.conftest import claude, machine
-from tests.answers.scripted_claude import door_of
+from tests.answers.scripted_claude import answer_socket_path
 from tests.e2e.conftest import open_dashboard
 from tests.machine import until
 from tests.windows.conftest import blocked, keep_drawing
@@ -19,18 +19,18 @@ def test_number_when_the_question_came_while_the_terminal_was_blocked_then_it_is
     machine, claude, open_dashboard
 ):
     terminal = open_dashboard(120, 40)
-    until(door_of(machine).exists)
+    until(answer_socket_path(machine).exists)
     with blocked(terminal):
         keep_drawing(terminal)
         hook = claude.ask()
-        until(machine.asked)
+        until(machine.answerable_requests)
         time.sleep(2)  # for the list to show it
         terminal.press("Space")
         time.sleep(2 + READ_SECS)
         terminal.press("1")
         time.sleep(2)  # for a wrong answer to arrive
-        assert not hook.is_over()
-    terminal.shows("make clean")
+        assert not hook.has_finished()
+    terminal.wait_for_text("make clean")
     time.sleep(1)
     terminal.answer("make clean", "1")
     assert hook.decision()["behavior"] == "allow"

@@ -18,11 +18,11 @@ FLOOD = "echo wait''ing; read x; seq $((29999 + 1)); cat"
 
 @contextmanager
 def stopped(terminal):
-    os.kill(terminal.dashboard(), signal.SIGSTOP)
+    os.kill(terminal.dashboard_pid(), signal.SIGSTOP)
     try:
         yield
     finally:
-        os.kill(terminal.dashboard(), signal.SIGCONT)
+        os.kill(terminal.dashboard_pid(), signal.SIGCONT)
 
 
 @pytest.mark.parametrize("stall", [blocked, stopped])
@@ -32,8 +32,8 @@ def test_viewer_when_it_stalls_then_the_row_and_another_viewer_go_on(machine, op
     stalled, other = open_dashboard(), open_dashboard()
     for terminal in (stalled, other):
         terminal.press("g")
-        terminal.shows("waiting")
+        terminal.wait_for_text("waiting")
     with stall(stalled):
         row.type("\r")
-        other.shows("30000 ")
-    stalled.shows("30000 ")
+        other.wait_for_text("30000 ")
+    stalled.wait_for_text("30000 ")

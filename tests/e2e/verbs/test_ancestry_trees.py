@@ -23,7 +23,7 @@ from tests.e2e.forks import holding
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from tests.e2e.cli_sandbox import Box
+    from tests.e2e.cli_sandbox import CliSandbox
 
 ROW = "ws-1"
 OTHER_UID = 65534
@@ -67,7 +67,7 @@ exit 0
 class Trees:
     """Process trees over the box of alpha, who is joined."""
 
-    def __init__(self, box: Box, *before: str) -> None:
+    def __init__(self, box: CliSandbox, *before: str) -> None:
         self.box = box
         self.folder = box.comm.parent / "tree"
         self.folder.mkdir()
@@ -91,7 +91,7 @@ class Trees:
 
     def claim(self, row: str) -> None:
         """Bind alpha to a row, with that row's own self file."""
-        book = self.box.book()
+        book = self.box.read_registry()
         book["agents"]["alpha-box"]["workspace_id"] = row
         self.box.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
         selves = self.box.comm / "self"
@@ -148,7 +148,7 @@ class Trees:
 
 
 @pytest.fixture
-def trees(joined: Box) -> Trees:
+def trees(joined: CliSandbox) -> Trees:
     made = Trees(joined)
     probe = subprocess.run([*made.before, "true"], capture_output=True, check=False)
     if probe.returncode:
@@ -204,7 +204,7 @@ def test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_no
     assert trees.refused(top, codex, claude, trees.plain("bash"), trees.plain("make")) == inside("claude", "codex")
     # And what it was held to is no empty word: the session's own hook writes.
     assert trees.run((top, trees.plain("claude")), {}, (COMMAND, "hook", "prompt"))[0] == 0
-    assert trees.box.book()["agents"]["alpha-box"]["floor"] == "user"
+    assert trees.box.read_registry()["agents"]["alpha-box"]["floor"] == "user"
 
 
 def test_tree_when_a_node_host_has_its_own_native_child_then_both_are_one_agent(trees: Trees) -> None:
@@ -348,7 +348,7 @@ def test_tree_when_deeper_than_64_processes_then_refused(trees: Trees, deep: int
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root hides the processes of one account from another")
 @pytest.mark.parametrize("hidden", [False, True])
-def test_tree_when_an_ancestor_of_another_account_is_hidden_then_refused(joined: Box, hidden: bool) -> None:
+def test_tree_when_an_ancestor_of_another_account_is_hidden_then_refused(joined: CliSandbox, hidden: bool) -> None:
     """SUB-07: the caller is refused if an ancestor's entry in /proc cannot be read."""
     option = "hidepid=invisible" if hidden else "hidepid=off"
     mount = f'mount -t proc -o {option} proc /proc && exec "$@"'

@@ -18,13 +18,13 @@ from tests.e2e.cli_sandbox import COMMAND
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.cli_sandbox import Box
+    from tests.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 _CALLS = "trace=openat,write,fsync,fdatasync,rename,renameat,renameat2,link,linkat,close"
 
 
-def calls(box: Box, tmp_path: Path, *words: str) -> list[str]:
+def calls(box: CliSandbox, tmp_path: Path, *words: str) -> list[str]:
     """Run a command, and return what it asked of the kernel, its descriptors shown as paths."""
     strace = shutil.which("strace")
     if strace is None:
@@ -46,7 +46,7 @@ def at(lines: list[str], pattern: str, after: int = 0) -> int:
 
 
 def test_send_when_filed_then_the_line_and_its_files_name_were_flushed_before_the_word(
-    joined: Box, tmp_path: Path
+    joined: CliSandbox, tmp_path: Path
 ) -> None:
     lines = calls(joined, tmp_path, "send", "@beta-box", "keep this")
     written = at(lines, r"write\(\d+<[^>]*inbox/beta-box\.jsonl>.*")
@@ -61,7 +61,7 @@ def test_send_when_filed_then_the_line_and_its_files_name_were_flushed_before_th
 
 
 def test_status_when_written_then_the_registry_was_flushed_before_it_took_its_place(
-    joined: Box, tmp_path: Path
+    joined: CliSandbox, tmp_path: Path
 ) -> None:
     lines = calls(joined, tmp_path, "status", "working", "a note")
     written = at(lines, r"write\(\d+<[^>]*registry\.json\.tmp>")
@@ -70,7 +70,7 @@ def test_status_when_written_then_the_registry_was_flushed_before_it_took_its_pl
 
 
 def test_poll_when_it_moves_the_cursor_then_that_was_flushed_before_it_took_its_place(
-    joined: Box, tmp_path: Path
+    joined: CliSandbox, tmp_path: Path
 ) -> None:
     joined.mail(b'{"from":"beta-box","to":"alpha-box","repo":"r","msg":"m","ts":"2026-05-29T18:04:00Z"}\n')
     lines = calls(joined, tmp_path, "poll")
@@ -79,7 +79,7 @@ def test_poll_when_it_moves_the_cursor_then_that_was_flushed_before_it_took_its_
     at(lines, rf'rename(at2?)?\(.*{draft}".*alpha-box\.cursor"', flushed)
 
 
-def test_any_verb_when_it_is_over_then_it_has_closed_what_it_opened(joined: Box, tmp_path: Path) -> None:
+def test_any_verb_when_it_is_over_then_it_has_closed_what_it_opened(joined: CliSandbox, tmp_path: Path) -> None:
     """A daemon does the same thousands of times a day."""
     for words in (("send", "@beta-box", "x"), ("status", "idle"), ("list",), ("poll",)):
         open_now: dict[str, str] = {}

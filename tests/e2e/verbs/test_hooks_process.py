@@ -13,7 +13,7 @@ import pytest
 
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import process_proof
-from tests.e2e.cli_sandbox import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.e2e.forks import holding
 from tests.e2e.verbs.test_verbs_process import beneath
 from tests.notify import ntfy
@@ -44,18 +44,18 @@ GOOD: dict[str, dict[str, Any]] = {
 }
 
 
-def run(box: Box, event: str, given: object = None, *words: str, **more: Any) -> tuple[int, bytes, bytes]:
+def run(box: CliSandbox, event: str, given: object = None, *words: str, **more: Any) -> tuple[int, bytes, bytes]:
     """Run a hook with its usual input, or another one."""
     body = given if isinstance(given, bytes) else json.dumps(GOOD[event] if given is None else given).encode()
     return box.run("hook", event, *words, body=body, **more)
 
 
-def start(box: Box, event: str) -> subprocess.Popen[bytes]:
+def start(box: CliSandbox, event: str) -> subprocess.Popen[bytes]:
     with holding(json.dumps(GOOD[event]).encode()) as stdin:
         return box.start("hook", event, stdin=stdin)
 
 
-def fed(box: Box, command: list[str], given: object, **environ: str) -> subprocess.CompletedProcess[bytes]:
+def fed(box: CliSandbox, command: list[str], given: object, **environ: str) -> subprocess.CompletedProcess[bytes]:
     """Run a command line that leads to the installed command, with a hook's input."""
     with holding(json.dumps(given).encode()) as stdin:
         return subprocess.run(
@@ -72,30 +72,30 @@ def listing(folder: Path) -> dict[str, tuple[int, bytes]]:
 
 
 @pytest.fixture
-def hooked(joined: Box) -> Box:
+def hooked(joined: CliSandbox) -> CliSandbox:
     """Return the box with a turn running in alpha's session."""
     joined.env["CLAUDE_CODE_SESSION_ID"] = "sess-1"
     assert run(joined, "prompt") == (0, b"", b"")
     return joined
 
 
-def age(box: Box) -> dict[str, Any]:
+def age(box: CliSandbox) -> dict[str, Any]:
     """Let alpha's turn be a machine's of an hour ago, so that any stamp shows; return its entry."""
-    book = box.book()
+    book = box.read_registry()
     book["agents"]["alpha-box"].update(floor="machine", status_at=OLD, last_seen=OLD)
     box.comm.joinpath("registry.json").write_text(json.dumps(book))
     return entry(box)
 
 
-def entry(box: Box) -> dict[str, Any]:
-    found: dict[str, Any] = box.book()["agents"]["alpha-box"]
+def entry(box: CliSandbox) -> dict[str, Any]:
+    found: dict[str, Any] = box.read_registry()["agents"]["alpha-box"]
     return found
 
 
 # -- what an agent sees -----------------------------------------------------------------------------------------------
 
 
-def test_turn_when_it_runs_its_course_then_each_hook_stamps_and_only_a_hold_speaks(hooked: Box) -> None:
+def test_turn_when_it_runs_its_course_then_each_hook_stamps_and_only_a_hold_speaks(hooked: CliSandbox) -> None:
     assert entry(hooked)["state"] == "working"
     assert run(hooked, "heartbeat") == (0, b"", b"")
     assert run(hooked, "blocked") == (0, b"", b"")
@@ -115,7 +115,7 @@ def test_turn_when_it_runs_its_course_then_each_hook_stamps_and_only_a_hold_spea
     assert (entry(hooked)["state"], entry(hooked)["summary"]) == ("done", "all is built")
 
 
-def test_codex_when_it_asks_for_a_permission_then_the_next_tool_closes_it_at_once(hooked: Box) -> None:
+def test_codex_when_it_asks_for_a_permission_then_the_next_tool_closes_it_at_once(hooked: CliSandbox) -> None:
     codex = ("--agent", "codex")
     assert run(hooked, "heartbeat", None, *codex) == (0, b"", b"")
     assert run(hooked, "permission", None, *codex) == (0, b"", b"")
@@ -167,7 +167,7 @@ def test_mail_when_it_holds_a_turn_then_it_is_a_note_only_where_that_is_asked_fo
     assert (next(iter(json.loads(said))), b"New sot-comm mail" in said) == (key, True)
 
 
-def test_subagent_when_it_uses_mail_then_the_agent_is_told_to_deny_it(box: Box) -> None:
+def test_subagent_when_it_uses_mail_then_the_agent_is_told_to_deny_it(box: CliSandbox) -> None:
     given = {"tool_name": "Bash", "agent_id": "a1", "tool_input": {"command": "comm-poll.sh"}}
     code, out, err = run(box, "subagent", given)
     assert (code, err) == (0, b"")
@@ -178,7 +178,7 @@ def test_subagent_when_it_uses_mail_then_the_agent_is_told_to_deny_it(box: Box) 
     assert not box.comm.exists()
 
 
-def test_start_when_joined_then_the_agent_is_told_who_it_is(hooked: Box) -> None:
+def test_start_when_joined_then_the_agent_is_told_who_it_is(hooked: CliSandbox) -> None:
     code, out, err = run(hooked, "session-start")
     assert (code, err) == (0, b"")
     assert out.startswith(b"You are @alpha-box on sot-comm")
@@ -203,7 +203,9 @@ WRONG = {
 
 
 @pytest.mark.parametrize("given", WRONG.values(), ids=WRONG.keys())
-def test_hooks_when_the_input_is_wrong_then_the_turn_goes_on_and_stdout_is_empty(hooked: Box, given: bytes) -> None:
+def test_hooks_when_the_input_is_wrong_then_the_turn_goes_on_and_stdout_is_empty(
+    hooked: CliSandbox, given: bytes
+) -> None:
     for event in EVENTS:
         if event == "stop" and given.startswith(b'{"prompt":7'):
             continue  # fields of another kind count as missing, and a stop needs none
@@ -215,7 +217,7 @@ def test_hooks_when_the_input_is_wrong_then_the_turn_goes_on_and_stdout_is_empty
             assert entry(hooked) == before, event
 
 
-def test_hook_when_its_input_is_ten_megabytes_then_it_is_read(hooked: Box) -> None:
+def test_hook_when_its_input_is_ten_megabytes_then_it_is_read(hooked: CliSandbox) -> None:
     given = {"prompt": "go", "tool_response": "x" * 10_000_000}
     assert run(hooked, "prompt", given) == (0, b"", b"")
     assert run(hooked, "heartbeat", given) == (0, b"", b"")
@@ -224,7 +226,7 @@ def test_hook_when_its_input_is_ten_megabytes_then_it_is_read(hooked: Box) -> No
 
 @pytest.mark.parametrize("text", ["", "broken", '{"agents":[]}', "{}{}"])
 def test_hooks_when_the_registry_is_unreadable_then_the_turn_goes_on_and_it_is_not_touched(
-    hooked: Box, text: str
+    hooked: CliSandbox, text: str
 ) -> None:
     registry = hooked.comm / "registry.json"
     registry.write_text(text)
@@ -239,7 +241,7 @@ def test_hooks_when_the_registry_is_unreadable_then_the_turn_goes_on_and_it_is_n
     assert registry.read_text() == text
 
 
-def test_hooks_when_a_variable_makes_no_sense_then_they_say_so_and_the_turn_goes_on(hooked: Box) -> None:
+def test_hooks_when_a_variable_makes_no_sense_then_they_say_so_and_the_turn_goes_on(hooked: CliSandbox) -> None:
     hooked.env["SOT_LOCK_WAIT_SECS"] = "soon"
     for event in ("prompt", "blocked", "permission", "stop"):
         code, out, err = run(hooked, event)
@@ -249,7 +251,7 @@ def test_hooks_when_a_variable_makes_no_sense_then_they_say_so_and_the_turn_goes
 
 @pytest.mark.parametrize("dead", [False, True])
 def test_hooks_when_the_registry_is_locked_then_the_turn_goes_on_and_mail_still_holds_it(
-    hooked: Box, dead: bool
+    hooked: CliSandbox, dead: bool
 ) -> None:
     hooked.env["SOT_LOCK_WAIT_SECS"] = "0"
     record = process_proof.build_record_for_this_process(process_proof.SystemProcessInfo(), fresh_reads=True)
@@ -263,7 +265,7 @@ def test_hooks_when_the_registry_is_locked_then_the_turn_goes_on_and_mail_still_
     assert run(hooked, "stop", {"stop_hook_active": True})[0] == 0
 
 
-def test_hooks_when_the_comm_home_cannot_be_written_then_the_turn_goes_on(hooked: Box) -> None:
+def test_hooks_when_the_comm_home_cannot_be_written_then_the_turn_goes_on(hooked: CliSandbox) -> None:
     """Not even root writes where a file stands in the folder's place."""
     for name in ("state", ".registry.lock.tmp"):
         path = hooked.comm / name
@@ -278,14 +280,14 @@ def test_hooks_when_the_comm_home_cannot_be_written_then_the_turn_goes_on(hooked
 
 
 @pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-", ">/dev/full"])
-def test_hooks_when_a_stream_is_closed_or_full_then_they_end_well(hooked: Box, closed: str) -> None:
+def test_hooks_when_a_stream_is_closed_or_full_then_they_end_well(hooked: CliSandbox, closed: str) -> None:
     hooked.mail(MAIL)
     for event in EVENTS:
         code, _, err = run(hooked, event, streams=closed)
         assert code == 0, (event, err)
 
 
-def test_hold_when_nobody_could_hear_it_then_the_next_turn_end_is_held(hooked: Box) -> None:
+def test_hold_when_nobody_could_hear_it_then_the_next_turn_end_is_held(hooked: CliSandbox) -> None:
     hooked.mail(MAIL)
     command = ["sh", "-c", '"$0" hook stop >&-', COMMAND]
     assert fed(hooked, command, GOOD["stop"]).returncode == 0
@@ -294,13 +296,13 @@ def test_hold_when_nobody_could_hear_it_then_the_next_turn_end_is_held(hooked: B
 
 @pytest.mark.parametrize("words", [[], ["x"], ["stop", "more"], ["stop", "--agent", "vim"], ["--agent"]])
 def test_hook_when_its_words_are_wrong_then_its_code_is_not_the_one_that_holds_an_agent_up(
-    box: Box, words: list[str]
+    box: CliSandbox, words: list[str]
 ) -> None:
     code, out, err = box.run("hook", *words, body=b"{}")
     assert (code, out, err.count(b"\n")) == (1, b"", 1)
 
 
-def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: Box) -> None:
+def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: CliSandbox) -> None:
     hooked.mail(MAIL)
     hooked.env["SOT_COMM_HOOKS"] = "off"
     before = listing(hooked.comm)
@@ -313,7 +315,7 @@ def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: Box) -> 
 
 
 @pytest.mark.parametrize("row", ["", "ws-stray-1"])
-def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(hooked: Box, row: str) -> None:
+def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(hooked: CliSandbox, row: str) -> None:
     """SUB-14: below two agents, or in an unproven row, hooks leave the comm home untouched."""
     hooked.mail(MAIL)
     hooked.comm.joinpath("state", "askq-t.marker").touch()
@@ -328,13 +330,13 @@ def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(
     assert listing(hooked.comm) == before
 
 
-def test_hooks_when_nobody_has_joined_on_the_box_then_no_comm_home_is_made(box: Box) -> None:
+def test_hooks_when_nobody_has_joined_on_the_box_then_no_comm_home_is_made(box: CliSandbox) -> None:
     for event in EVENTS:
         assert run(box, event) == (0, b"", b"")
     assert not box.comm.exists()
 
 
-def test_hook_when_the_session_left_its_project_then_it_still_speaks_for_it(hooked: Box) -> None:
+def test_hook_when_the_session_left_its_project_then_it_still_speaks_for_it(hooked: CliSandbox) -> None:
     elsewhere = hooked.work.parent / "elsewhere"
     elsewhere.mkdir()
     hooked.mail(MAIL)
@@ -346,14 +348,14 @@ def test_hook_when_the_session_left_its_project_then_it_still_speaks_for_it(hook
 # -- many at once, and killed -----------------------------------------------------------------------------------------
 
 
-def test_hooks_when_sixteen_run_at_once_then_each_ends_well_and_the_registry_is_whole(hooked: Box) -> None:
+def test_hooks_when_sixteen_run_at_once_then_each_ends_well_and_the_registry_is_whole(hooked: CliSandbox) -> None:
     hooked.mail(MAIL)
     events = [event for event in EVENTS if event != "session-start"] * 3
     running = [start(hooked, event) for event in events[:16]]
     ended = [(process.wait(timeout=60), process.stdout.read() if process.stdout else b"") for process in running]
     assert {code for code, _ in ended} == {0}
     assert sum(HELD.encode() in out for _, out in ended) >= 1
-    assert set(hooked.book()["agents"]) == {"alpha-box", "beta-box"}
+    assert set(hooked.read_registry()["agents"]) == {"alpha-box", "beta-box"}
     for path in hooked.comm.rglob("*"):
         assert path.stat().st_mode & 0o077 == 0, path
     for process in running:
@@ -363,7 +365,7 @@ def test_hooks_when_sixteen_run_at_once_then_each_ends_well_and_the_registry_is_
 
 
 @pytest.mark.stress
-def test_hooks_when_killed_at_any_instant_then_no_mail_is_lost_and_the_registry_is_whole(hooked: Box) -> None:
+def test_hooks_when_killed_at_any_instant_then_no_mail_is_lost_and_the_registry_is_whole(hooked: CliSandbox) -> None:
     hooked.mail(MAIL)
     for number in range(60):
         event = EVENTS[1 + number % 6]
@@ -376,7 +378,7 @@ def test_hooks_when_killed_at_any_instant_then_no_mail_is_lost_and_the_registry_
         for stream in (process.stdout, process.stderr):
             if stream is not None:
                 stream.close()
-        assert set(hooked.book()["agents"]) == {"alpha-box", "beta-box"}
+        assert set(hooked.read_registry()["agents"]) == {"alpha-box", "beta-box"}
     for path in hooked.comm.rglob("*"):
         assert path.stat().st_mode & 0o077 == 0, path
     for path in hooked.comm.joinpath("state").iterdir():
@@ -389,7 +391,7 @@ def test_hooks_when_killed_at_any_instant_then_no_mail_is_lost_and_the_registry_
 
 
 @pytest.fixture
-def agents(box: Box) -> Box:
+def agents(box: CliSandbox) -> CliSandbox:
     """Return a box on which a person uses both agents."""
     home = Path(box.env["HOME"])
     (home / ".claude").mkdir()
@@ -399,7 +401,7 @@ def agents(box: Box) -> Box:
     return box
 
 
-def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_for_byte(agents: Box) -> None:
+def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_for_byte(agents: CliSandbox) -> None:
     home = Path(agents.env["HOME"])
     settings, codex = home / ".claude" / "settings.json", home / ".codex" / "hooks.json"
     before = settings.read_bytes()
@@ -426,7 +428,9 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert list(home.rglob("SKILL.md")) == []
 
 
-def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand_until_taken_out(agents: Box) -> None:
+def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand_until_taken_out(
+    agents: CliSandbox,
+) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
     before = settings.read_bytes()
     bare = agents.run("hooks", "install")[1]
@@ -459,7 +463,7 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     assert settings.read_bytes() == before
 
 
-def test_notifiers_hooks_when_steward_is_run_already_then_ours_stay_away(agents: Box) -> None:
+def test_notifiers_hooks_when_steward_is_run_already_then_ours_stay_away(agents: CliSandbox) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
     theirs = {"hooks": [{"type": "command", "command": "steward notify --harness claude-code", "timeout": 90}]}
     table = {"hooks": {event: [theirs] for event in ("Stop", "Notification", "SessionEnd")}}
@@ -474,7 +478,7 @@ def test_notifiers_hooks_when_steward_is_run_already_then_ours_stay_away(agents:
 
 
 def test_claude_when_it_runs_the_notifiers_hooks_as_installed_then_one_push_for_a_turn_and_none_for_a_subagent(
-    agents: Box,
+    agents: CliSandbox,
 ) -> None:
     """Each finished turn or need causes exactly one push; subagents cause none."""
     assert agents.run("hooks", "install", "--notify", "--agent", "claude")[0] == 0
@@ -500,10 +504,12 @@ def test_claude_when_it_runs_the_notifiers_hooks_as_installed_then_one_push_for_
                 ran = fed(agents, ["sh", "-c", command], given)
                 assert (ran.returncode, ran.stdout, ran.stderr) == (0, b"", b""), command
     assert topic.bodies == ["built", "Allow it?"]
-    assert [got.headers["priority"] for got in topic.got] == ["4", "5"]
+    assert [got.headers["priority"] for got in topic.requests] == ["4", "5"]
 
 
-def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_the_hooks_stand(agents: Box) -> None:
+def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_the_hooks_stand(
+    agents: CliSandbox,
+) -> None:
     page = (Path(__file__).parents[3] / "docs" / "guide" / "phone.md").read_text(encoding="utf-8")
     lines = page.partition("## Set up notifications from a shell")[2].partition("\n## ")[0].splitlines()
     typed = [line for line in lines if line.startswith("    ")]
@@ -516,10 +522,10 @@ def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_
     assert (ran.returncode, ran.stderr) == (0, b"")
     assert ran.stdout.startswith(b"delivered: the server answered 200\nClaude Code: ")
     assert b"\nClaude Code: 15 hooks installed in " in ran.stdout
-    assert len(topic.got) == 1
+    assert len(topic.requests) == 1
 
 
-def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: Box) -> None:
+def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: CliSandbox) -> None:
     """Each finished turn causes exactly one push, and a held turn has not finished."""
     end = {"hook_event_name": "Stop", "session_id": "s", "last_assistant_message": "first"}
     with ntfy.serving() as topic:
@@ -527,7 +533,7 @@ def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: 
         hooked.mail(MAIL)
         code, out, err = run(hooked, "stop", end, "--notify")
         assert (code, json.loads(out)["decision"], err) == (0, "block", b"")
-        assert not topic.got
+        assert not topic.requests
         assert hooked.run("poll")[0] == 0
         last = {**end, "stop_hook_active": True, "last_assistant_message": "SITREP: all is built"}
         assert run(hooked, "stop", last, "--notify") == (0, b"", b"")
@@ -545,7 +551,7 @@ def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: 
         assert topic.bodies[2:] == ["still"]
 
 
-def test_stop_when_nobody_is_pushed_to_then_it_says_so_and_stamps_all_the_same(hooked: Box) -> None:
+def test_stop_when_nobody_is_pushed_to_then_it_says_so_and_stamps_all_the_same(hooked: CliSandbox) -> None:
     said = b"steward notify: no ntfy URL configured, skipping\n"
     assert run(hooked, "stop", None, "--notify") == (0, b"", said)
     assert entry(hooked).get("floor") is None
@@ -554,7 +560,7 @@ def test_stop_when_nobody_is_pushed_to_then_it_says_so_and_stamps_all_the_same(h
         assert (code, out, err.count(b"\n")) == (1, b"", 1)
 
 
-def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agents: Box) -> None:
+def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agents: CliSandbox) -> None:
     agents.join()
     assert agents.run("hooks", "install")[0] == 0
     home = Path(agents.env["HOME"])
@@ -574,7 +580,9 @@ def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agent
     assert entry(agents)["state"] == "done"
 
 
-def test_install_when_settings_are_no_json_then_they_are_left_alone_and_the_other_agent_is_served(agents: Box) -> None:
+def test_install_when_settings_are_no_json_then_they_are_left_alone_and_the_other_agent_is_served(
+    agents: CliSandbox,
+) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
     settings.write_text("{ // mine\n}")
     code, out, err = agents.run("hooks", "install")
@@ -585,7 +593,7 @@ def test_install_when_settings_are_no_json_then_they_are_left_alone_and_the_othe
     assert agents.run("hooks", "status", "--json")[0] == 1
 
 
-def test_install_when_no_agent_is_here_then_nothing_is_made_unless_it_is_named(box: Box) -> None:
+def test_install_when_no_agent_is_here_then_nothing_is_made_unless_it_is_named(box: CliSandbox) -> None:
     code, out, err = box.run("hooks", "install")
     assert (code, out, err.count(b"\n")) == (1, b"", 1)
     home = Path(box.env["HOME"])
@@ -595,13 +603,15 @@ def test_install_when_no_agent_is_here_then_nothing_is_made_unless_it_is_named(b
 
 
 @pytest.mark.parametrize("words", [[], ["x"], ["install", "x"], ["install", "--agent", "vi"], ["diff", "--json"]])
-def test_hooks_verb_when_its_words_are_wrong_then_it_says_which_would_do(box: Box, words: list[str]) -> None:
+def test_hooks_verb_when_its_words_are_wrong_then_it_says_which_would_do(box: CliSandbox, words: list[str]) -> None:
     code, out, err = box.run("hooks", *words)
     assert (code, out) == (2, b"")
     assert b"Usage: sot-tui hooks" in err
 
 
-def test_program_when_it_is_on_the_search_path_then_that_link_is_installed_else_its_own_path(agents: Box) -> None:
+def test_program_when_it_is_on_the_search_path_then_that_link_is_installed_else_its_own_path(
+    agents: CliSandbox,
+) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
 
     def installed(path: str) -> str:

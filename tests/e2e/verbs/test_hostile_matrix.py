@@ -17,7 +17,7 @@ import pytest
 
 from sot_tui import cli
 from tests.e2e import forks
-from tests.e2e.cli_sandbox import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, CliSandbox
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,7 +57,12 @@ class Ran(NamedTuple):
 
 
 def run(
-    box: Box, verb: str, words: list[str | bytes], given: bytes = INPUT, around: tuple[str, ...] = (), **more: Any
+    box: CliSandbox,
+    verb: str,
+    words: list[str | bytes],
+    given: bytes = INPUT,
+    around: tuple[str, ...] = (),
+    **more: Any,
 ) -> Ran:
     if not around:
         return Ran(verb, *box.run(verb, *words, body=given, **more))
@@ -69,7 +74,7 @@ def run(
     return Ran(verb, ran.returncode, ran.stdout, ran.stderr)
 
 
-def run_all(box: Box, words: list[str | bytes] | None = None, **more: Any) -> list[Ran]:
+def run_all(box: CliSandbox, words: list[str | bytes] | None = None, **more: Any) -> list[Ran]:
     """Run every verb, with its own words unless some are given."""
 
     def one(verb: str) -> Ran:
@@ -95,7 +100,7 @@ def check(ran: Ran, *, heard: bool = True) -> None:
 
 
 @pytest.fixture
-def full(joined: Box) -> Box:
+def full(joined: CliSandbox) -> CliSandbox:
     """Return a box whose session stands in a repository, and waits for no lock."""
     joined.env |= {"SOT_LOCK_WAIT_SECS": "0.2", "SOT_SEND_TIMEOUT": "1", "SOT_INBOX_READ_WAIT_SECS": "0.2"}
     git = ["git", "-C", str(joined.work), "-c", "user.name=a", "-c", "user.email=a@example.org"]
@@ -117,7 +122,9 @@ WRONG: dict[str, list[str | bytes]] = {
 
 
 @pytest.mark.parametrize("words", WRONG.values(), ids=WRONG)
-def test_verbs_when_their_words_are_wrong_then_one_sentence_and_the_code(full: Box, words: list[str | bytes]) -> None:
+def test_verbs_when_their_words_are_wrong_then_one_sentence_and_the_code(
+    full: CliSandbox, words: list[str | bytes]
+) -> None:
     before = full.comm.joinpath("registry.json").read_bytes()
     for ran in run_all(full, words):
         check(ran)
@@ -128,7 +135,7 @@ def test_verbs_when_their_words_are_wrong_then_one_sentence_and_the_code(full: B
     assert full.comm.joinpath("registry.json").read_bytes() == before
 
 
-def test_verbs_when_asked_for_help_then_examples_first_and_exit_0(full: Box) -> None:
+def test_verbs_when_asked_for_help_then_examples_first_and_exit_0(full: CliSandbox) -> None:
     for ran in run_all(full, ["--help"], real=True):
         assert (ran.code, ran.err) == (0, b""), ran
         assert ran.out.startswith(b"Examples:\n"), ran
@@ -148,7 +155,7 @@ STREAMS = {
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="/dev/full is Linux's")
 @pytest.mark.parametrize("streams", STREAMS.values(), ids=STREAMS)
-def test_verbs_when_a_stream_is_closed_or_full_then_they_end_well(full: Box, streams: str) -> None:
+def test_verbs_when_a_stream_is_closed_or_full_then_they_end_well(full: CliSandbox, streams: str) -> None:
     shell = ("sh", "-c", f'exec "$@" {streams}', "sh")  # once with Python's own start, which has to do without them too
     for ran in run_all(full, around=shell) if streams == STREAMS["all closed"] else run_all(full, streams=streams):
         check(ran, heard="2>" not in streams)
@@ -160,7 +167,7 @@ GIVEN = {"nothing": b"", "NULs": b"\0" * 100_000, "no UTF-8": b"\xff" * 1000, "t
 
 
 @pytest.mark.parametrize("given", GIVEN.values(), ids=GIVEN)
-def test_verbs_when_stdin_holds_anything_then_they_end_well(full: Box, given: bytes) -> None:
+def test_verbs_when_stdin_holds_anything_then_they_end_well(full: CliSandbox, given: bytes) -> None:
     for ran in run_all(full, given=given):
         check(ran)
 
@@ -168,10 +175,10 @@ def test_verbs_when_stdin_holds_anything_then_they_end_well(full: Box, given: by
 # -- the comm home ----------------------------------------------------------------------------------------------------
 
 
-def in_place_of(name: str, data: bytes | None) -> Callable[[Box], None]:
+def in_place_of(name: str, data: bytes | None) -> Callable[[CliSandbox], None]:
     """Return what puts bytes in the place of a file of the comm home, or a folder for None."""
 
-    def put(box: Box) -> None:
+    def put(box: CliSandbox) -> None:
         path = box.comm / name
         path.unlink(missing_ok=True)
         path.parent.mkdir(mode=0o700, exist_ok=True)
@@ -183,7 +190,7 @@ def in_place_of(name: str, data: bytes | None) -> Callable[[Box], None]:
     return put
 
 
-def a_pipe(box: Box) -> None:
+def a_pipe(box: CliSandbox) -> None:
     path = box.comm / "registry.json"
     path.unlink()
     os.mkfifo(path)
@@ -195,7 +202,7 @@ ODD_KINDS = {
     "": {},
     "x\ny": 0,
 }
-HOMES: dict[str, Callable[[Box], None]] = {
+HOMES: dict[str, Callable[[CliSandbox], None]] = {
     "no registry": lambda box: box.comm.joinpath("registry.json").unlink(),
     "a registry of garbage": in_place_of("registry.json", b"\0\xff{"),
     "an empty registry": in_place_of("registry.json", b""),
@@ -218,7 +225,9 @@ HOMES: dict[str, Callable[[Box], None]] = {
 
 
 @pytest.mark.parametrize("spoil", HOMES.values(), ids=HOMES)
-def test_verbs_when_the_comm_home_holds_anything_then_they_end_well(full: Box, spoil: Callable[[Box], None]) -> None:
+def test_verbs_when_the_comm_home_holds_anything_then_they_end_well(
+    full: CliSandbox, spoil: Callable[[CliSandbox], None]
+) -> None:
     spoil(full)
     for ran in run_all(full):
         check(ran)
@@ -227,7 +236,7 @@ def test_verbs_when_the_comm_home_holds_anything_then_they_end_well(full: Box, s
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can run the verbs as an account that may not write")
 @pytest.mark.parametrize("mode", [0o555, 0o000], ids=oct)
-def test_verbs_when_the_comm_home_may_not_be_written_or_read_then_they_say_so(full: Box, mode: int) -> None:
+def test_verbs_when_the_comm_home_may_not_be_written_or_read_then_they_say_so(full: CliSandbox, mode: int) -> None:
     below = [full.comm.parent, *full.comm.parent.rglob("*")]
     for path in below:
         os.chown(path, OTHER_UID, OTHER_UID)
@@ -241,7 +250,7 @@ def test_verbs_when_the_comm_home_may_not_be_written_or_read_then_they_say_so(fu
             assert ran.code == 1, ran
 
 
-def test_verbs_when_the_disk_is_full_then_they_say_so_and_the_registry_stands(full: Box) -> None:
+def test_verbs_when_the_disk_is_full_then_they_say_so_and_the_registry_stands(full: CliSandbox) -> None:
     """On a real file system without a free block."""
     script = (
         'mount -t tmpfs -o size=128k none "$1" && cp -a "$0/." "$1" && '

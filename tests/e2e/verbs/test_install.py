@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from sot_tui.setup.scripts import SCRIPTS
-from tests.e2e.cli_sandbox import COMMAND, Box
+from tests.e2e.cli_sandbox import COMMAND, CliSandbox
 
 pytestmark = pytest.mark.e2e
 
 
-def run(box: Box, name: str, *words: str, **environ: str) -> tuple[int, str, str]:
+def run(box: CliSandbox, name: str, *words: str, **environ: str) -> tuple[int, str, str]:
     ran = subprocess.run(
         [str(box.comm / "bin" / name), *words],
         cwd=box.work,
@@ -27,7 +27,7 @@ def run(box: Box, name: str, *words: str, **environ: str) -> tuple[int, str, str
     return ran.returncode, ran.stdout, ran.stderr
 
 
-def test_install_when_run_then_a_session_joins_sends_and_polls_by_the_scripts(joined: Box) -> None:
+def test_install_when_run_then_a_session_joins_sends_and_polls_by_the_scripts(joined: CliSandbox) -> None:
     code, out, err = joined.run("install")
     assert (code, out) == (
         0,
@@ -47,7 +47,7 @@ def test_install_when_run_then_a_session_joins_sends_and_polls_by_the_scripts(jo
     assert run(joined, "comm-list.sh", **beside)[:1] == (0,)
 
 
-def test_script_when_the_box_has_no_sot_tui_then_one_sentence_and_exit_1(box: Box) -> None:
+def test_script_when_the_box_has_no_sot_tui_then_one_sentence_and_exit_1(box: CliSandbox) -> None:
     code, _, err = box.run("install", env={**box.env, "PATH": "/usr/bin:/bin"})
     assert code == 0
     told = err.decode().splitlines()[-1]
@@ -59,7 +59,7 @@ def test_script_when_the_box_has_no_sot_tui_then_one_sentence_and_exit_1(box: Bo
     assert run(box, "comm-poll.sh", SOT_TUI_BIN="/no/such") == (1, "", named)
 
 
-def test_command_when_called_by_a_scripts_name_then_it_is_that_verb(joined: Box, tmp_path: Path) -> None:
+def test_command_when_called_by_a_scripts_name_then_it_is_that_verb(joined: CliSandbox, tmp_path: Path) -> None:
     for name in ("comm-poll.sh", "comm-other.sh"):
         os.symlink(COMMAND, tmp_path / name)
     polled = subprocess.run(
@@ -71,7 +71,7 @@ def test_command_when_called_by_a_scripts_name_then_it_is_that_verb(joined: Box,
     assert plain.stdout == b"No new messages.\n"
 
 
-def test_install_when_another_client_stands_there_then_one_sentence_and_exit_1(box: Box) -> None:
+def test_install_when_another_client_stands_there_then_one_sentence_and_exit_1(box: CliSandbox) -> None:
     (box.comm / "bin").mkdir(parents=True)
     (box.comm / "bin" / "comm-join.sh").write_text("#!/bin/sh\n")
     code, out, err = box.run("install")
@@ -82,7 +82,7 @@ def test_install_when_another_client_stands_there_then_one_sentence_and_exit_1(b
     assert box.run("install", "--what")[0] == 2
 
 
-def test_steward_when_asked_for_then_it_runs_the_notifier_and_nothing_else(box: Box) -> None:
+def test_steward_when_asked_for_then_it_runs_the_notifier_and_nothing_else(box: CliSandbox) -> None:
     code, out, _ = box.run("install", "--steward")
     assert (code, out) == (
         0,
@@ -106,7 +106,9 @@ def test_steward_when_asked_for_then_it_runs_the_notifier_and_nothing_else(box: 
     assert box.run("install", "--steward", "--no-steward")[0] == 2
 
 
-def test_steward_when_the_search_path_has_another_then_it_is_not_put_before_that(box: Box, tmp_path: Path) -> None:
+def test_steward_when_the_search_path_has_another_then_it_is_not_put_before_that(
+    box: CliSandbox, tmp_path: Path
+) -> None:
     other = tmp_path / "steward"
     other.write_text("#!/bin/sh\n")
     other.chmod(0o755)

@@ -21,7 +21,7 @@ from tests.e2e.cli_sandbox import COMMAND
 from tests.screens.real_engine import hold_lock, kill
 
 if TYPE_CHECKING:
-    from tests.e2e.cli_sandbox import Box
+    from tests.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 
@@ -30,13 +30,13 @@ HOSTILE = "[/] \x1b]0;title\x07 \x9b31m \u202edesrever\u202c \ufe0f 项目 \x7f"
 
 
 @pytest.fixture
-def joined(joined: Box) -> Box:
+def joined(joined: CliSandbox) -> CliSandbox:
     """Return a box with alpha and beta on it, and the scripts in its comm home: one on which all is well."""
     assert joined.run("install")[0] == 0
     return joined
 
 
-def asked(box: Box, *words: str, code: int = 0) -> dict[str, Any]:
+def asked(box: CliSandbox, *words: str, code: int = 0) -> dict[str, Any]:
     """Return what a command answers as JSON: strict, and alone on stdout."""
     got, out, err = box.run(*words, "--json")
     assert (got, err) == (code, b""), (got, err)
@@ -58,9 +58,9 @@ def documented() -> set[str]:
     return set(re.findall(r"`([^`]+)`", PAGE.read_text(encoding="utf-8")))
 
 
-def put(box: Box, **entries: dict[str, object]) -> None:
+def put(box: CliSandbox, **entries: dict[str, object]) -> None:
     """Add entries of this box, live and stamped now unless they say otherwise."""
-    book = box.book()
+    book = box.read_registry()
     now = format_timestamp(time.time())
     for name, said in entries.items():
         plain = {"host": "box", "workspace_id": "", "last_seen": now, "status_at": now}
@@ -71,7 +71,7 @@ def put(box: Box, **entries: dict[str, object]) -> None:
 # -- list -------------------------------------------------------------------------------------------------------------
 
 
-def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_order(joined: Box) -> None:
+def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_order(joined: CliSandbox) -> None:
     begun = time.time()
     put(
         joined,
@@ -92,7 +92,7 @@ def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_
     found = asked(joined, "list")
     assert [wanted["kind"] for wanted in found["needs_you"]] == ["blocked", "done", "mail"]
     by_handle = {one["handle"]: one for one in found["agents"]}
-    assert set(by_handle) == set(joined.book()["agents"])
+    assert set(by_handle) == set(joined.read_registry()["agents"])
     assert [one["handle"] for one in found["agents"][:3]] == ["red-box", "green-box", "operator-box"]
     assert (found["me"], found["operator"], found["host"], found["protocol_version"]) == (
         "alpha-box",
@@ -125,7 +125,7 @@ def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_
     }
 
 
-def test_list_when_the_settings_change_the_doubt_and_the_operator_then_both_count(joined: Box) -> None:
+def test_list_when_the_settings_change_the_doubt_and_the_operator_then_both_count(joined: CliSandbox) -> None:
     put(joined, busy_box={"state": "working", "status_at": format_timestamp(time.time() - 400)}, anna={})
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
@@ -138,7 +138,7 @@ def test_list_when_the_settings_change_the_doubt_and_the_operator_then_both_coun
     assert "may have stopped" in asked(joined, "explain", "@busy-box")["reasons"][0]["text"]
 
 
-def test_list_when_a_dead_process_holds_the_lock_then_the_lock_needs_you(joined: Box) -> None:
+def test_list_when_a_dead_process_holds_the_lock_then_the_lock_needs_you(joined: CliSandbox) -> None:
     home = CommHome(str(joined.comm))
     holder = hold_lock(home)
     kill(holder)
@@ -152,7 +152,7 @@ def test_list_when_a_dead_process_holds_the_lock_then_the_lock_needs_you(joined:
     assert found["counts"]["needs_you"] == 1
 
 
-def test_list_when_an_inbox_is_being_written_then_its_number_is_null(joined: Box) -> None:
+def test_list_when_an_inbox_is_being_written_then_its_number_is_null(joined: CliSandbox) -> None:
     import fcntl
 
     joined.mail(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
@@ -169,7 +169,7 @@ def test_list_when_an_inbox_is_being_written_then_its_number_is_null(joined: Box
     }
 
 
-def test_list_when_the_registry_cannot_be_read_then_the_sentence_and_no_json(joined: Box) -> None:
+def test_list_when_the_registry_cannot_be_read_then_the_sentence_and_no_json(joined: CliSandbox) -> None:
     joined.comm.joinpath("registry.json").write_text("{")
     assert joined.run("list", "--json") == (
         1,
@@ -178,7 +178,7 @@ def test_list_when_the_registry_cannot_be_read_then_the_sentence_and_no_json(joi
     )
 
 
-def test_list_when_the_settings_are_wrong_then_a_note_on_stderr_and_strict_json_on_stdout(joined: Box) -> None:
+def test_list_when_the_settings_are_wrong_then_a_note_on_stderr_and_strict_json_on_stdout(joined: CliSandbox) -> None:
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
     folder.joinpath("tui.toml").write_text("x\x1b = 1")
@@ -192,7 +192,7 @@ def test_list_when_the_settings_are_wrong_then_a_note_on_stderr_and_strict_json_
 # -- explain ----------------------------------------------------------------------------------------------------------
 
 
-def test_explain_when_asked_then_the_reasons_of_the_navs_detail(joined: Box) -> None:
+def test_explain_when_asked_then_the_reasons_of_the_navs_detail(joined: CliSandbox) -> None:
     put(joined, red_box={"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?", "root": "/src/red"})
     code, out, err = joined.run("explain", "@red-box")
     lines = out.decode().splitlines()
@@ -206,7 +206,7 @@ def test_explain_when_asked_then_the_reasons_of_the_navs_detail(joined: Box) -> 
     assert found["needs_you"] == "blocked"
 
 
-def test_explain_when_the_handle_is_not_listed_then_says_which_one_may_be_meant(joined: Box) -> None:
+def test_explain_when_the_handle_is_not_listed_then_says_which_one_may_be_meant(joined: CliSandbox) -> None:
     assert joined.run("explain", "@beta-bix") == (
         1,
         b"",
@@ -214,7 +214,7 @@ def test_explain_when_the_handle_is_not_listed_then_says_which_one_may_be_meant(
     )
 
 
-def test_explain_when_there_is_no_comm_home_then_fails_and_makes_none(box: Box) -> None:
+def test_explain_when_there_is_no_comm_home_then_fails_and_makes_none(box: CliSandbox) -> None:
     code, out, err = box.run("explain", "@x")
     assert (code, out) == (1, b"")
     assert err == b"FAILED: the registry could not be read; nothing was listed\n"
@@ -234,7 +234,7 @@ def test_explain_when_there_is_no_comm_home_then_fails_and_makes_none(box: Box) 
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",
 )
 def test_command_when_its_words_are_wrong_then_one_sentence_and_the_usage(
-    joined: Box, words: list[str], said: str
+    joined: CliSandbox, words: list[str], said: str
 ) -> None:
     code, out, err = joined.run(*words)
     assert (code, out) == (2, b"")
@@ -245,7 +245,7 @@ def test_command_when_its_words_are_wrong_then_one_sentence_and_the_usage(
 # -- doctor and info --------------------------------------------------------------------------------------------------
 
 
-def tree(box: Box) -> dict[str, tuple[int, ...]]:
+def tree(box: CliSandbox) -> dict[str, tuple[int, ...]]:
     """Return everything there is on the box, as a look finds it."""
     found: dict[str, tuple[int, ...]] = {}
     for path in sorted(box.comm.parent.rglob("*")):
@@ -254,7 +254,7 @@ def tree(box: Box) -> dict[str, tuple[int, ...]]:
     return found
 
 
-def levels(box: Box, code: int = 0) -> dict[str, tuple[str, str | None]]:
+def levels(box: CliSandbox, code: int = 0) -> dict[str, tuple[str, str | None]]:
     """Return what the doctor says that is not ok: its level and the next step, by what was looked at."""
     found = asked(box, "doctor", code=code)
     assert found["ok"] is (code == 0)
@@ -263,7 +263,7 @@ def levels(box: Box, code: int = 0) -> dict[str, tuple[str, str | None]]:
 
 @pytest.mark.parametrize("verb", ["doctor", "info"])
 @pytest.mark.parametrize("there", ["a comm home", "none"])
-def test_look_when_taken_then_nothing_is_made_stamped_or_written(box: Box, verb: str, there: str) -> None:
+def test_look_when_taken_then_nothing_is_made_stamped_or_written(box: CliSandbox, verb: str, there: str) -> None:
     if there == "a comm home":
         box.join()
         box.mail(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
@@ -273,7 +273,7 @@ def test_look_when_taken_then_nothing_is_made_stamped_or_written(box: Box, verb:
     assert tree(box) == before
 
 
-def test_doctor_when_all_is_well_then_says_so_briefly(joined: Box) -> None:
+def test_doctor_when_all_is_well_then_says_so_briefly(joined: CliSandbox) -> None:
     code, out, err = joined.run("doctor")
     lines = out.decode().splitlines()
     assert (code, err) == (0, b"")
@@ -286,7 +286,7 @@ def test_doctor_when_all_is_well_then_says_so_briefly(joined: Box) -> None:
     assert levels(joined) == {}
 
 
-def test_doctor_when_the_home_is_empty_then_only_json_lists_what_is_not_in_use(box: Box) -> None:
+def test_doctor_when_the_home_is_empty_then_only_json_lists_what_is_not_in_use(box: CliSandbox) -> None:
     assert levels(box) == {"comm home": ("warn", "sot-tui join")}
     listed = {finding["what"] for finding in asked(box, "doctor")["findings"]}
     assert listed >= {"topology", "relay", "service", "pushes", "hooks of claude", "hooks of codex"}
@@ -295,7 +295,7 @@ def test_doctor_when_the_home_is_empty_then_only_json_lists_what_is_not_in_use(b
     assert out.endswith(b"\nNo problems found.\n")
 
 
-def test_doctor_when_agents_are_partly_set_up_then_no_line_contradicts_another(joined: Box) -> None:
+def test_doctor_when_agents_are_partly_set_up_then_no_line_contradicts_another(joined: CliSandbox) -> None:
     def report() -> list[str]:
         lines = joined.run("doctor")[1].decode().splitlines()
         return [line.partition(":")[0] for line in lines if "Claude Code" in line or "Codex" in line]
@@ -309,7 +309,7 @@ def test_doctor_when_agents_are_partly_set_up_then_no_line_contradicts_another(j
     assert report() == ["ok    Claude Code", "ok    Codex"]
 
 
-def test_doctor_when_things_are_wrong_then_faults_lead_with_their_fixes_and_warnings_follow(joined: Box) -> None:
+def test_doctor_when_things_are_wrong_then_faults_lead_with_their_fixes_and_warnings_follow(joined: CliSandbox) -> None:
     joined.comm.joinpath("bin", "comm-poll.sh").unlink()  # checked before the variable
     joined.env["SOT_INBOX_READ_WAIT_SECS"] = "soon"
     code, out, _ = joined.run("doctor")
@@ -320,7 +320,7 @@ def test_doctor_when_things_are_wrong_then_faults_lead_with_their_fixes_and_warn
     assert (code, summary) == (1, ["1 fault, 1 warning"])
 
 
-def test_doctor_when_the_scripts_find_no_command_then_its_step_has_them_find_it(joined: Box) -> None:
+def test_doctor_when_the_scripts_find_no_command_then_its_step_has_them_find_it(joined: CliSandbox) -> None:
     assert joined.run("install")[0] == 0
     script, home = joined.comm / "bin" / "comm-poll.sh", Path(joined.env["HOME"])
     joined.env["PATH"] = f"{home}/.local/bin:/usr/bin:/bin"
@@ -335,14 +335,14 @@ def test_doctor_when_the_scripts_find_no_command_then_its_step_has_them_find_it(
     assert (ran.returncode, ran.stdout) == (0, b"No new messages.\n")
 
 
-def test_doctor_when_its_own_name_is_not_found_then_its_steps_are_shown_with_its_path(box: Box) -> None:
+def test_doctor_when_its_own_name_is_not_found_then_its_steps_are_shown_with_its_path(box: CliSandbox) -> None:
     box.env["PATH"] = "/usr/bin:/bin"
     found = levels(box)
     assert found["comm home"] == ("warn", f"{COMMAND} join")
     assert str(found["command"][1]).endswith(' && export PATH="$HOME/.local/bin:$PATH"')
 
 
-def test_doctor_when_its_next_step_is_done_then_the_fault_is_gone(joined: Box) -> None:
+def test_doctor_when_its_next_step_is_done_then_the_fault_is_gone(joined: CliSandbox) -> None:
     """Each step that can be done here is done as it is printed, by a shell, and the doctor asked again."""
     (joined.comm / "inbox" / "x.jsonl").write_text("")
     (joined.comm / "inbox" / "x.jsonl").chmod(0o644)
@@ -367,7 +367,7 @@ def test_doctor_when_its_next_step_is_done_then_the_fault_is_gone(joined: Box) -
     assert levels(joined) == {"filing mail": ("warn", "sot-tui")}
 
 
-def test_doctor_when_a_pipe_stands_at_an_inbox_or_at_the_registry_then_its_step_mends_that(joined: Box) -> None:
+def test_doctor_when_a_pipe_stands_at_an_inbox_or_at_the_registry_then_its_step_mends_that(joined: CliSandbox) -> None:
     os.mkfifo(joined.comm / "inbox" / "beta-box.jsonl", 0o600)
     heal(joined, "inboxes", code=1)
     assert levels(joined) == {}
@@ -380,7 +380,7 @@ def test_doctor_when_a_pipe_stands_at_an_inbox_or_at_the_registry_then_its_step_
 
 
 def test_doctor_when_the_state_root_lies_behind_a_link_that_leads_nowhere_then_names_it(
-    joined: Box, tmp_path: Path
+    joined: CliSandbox, tmp_path: Path
 ) -> None:
     link = tmp_path / "unplugged"
     link.symlink_to(tmp_path / "disk")
@@ -390,7 +390,7 @@ def test_doctor_when_the_state_root_lies_behind_a_link_that_leads_nowhere_then_n
     assert levels(joined) == {}
 
 
-def test_doctor_when_a_read_cursor_says_nothing_then_its_step_shows_the_mail_again(joined: Box) -> None:
+def test_doctor_when_a_read_cursor_says_nothing_then_its_step_shows_the_mail_again(joined: CliSandbox) -> None:
     for name, said in (("alpha-box", "garbage"), ("beta-box", "2026-01-02T03:04:05Z")):
         path = joined.comm.joinpath("read", f"{name}.cursor")
         path.write_text(said)
@@ -400,7 +400,7 @@ def test_doctor_when_a_read_cursor_says_nothing_then_its_step_shows_the_mail_aga
     assert joined.comm.joinpath("read", "beta-box.cursor").exists()
 
 
-def heal(box: Box, what: str, code: int = 0, consent: str = "") -> None:
+def heal(box: CliSandbox, what: str, code: int = 0, consent: str = "") -> None:
     """Run the one step that the doctor names, and see its finding changed."""
     box.env["PATH"] = f"{Path(COMMAND).parent}:{os.environ['PATH']}"
     found = levels(box, code)
@@ -409,7 +409,7 @@ def heal(box: Box, what: str, code: int = 0, consent: str = "") -> None:
     assert levels(box).get(what) != found[what]
 
 
-def test_doctor_when_variables_and_settings_make_no_sense_then_each_is_named(joined: Box) -> None:
+def test_doctor_when_variables_and_settings_make_no_sense_then_each_is_named(joined: CliSandbox) -> None:
     joined.env |= {"COMM_LIVE_SECS": "soon", "SOT_INBOX_READ_WAIT_SECS": "-1"}
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
@@ -424,7 +424,7 @@ def test_doctor_when_variables_and_settings_make_no_sense_then_each_is_named(joi
     ]
 
 
-def test_doctor_when_what_was_set_aside_cannot_be_read_then_says_so_and_no_need_is_hidden(joined: Box) -> None:
+def test_doctor_when_what_was_set_aside_cannot_be_read_then_says_so_and_no_need_is_hidden(joined: CliSandbox) -> None:
     put(joined, red_box={"state": "blocked", "question": "q?"})
     own = Path(os.environ["XDG_STATE_HOME"], "sot", "tui")
     own.mkdir(parents=True, exist_ok=True)
@@ -434,7 +434,7 @@ def test_doctor_when_what_was_set_aside_cannot_be_read_then_says_so_and_no_need_
     assert levels(joined) == {}
 
 
-def test_doctor_when_an_agent_runs_no_hooks_then_the_install_it_names_mends_that(joined: Box) -> None:
+def test_doctor_when_an_agent_runs_no_hooks_then_the_install_it_names_mends_that(joined: CliSandbox) -> None:
     folder = Path(os.environ["HOME"], ".claude")
     folder.mkdir()
     heal(joined, "hooks of claude", consent=" --yes")
@@ -443,7 +443,7 @@ def test_doctor_when_an_agent_runs_no_hooks_then_the_install_it_names_mends_that
     assert levels(joined, 1) == {"hooks of claude": ("FAULT", f"${{EDITOR:-vi}} {folder}/settings.json")}
 
 
-def test_doctor_when_a_stamp_lies_in_the_future_then_the_clock_is_doubted(joined: Box) -> None:
+def test_doctor_when_a_stamp_lies_in_the_future_then_the_clock_is_doubted(joined: CliSandbox) -> None:
     put(joined, far_box={"host": "far", "last_seen": format_timestamp(time.time() + 120)})
     found = asked(joined, "doctor")
     clock = next(one for one in found["findings"] if one["what"] == "clock")
@@ -451,14 +451,14 @@ def test_doctor_when_a_stamp_lies_in_the_future_then_the_clock_is_doubted(joined
     assert clock["fact"].startswith("the timestamp of @far-box on far is ")
 
 
-def test_doctor_when_it_has_a_terminal_then_judges_it(joined: Box) -> None:
+def test_doctor_when_it_has_a_terminal_then_judges_it(joined: CliSandbox) -> None:
     joined.env |= {"TERM": "xterm-256color", "COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
-    code, seen = joined.on_terminal("doctor")
+    code, seen = joined.run_on_terminal("doctor")
     text = seen.decode()
     assert code == 0
     assert "ok    terminal: xterm-256color\r\n" in text
     joined.env["LC_ALL"] = "POSIX"
-    assert b"warn  symbols: the locale is not UTF-8" in joined.on_terminal("doctor")[1]
+    assert b"warn  symbols: the locale is not UTF-8" in joined.run_on_terminal("doctor")[1]
 
 
 def listed(*lines: str) -> Path:
@@ -472,7 +472,7 @@ def listed(*lines: str) -> Path:
 BOXES = ('hub = "atlas"', "[host.atlas]", "daemon = true", "[host.box]", "frontend = true")
 
 
-def test_info_when_boxes_are_listed_then_the_role_and_where_daemons_are_asked(joined: Box) -> None:
+def test_info_when_boxes_are_listed_then_the_role_and_where_daemons_are_asked(joined: CliSandbox) -> None:
     listed(*BOXES)
     found = asked(joined, "info")
     role = "a frontend of the hub atlas"
@@ -486,7 +486,7 @@ def test_info_when_boxes_are_listed_then_the_role_and_where_daemons_are_asked(jo
     assert "hub                       ssh:atlas" in lines
 
 
-def test_doctor_when_the_list_of_boxes_cannot_be_used_then_its_file_is_named(joined: Box) -> None:
+def test_doctor_when_the_list_of_boxes_cannot_be_used_then_its_file_is_named(joined: CliSandbox) -> None:
     path = listed(*BOXES[:3])
     assert levels(joined, code=1) == {"topology": ("FAULT", f"${{EDITOR:-vi}} {path}")}
     listed("hub = 3")
@@ -497,7 +497,7 @@ def test_doctor_when_the_list_of_boxes_cannot_be_used_then_its_file_is_named(joi
     assert levels(joined) == {"link": ("warn", "sotd run")}
 
 
-def test_doctor_when_an_endpoint_cannot_be_dialled_then_its_variable_is_named(joined: Box) -> None:
+def test_doctor_when_an_endpoint_cannot_be_dialled_then_its_variable_is_named(joined: CliSandbox) -> None:
     joined.env["SOT_SPAWN_ENDPOINT"] = "tcp:atlas:22"
     assert levels(joined, code=1)["daemon"] == ("FAULT", "unset SOT_SPAWN_ENDPOINT")
     assert asked(joined, "info")["endpoints"]["notes"] == [
@@ -505,7 +505,7 @@ def test_doctor_when_an_endpoint_cannot_be_dialled_then_its_variable_is_named(jo
     ]
 
 
-def test_scripts_when_they_stand_so_then_the_step_mends_that(joined: Box) -> None:
+def test_scripts_when_they_stand_so_then_the_step_mends_that(joined: CliSandbox) -> None:
     folder = joined.comm / "bin"
     assert asked(joined, "info")["scripts"]["state"] == "installed"
     folder.joinpath("comm-poll.sh").unlink()
@@ -530,7 +530,7 @@ def test_scripts_when_they_stand_so_then_the_step_mends_that(joined: Box) -> Non
     heal(joined, "scripts")
 
 
-def test_info_when_asked_then_every_path_and_value_with_its_source(joined: Box) -> None:
+def test_info_when_asked_then_every_path_and_value_with_its_source(joined: CliSandbox) -> None:
     joined.env |= {"COMM_LIVE_SECS": "60", "SOT_LOCK_WAIT_SECS": "never", "VISUAL": "emacs -nw"}
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
@@ -559,7 +559,7 @@ def test_info_when_asked_then_every_path_and_value_with_its_source(joined: Box) 
 
 
 @pytest.mark.parametrize("verb", ["doctor", "info"])
-def test_look_when_paths_and_variables_are_hostile_then_each_is_one_visible_line(box: Box, verb: str) -> None:
+def test_look_when_paths_and_variables_are_hostile_then_each_is_one_visible_line(box: CliSandbox, verb: str) -> None:
     odd = f"{box.comm}\x1b]0;x\x07\n\u202e"
     box.env |= {"SOT_COMM_HOME": odd, "SOT_SELF_HOST": "b\x1b[2J", "EDITOR": "\x9b31m", "COMM_LIVE_SECS": "\x1b"}
     for words in ([verb], [verb, "--json"]):
@@ -572,7 +572,7 @@ def test_look_when_paths_and_variables_are_hostile_then_each_is_one_visible_line
 # -- the other lists --------------------------------------------------------------------------------------------------
 
 
-def test_context_when_asked_for_json_then_what_the_words_say(joined: Box) -> None:
+def test_context_when_asked_for_json_then_what_the_words_say(joined: CliSandbox) -> None:
     found = asked(joined, "context")
     words = dict(line.split("=", 1) for line in joined.run("context")[1].decode().splitlines())
     assert {key: value for key, value in found.items() if value} == {
@@ -581,7 +581,7 @@ def test_context_when_asked_for_json_then_what_the_words_say(joined: Box) -> Non
     assert (found["name"], found["row_id"]) == ("alpha-box", None)
 
 
-def test_self_audit_when_asked_for_json_then_every_slot_and_the_code_of_the_words(joined: Box) -> None:
+def test_self_audit_when_asked_for_json_then_every_slot_and_the_code_of_the_words(joined: CliSandbox) -> None:
     joined.comm.joinpath("self", "box__ws-beta-1.txt").write_text("beta-box\nrepo=beta\nroot=/b\n")
     found = asked(joined, "self-audit")
     assert found["counts"]["agree"] == 1
@@ -590,7 +590,7 @@ def test_self_audit_when_asked_for_json_then_every_slot_and_the_code_of_the_word
     assert asked(joined, "self-audit", code=1)["counts"]["DIFFERS"] == 1
 
 
-def test_hooks_when_asked_for_json_then_what_is_missing(joined: Box) -> None:
+def test_hooks_when_asked_for_json_then_what_is_missing(joined: CliSandbox) -> None:
     Path(os.environ["HOME"], ".claude").mkdir()
     found = asked(joined, "hooks", "status", code=1)
     assert [one["agent"] for one in found["agents"]] == ["claude"]
@@ -600,33 +600,33 @@ def test_hooks_when_asked_for_json_then_what_is_missing(joined: Box) -> None:
 # -- foreign text -----------------------------------------------------------------------------------------------------
 
 
-def hostile(box: Box) -> None:
+def hostile(box: CliSandbox) -> None:
     put(
         box,
         odd_box={"state": "blocked", "dialog": HOSTILE, "summary": HOSTILE, "root": HOSTILE + "\n", "repo": "\ud800"},
         no_entry={"host": ["x"], "expertise": [HOSTILE, 7], "last_seen": {}},
     )
-    book = box.book()
+    book = box.read_registry()
     book["agents"][f"h{HOSTILE}"] = 5
     book["protocol_version"] = 10**400
     box.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
 
 
-def test_commands_when_the_registry_holds_hostile_text_then_the_json_is_strict_and_inert(joined: Box) -> None:
+def test_commands_when_the_registry_holds_hostile_text_then_the_json_is_strict_and_inert(joined: CliSandbox) -> None:
     hostile(joined)
     found = asked(joined, "list")
     odd = next(one for one in found["agents"] if one["handle"] == "odd-box")
     assert (odd["summary"], odd["repo"]) == (HOSTILE, "\ufffd")
     assert found["protocol_version"] is None
     for words in (["list"], ["explain", "@odd-box"], ["explain", f"@h{HOSTILE}"]):
-        code, seen = joined.on_terminal(*words, "--json")
+        code, seen = joined.run_on_terminal(*words, "--json")
         text = seen.decode()
         assert code == 0
         assert not [sign for sign in text if sign < " " and sign not in "\r\n"]
         assert not set(text) & {"\x7f", "\x9b", "\u202e", "\u202c"}
 
 
-def test_explain_when_a_fact_is_hostile_then_even_a_pipe_gets_one_visible_line_for_it(joined: Box) -> None:
+def test_explain_when_a_fact_is_hostile_then_even_a_pipe_gets_one_visible_line_for_it(joined: CliSandbox) -> None:
     hostile(joined)
     code, out, _ = joined.run("explain", "@odd-box")
     text = out.decode()
@@ -636,7 +636,7 @@ def test_explain_when_a_fact_is_hostile_then_even_a_pipe_gets_one_visible_line_f
     assert "␛]0;title␇" in text
 
 
-def test_doctor_when_the_daemon_hangs_then_says_so_and_how_to_end_it(joined: Box) -> None:
+def test_doctor_when_the_daemon_hangs_then_says_so_and_how_to_end_it(joined: CliSandbox) -> None:
     with subprocess.Popen(
         [Path(sys.executable).with_name("sotd"), "run"],
         env=joined.env,

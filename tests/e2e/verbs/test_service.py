@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 import pytest
 
 if TYPE_CHECKING:
-    from tests.e2e.cli_sandbox import Box
+    from tests.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 
 
-def unit(box: Box) -> Path:
+def unit(box: CliSandbox) -> Path:
     if sys.platform == "darwin":
         return Path(box.env["HOME"], "Library", "LaunchAgents", "sot-tui.sotd.plist")
     return Path(box.env["XDG_CONFIG_HOME"], "systemd", "user", "sotd.service")
 
 
-def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_next(box: Box) -> None:
+def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_next(box: CliSandbox) -> None:
     path = unit(box)
     code, out, _ = box.run("service", "status")
     assert (code, out.decode().splitlines()[0]) == (1, f"{path}: not installed")
@@ -45,7 +45,7 @@ def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_n
 
 
 def test_service_when_pushes_are_configured_by_value_then_what_the_daemon_lacks_is_said_and_mended(
-    box: Box, tmp_path: Path
+    box: CliSandbox, tmp_path: Path
 ) -> None:
     def said(more: dict[str, str], *words: str) -> str:
         return box.run(*words, env=box.env | more)[1].decode()
@@ -68,7 +68,7 @@ def test_service_when_pushes_are_configured_by_value_then_what_the_daemon_lacks_
     assert "; its background service sends phone notifications" in said(mended, "doctor")
 
 
-def test_service_when_the_file_is_another_s_then_refused_and_left_as_it_is(box: Box) -> None:
+def test_service_when_the_file_is_another_s_then_refused_and_left_as_it_is(box: CliSandbox) -> None:
     path = unit(box)
     path.parent.mkdir(parents=True)
     path.write_text("[Service]\nExecStart=/usr/bin/other\n")
@@ -82,5 +82,5 @@ def test_service_when_the_file_is_another_s_then_refused_and_left_as_it_is(box: 
 
 
 @pytest.mark.parametrize("words", [(), ("start",), ("install", "now"), ("uninstall", "--force"), ("status", "--force")])
-def test_service_when_the_words_are_none_of_its_own_then_the_usage(box: Box, words: tuple[str, ...]) -> None:
+def test_service_when_the_words_are_none_of_its_own_then_the_usage(box: CliSandbox, words: tuple[str, ...]) -> None:
     assert box.run("service", *words)[0] == 2

@@ -16,7 +16,7 @@ from tests.e2e.verbs.test_json import documented, keys_of
 from tests.scripted_daemon import ScriptedDaemon
 
 if TYPE_CHECKING:
-    from tests.e2e.cli_sandbox import Box
+    from tests.e2e.cli_sandbox import CliSandbox
 
 pytestmark = pytest.mark.e2e
 
@@ -29,7 +29,7 @@ PERSON = {
 class Repository:
     """A box whose alpha is a repository with one commit on main."""
 
-    def __init__(self, box: Box) -> None:
+    def __init__(self, box: CliSandbox) -> None:
         self.box = box
         box.env |= PERSON
         self.git("init", "--quiet", "--initial-branch=main")
@@ -81,7 +81,7 @@ class Repository:
 
 
 @pytest.fixture
-def repo(joined: Box) -> Repository:
+def repo(joined: CliSandbox) -> Repository:
     return Repository(joined)
 
 
@@ -129,7 +129,7 @@ def test_new_when_the_box_has_a_daemon_then_it_is_asked_for_a_row_there(repo: Re
         repo.box.env["SOT_SOCKET"] = str(peer.path)
         out, _ = repo.run("worktree-new", "x", "--agent", "codex", "--task", "turn")
         assert out.startswith(f"made {repo.tree('x')} on wt/x, from main\nSpawned @alpha-wt-x-box (terminal ws-w-1, ")
-        asked = [said for op, said in peer.asked if op == "workspace.create"]
+        asked = [said for op, said in peer.requests if op == "workspace.create"]
         assert [(said["project_root"], said["label"], said["agent"]) for said in asked] == [
             (str(repo.tree("x")), "alpha-wt-x", "codex")
         ]
@@ -274,7 +274,7 @@ def test_clean_when_a_session_is_live_there_then_it_stays_and_goes_once_it_is_st
     tree = repo.worked("x")
     repo.run("join", at=tree, SOT_COMM_SELF_FILE=str(repo.box.comm / "self" / "other.txt"))
     assert "@alpha-wt-x-box is running there" in repo.run("worktree-clean", "x", code=1)[0]
-    book = repo.box.book()
+    book = repo.box.read_registry()
     book["agents"]["alpha-wt-x-box"]["last_seen"] = format_timestamp(time.time() - 3600)
     repo.box.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
     assert "sot-tui leave --name alpha-wt-x-box" in repo.run("worktree-clean", "x")[0]

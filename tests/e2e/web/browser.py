@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 import aiohttp
 import pyte
 
-from tests.e2e.terminal import APART_SECS
+from tests.e2e.terminal import CLICK_GAP_SECS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -28,58 +28,58 @@ TAP_ATTEMPTS = 8
 class Browser:
     """A page in headless Chromium, by its DevTools protocol; what its page is sent is drawn here as well."""
 
-    def __init__(self, wire: aiohttp.ClientWebSocketResponse) -> None:
-        self.wire = wire
-        self.number = 0
-        self.asked: list[str] = []
-        self.failed: list[str] = []
-        self.answers: dict[int, Any] = {}
+    def __init__(self, websocket: aiohttp.ClientWebSocketResponse) -> None:
+        self.websocket = websocket
+        self.last_id = 0
+        self.requested_urls: list[str] = []
+        self.load_errors: list[str] = []
+        self.results: dict[int, Any] = {}
         self.screen = pyte.Screen(80, 24)
         self.stream = pyte.ByteStream(self.screen)
 
-    async def hear(self) -> None:
-        async for message in self.wire:
-            said = json.loads(message.data)
-            if "id" in said:
-                self.answers[said["id"]] = said.get("result")
-            elif said["method"] == "Network.requestWillBeSent":
-                self.asked.append(said["params"]["request"]["url"])
-            elif said["method"] == "Network.loadingFailed":
-                self.failed.append(said["params"]["errorText"])
-            elif said["method"] == "Network.webSocketFrameReceived":
-                frame = said["params"]["response"]
+    async def read_events(self) -> None:
+        async for message in self.websocket:
+            event = json.loads(message.data)
+            if "id" in event:
+                self.results[event["id"]] = event.get("result")
+            elif event["method"] == "Network.requestWillBeSent":
+                self.requested_urls.append(event["params"]["request"]["url"])
+            elif event["method"] == "Network.loadingFailed":
+                self.load_errors.append(event["params"]["errorText"])
+            elif event["method"] == "Network.webSocketFrameReceived":
+                frame = event["params"]["response"]
                 data = base64.b64decode(frame["payloadData"]) if frame["opcode"] == 2 else b""
                 self.stream.feed(data)
-            elif said["method"] == "Network.webSocketFrameSent":
-                found = re.search(
-                    r'\["resize",\{"width":(\d+),"height":(\d+)', said["params"]["response"]["payloadData"]
+            elif event["method"] == "Network.webSocketFrameSent":
+                match = re.search(
+                    r'\["resize",\{"width":(\d+),"height":(\d+)', event["params"]["response"]["payloadData"]
                 )
-                if found:
-                    self.screen.resize(int(found[2]), int(found[1]))
+                if match:
+                    self.screen.resize(int(match[2]), int(match[1]))
 
     async def do(self, method: str, **params: object) -> Any:
-        self.number += 1
-        number = self.number
-        await self.wire.send_json({"id": number, "method": method, "params": params})
-        await self.until(lambda: number in self.answers, method)
-        return self.answers[number]
+        self.last_id += 1
+        number = self.last_id
+        await self.websocket.send_json({"id": number, "method": method, "params": params})
+        await self.until(lambda: number in self.results, method)
+        return self.results[number]
 
-    async def until(self, fact: Callable[[], object], what: str) -> None:
+    async def until(self, condition: Callable[[], object], description: str) -> None:
         loop = asyncio.get_running_loop()
         end = loop.time() + DEADLINE_S
-        while not fact():
-            assert loop.time() < end, f"it never came: {what}\n" + "\n".join(self.screen.display)
+        while not condition():
+            assert loop.time() < end, f"it never came: {description}\n" + "\n".join(self.screen.display)
             await asyncio.sleep(0.2)
 
-    def row_of(self, words: str) -> int:
-        return next((at for at, line in enumerate(self.screen.display) if words in line), -1)
+    def row_of(self, text: str) -> int:
+        return next((index for index, line in enumerate(self.screen.display) if text in line), -1)
 
-    async def click(self, words: str, fact: Callable[[], object]) -> None:
+    async def click(self, text: str, condition: Callable[[], object]) -> None:
         """Click a line until a fact holds: it may move while the page opens, and then takes no click."""
         async with asyncio.timeout(DEADLINE_S):
-            while not fact():
-                await self._click(self.row_of(words))
-                await asyncio.sleep(APART_SECS)
+            while not condition():
+                await self._click(self.row_of(text))
+                await asyncio.sleep(CLICK_GAP_SECS)
 
     async def evaluate(self, expression: str) -> Any:
         return (await self.do("Runtime.evaluate", expression=expression, returnByValue=True))["result"].get("value")
@@ -90,22 +90,22 @@ class Browser:
             while not await self.evaluate(f"Boolean({expression})"):  # noqa: ASYNC110  (a fact of another process)
                 await asyncio.sleep(0.2)
 
-    async def shows(self, words: str) -> None:
-        await self.until(lambda: self.row_of(words) >= 0, words)
+    async def wait_for_text(self, text: str) -> None:
+        await self.until(lambda: self.row_of(text) >= 0, text)
 
-    async def become_phone(self, height: int = 750) -> None:
+    async def emulate_phone(self, height: int = 750) -> None:
         """Emulate a touch screen that is 390 px wide. An on-screen keyboard makes it shorter."""
         await self.do("Emulation.setTouchEmulationEnabled", enabled=True)
         await self.do("Emulation.setDeviceMetricsOverride", width=390, height=height, deviceScaleFactor=1, mobile=True)
 
-    async def box_of(self, element: str) -> dict[str, float]:
+    async def bounding_box(self, element: str) -> dict[str, float]:
         return await self.evaluate(f"{element}.getBoundingClientRect().toJSON()")
 
-    async def locate(self, words: str) -> dict[str, float]:
+    async def locate(self, text: str) -> dict[str, float]:
         """Return the position of the middle of some words in the terminal."""
-        await self.shows(words)
-        box, row = await self.box_of("document.querySelector('.xterm-screen')"), self.row_of(words)
-        column = self.screen.display[row].index(words) + len(words) / 2
+        await self.wait_for_text(text)
+        box, row = await self.bounding_box("document.querySelector('.xterm-screen')"), self.row_of(text)
+        column = self.screen.display[row].index(text) + len(text) / 2
         return {
             "x": box["left"] + column * box["width"] / self.screen.columns,
             "y": box["top"] + (row + 0.5) * box["height"] / self.screen.lines,
@@ -116,24 +116,27 @@ class Browser:
         steps = [("touchStart", [start]), *(("touchMove", [move]) for move in moves), ("touchEnd", [])]
         now = time.time()
         await asyncio.gather(
-            *(self.do("Input.dispatchTouchEvent", type=kind, touchPoints=at, timestamp=now) for kind, at in steps)
+            *(
+                self.do("Input.dispatchTouchEvent", type=kind, touchPoints=points, timestamp=now)
+                for kind, points in steps
+            )
         )
 
-    async def select(self, words: str) -> None:
+    async def select(self, text: str) -> None:
         """Tap a line of the list until it is selected: one that has just moved takes no tap."""
         for _ in range(TAP_ATTEMPTS):
-            await asyncio.sleep(APART_SECS)
-            await self.touch(await self.locate(words))
+            await asyncio.sleep(CLICK_GAP_SECS)
+            await self.touch(await self.locate(text))
             with suppress(TimeoutError):
                 async with asyncio.timeout(DEADLINE_S / TAP_ATTEMPTS):
-                    return await self.shows(f"▌{words}")
-        return await self.shows(f"▌{words}")
+                    return await self.wait_for_text(f"▌{text}")
+        return await self.wait_for_text(f"▌{text}")
 
     async def tap_button(self, label: str) -> None:
         """Tap a button, and wait until it has had its click."""
         button = f"[...document.querySelectorAll('button')].find(one => one.firstChild.data == '{label}')"
         await self.evaluate(f"window.clicked = false; {button}.addEventListener('click', () => clicked = true)")
-        box = await self.box_of(button)
+        box = await self.bounding_box(button)
         await self.touch({"x": box["left"] + box["width"] / 2, "y": box["top"] + box["height"] / 2})
         await self.until_true("window.clicked !== false")
 
@@ -144,8 +147,8 @@ class Browser:
 
     async def _click(self, row: int) -> None:
         box = "JSON.stringify(document.querySelector('.xterm-screen').getBoundingClientRect())"
-        found = json.loads((await self.do("Runtime.evaluate", expression=box))["result"]["value"])
-        x, y = found["left"] + 100, found["top"] + (row + 0.5) * found["height"] / self.screen.lines
+        bounds = json.loads((await self.do("Runtime.evaluate", expression=box))["result"]["value"])
+        x, y = bounds["left"] + 100, bounds["top"] + (row + 0.5) * bounds["height"] / self.screen.lines
         for kind in ("mousePressed", "mouseReleased"):
             await self.do("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
@@ -155,10 +158,10 @@ async def browser(address: str, folder: Path, *, phone: bool = False) -> AsyncIt
     """Open a page of its own at the address."""
     chromium = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
     assert chromium, "this test needs Chromium"
-    words = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-port=0"]
+    flags = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-port=0"]
     process = await asyncio.create_subprocess_exec(
         chromium,
-        *words,
+        *flags,
         f"--user-data-dir={folder}",
         "--no-startup-window",
         "--disable-3d-apis",  # WebGL in software is slow, and the terminal draws on a 2D canvas anyway
@@ -170,21 +173,21 @@ async def browser(address: str, folder: Path, *, phone: bool = False) -> AsyncIt
     try:
         assert process.stderr is not None
         async with asyncio.timeout(DEADLINE_S):
-            while not (found := re.search(rb"ws://(127\.0\.0\.1:\d+)/", await process.stderr.readline())):
+            while not (match := re.search(rb"ws://(127\.0\.0\.1:\d+)/", await process.stderr.readline())):
                 pass
         async with aiohttp.ClientSession() as session:
             # Its first page may not be listed yet.
-            page = await (await session.put(f"http://{found[1].decode()}/json/new")).json()
-            async with session.ws_connect(page["webSocketDebuggerUrl"], max_msg_size=0) as wire:
-                opened = Browser(wire)
-                hearing = asyncio.create_task(opened.hear())
+            page = await (await session.put(f"http://{match[1].decode()}/json/new")).json()
+            async with session.ws_connect(page["webSocketDebuggerUrl"], max_msg_size=0) as websocket:
+                opened = Browser(websocket)
+                event_reader = asyncio.create_task(opened.read_events())
                 await opened.do("Network.enable")
                 if phone:
                     await opened.do("Emulation.setFocusEmulationEnabled", enabled=True)
-                    await opened.become_phone()
+                    await opened.emulate_phone()
                 await opened.do("Page.navigate", url=address)
                 yield opened
-                hearing.cancel()
+                event_reader.cancel()
     finally:
         process.kill()
         await process.communicate()

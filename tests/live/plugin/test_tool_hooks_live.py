@@ -9,16 +9,16 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.session.announced_mail import NOTICE
 from tests.e2e.cli_sandbox import COMMAND
-from tests.live.fake_api import Call
+from tests.live.fake_api import ToolCall
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]
 REFUSAL = "A subagent uses no mail"
-DELEGATE = Call("Agent", {"description": "Help", "prompt": "peek at the mail", "run_in_background": False})
+DELEGATE = ToolCall("Agent", {"description": "Help", "prompt": "peek at the mail", "run_in_background": False})
 
 
 def bash(command):
-    return Call("Bash", {"command": command})
+    return ToolCall("Bash", {"command": command})
 
 
 class LoggedSession:
@@ -31,8 +31,8 @@ class LoggedSession:
         api.calls["peek at the mail"] = bash("sot-tui poll")
         machine.start()
         command = f"sot-tui join; claude {' '.join(arguments)}"
-        self.terminal = machine.row("claude") if place == "row" else machine.plain(command)
-        self.terminal.becomes("idle")
+        self.terminal = machine.row("claude") if place == "row" else machine.start_in_tmux(command)
+        self.terminal.wait_for_state("idle")
         until(lambda: self.log.exists() and "hook watch] finished" in self.log.read_text(), self.terminal.text)
 
     def count_runs(self, command):
@@ -46,7 +46,7 @@ class LoggedSession:
         ]
 
     def wait_for_result(self, words):
-        until(lambda: any(words in json.dumps(body.get("messages")) for body in self.api.asked), self.terminal.text)
+        until(lambda: any(words in json.dumps(body.get("messages")) for body in self.api.requests), self.terminal.text)
 
 
 def add_settings(machine, **settings):
@@ -70,8 +70,8 @@ def test_tool_hooks_when_run_either_way_then_they_guard_announce_and_close_dialo
     handle = until(lambda: session.terminal.line()["handle"])
 
     api.script = [bash("touch one"), bash("sh wait"), DELEGATE]
-    session.terminal.say("go on")
-    session.terminal.asks("touch one")
+    session.terminal.submit_prompt("go on")
+    session.terminal.wait_for_request("touch one")
     until(lambda: machine.entry(handle).get("dialog"))
     session.terminal.reply("touch one", "Yes")
     until(lambda: not machine.entry(handle).get("dialog"), session.terminal.text)
@@ -93,7 +93,7 @@ def test_guard_when_the_server_is_killed_or_a_queued_command_forks_then_it_still
     api.script = [bash("true")]
     machine.run("prompt", "@Api-box", "go on")
     (server,) = until(session.find_servers, session.terminal.text)
-    session.terminal.becomes("done")
+    session.terminal.wait_for_state("done")
     os.kill(server, signal.SIGKILL)
     machine.run("prompt", "@Api-box", "/peek")
     session.wait_for_result(REFUSAL)
@@ -108,7 +108,7 @@ def test_guard_when_the_program_fails_then_a_subagent_is_refused_mail_only(machi
     link.unlink()
     machine.write(".local/bin/sot-tui", "#!/bin/sh\nexit 1\n").chmod(0o755)
     api.script = [DELEGATE, bash("echo still allowed"), bash("sot-tui poll")]
-    session.terminal.say("go on")
+    session.terminal.submit_prompt("go on")
     session.wait_for_result("could not check this command")
     session.wait_for_result('"content": "still allowed"')
 
@@ -118,5 +118,5 @@ def test_poll_when_the_user_has_an_ask_rule_then_claude_code_still_asks(machine,
     add_settings(machine, permissions={"ask": ["Bash(*poll*)"]})
     session = LoggedSession(machine, api, "row")
     api.script = [bash("sot-tui poll")]
-    session.terminal.say("go on")
-    session.terminal.asks("/sot-tui poll")
+    session.terminal.submit_prompt("go on")
+    session.terminal.wait_for_request("/sot-tui poll")

@@ -12,7 +12,7 @@ from sot_tui.github.values import GitHubRepository
 from sot_tui.work import gh
 from sot_tui.work.pulls import query
 from tests.e2e.verbs.test_worktrees import PERSON
-from tests.live.fake_api import REPLY, Call
+from tests.live.fake_api import REPLY, ToolCall
 from tests.live.received_prompts import prompts_received
 from tests.machine import AgentInRow, until
 from tests.pulls.local_github import HOST, NAME, PROJECT, USER, git, github, job_log, let_a_minute_pass
@@ -41,28 +41,28 @@ def shop(set_up, github, machine, monkeypatch):
 
 
 def commits(text, subject):
-    return Call("Bash", {"command": f"sh ../edit '{text}' '{subject}'"})
+    return ToolCall("Bash", {"command": f"sh ../edit '{text}' '{subject}'"})
 
 
 @pytest.mark.quick
 def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up, open_dashboard):  # noqa: PLR0915
     def wait_for_commit(subject):
         until(lambda: git(tree, "log", "-1", "--format=%s") == subject, agent.text)
-        agent.becomes("done")
+        agent.wait_for_state("done")
 
     def take_step(button, outcome):
         terminal.press("M")
-        terminal.shows(button)
+        terminal.wait_for_text(button)
         terminal.press("C-s")
-        terminal.shows(outcome)
+        terminal.wait_for_text(outcome)
 
     def send_feedback(need, quoted):
         let_a_minute_pass()
-        agent.becomes("idle", need, needs_you="feedback")
-        terminal.shows("E feedback")
+        agent.wait_for_state("idle", need, needs_you="feedback")
+        terminal.wait_for_text("E feedback")
         sent = prompts_received(api)
         terminal.press("E")
-        terminal.shows(quoted)
+        terminal.wait_for_text(quoted)
         assert prompts_received(api) == sent, "nothing is sent before the user says so"
         terminal.press("C-s")
         until(lambda: len(prompts_received(api)) > len(sent), terminal.text)
@@ -83,11 +83,11 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
     agent = AgentInRow(
         machine, machine.do("create_row", label="", root=str(shop), agent="claude", worktree="coupons")["row"]
     )
-    agent.becomes("idle")
+    agent.wait_for_state("idle")
     until(lambda: agent.line()["session"], agent.text)
     assert machine.do("send_prompt", to=f"row:{agent.id}", text=TASK)["good"]
     wait_for_commit("wip")
-    terminal.shows("1 needs you")
+    terminal.wait_for_text("1 needs you")
     terminal.press("g")
     assert not github.exchanges, "GitHub is not asked while there is no pull request"
 
@@ -110,14 +110,14 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
     prompt = send_feedback("PR #1: changes requested, 1 new comment", "> @bob: Name the unit")
     assert "> cart.py:1\n> @bob: Name the unit" in prompt
     wait_for_commit("Name the unit")
-    terminal.hides("Pushed wt/coupons")
+    terminal.wait_for_text_gone("Pushed wt/coupons")
     take_step("Publishes 1 commit", "Pushed wt/coupons")
 
     thread["isResolved"] = True
     github.report_check(pull, "tests", "SUCCESS")
     github.review(pull, "bob", "APPROVED")
     let_a_minute_pass()
-    terminal.shows("PR #1 ready to merge")
+    terminal.wait_for_text("PR #1 ready to merge")
     tip = git(tree, "rev-parse", "HEAD")
     take_step("Merge on GitHub", "Merged pull request #1 into main. Removed its worktree and branch")
     assert git(github.repository(), "show", "main:cart.py") == "RATE_PERCENT = 2"

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.changes.repos import commit, git
-from tests.live.fake_api import Call
+from tests.live.fake_api import ToolCall
 from tests.machine import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]
@@ -17,12 +17,12 @@ def test_claude_when_it_works_in_its_own_worktree_then_changes_and_merge_follow_
     machine.write(".claude/settings.json", {"permissions": {"allow": ["Bash", "EnterWorktree"]}})
     commit(machine.project, cart="1\n")
     row = machine.row("none", "claude", "--permission-mode", "default", *["--worktree", "tax"] * (how == "flag"))
-    row.becomes("idle")
-    api.script += [Call("EnterWorktree", {"name": "tax"})] * (how == "tool")
-    api.script += [Call("Bash", {"command": "sot-tui poll && echo 1 >tax.py"})]
-    row.say("add the tax")
+    row.wait_for_state("idle")
+    api.script += [ToolCall("EnterWorktree", {"name": "tax"})] * (how == "tool")
+    api.script += [ToolCall("Bash", {"command": "sot-tui poll && echo 1 >tax.py"})]
+    row.submit_prompt("add the tax")
     until((worktree / "tax.py").exists, row.text)
-    row.becomes("done")
+    row.wait_for_state("done")
     commit(worktree)
 
     def changed():
@@ -32,7 +32,7 @@ def test_claude_when_it_works_in_its_own_worktree_then_changes_and_merge_follow_
     assert machine.do("end_row", row=row.id, remove=False)["good"]
     assert changed() == ["tax.py"]
     assert machine.do("resume_row", row=row.id)["good"]
-    row.shows("add the tax")
+    row.wait_for_text("add the tax")
     until(lambda: row.line()["session"], row.text)
     assert changed() == ["tax.py"]
     assert "Merged worktree-tax" in machine.run("merge", "@Api-box", "--yes")

@@ -19,8 +19,8 @@ from tests.screens.conversation.logs import answer, append, call, prompt, turns
 from tests.screens.fake_viewer import FakeViewer
 from tests.screens.fleets import NOW, fleet
 from tests.screens.list.test_requests import ASKED
-from tests.screens.pictures import check, opened
-from tests.screens.real_engine import Opened
+from tests.screens.pictures import assert_snapshot, open_fleet
+from tests.screens.real_engine import OpenDashboard
 
 ANSWER = "Limits now apply **per API key**.\n\n- Anonymous calls share one bucket\n- Should they get `401` instead?"
 ROW = RowSnapshot("ws-api", "api", "api", "/src/api", "claude", "ready", is_agent=True, runs="claude")
@@ -48,7 +48,7 @@ def ours(log, state="idle"):
     return fleet(agents={}, mail={}, rows={ROW.id: ROW}, sessions=sessions)
 
 
-class Dashboard(Opened):
+class Dashboard(OpenDashboard):
     async def sees(self, words):
         await self.until(lambda: words in self.screen_text(), words)
 
@@ -66,7 +66,7 @@ async def dashboard(shown, *keys, size=(120, 40), terminal=b"", theme="sot-dark"
     def lay_out(client):
         client.viewers[ROW.id] = FakeViewer(terminal)
 
-    async with opened(size, shown, *keys, theme=theme, laid_out=lay_out) as pilot:
+    async with open_fleet(size, shown, *keys, theme=theme, prepare_client=lay_out) as pilot:
         yield Dashboard(None, pilot.app.window_state.client, pilot.app, pilot)
 
 
@@ -111,7 +111,7 @@ async def test_picture_of_a_search_in_a_conversation(log, size, theme, svg, txt)
         await screen.until(
             lambda: view.frame.search_terms == ("401",) and view.frame.match_line == view.size.height - 1
         )
-        check(screen.pilot, svg, txt)
+        assert_snapshot(screen.pilot, svg, txt)
 
 
 async def test_mouse_when_it_clicks_and_drags_then_calls_unfold_and_text_is_copied(log):
@@ -135,7 +135,9 @@ async def test_request_when_open_then_it_stands_under_the_conversation_and_a_num
         await screen.until(lambda: screen.nav.pane.shown_question.fully_visible)
         assert screen.screen_text().index("Should they get") < screen.screen_text().index("command: make clean")
         await screen.pilot.press("2")
-        await screen.until(lambda: screen.engine.asked_for(AnswerAgentRequest) == [AnswerAgentRequest(ASKED.id, (2,))])
+        await screen.until(
+            lambda: screen.engine.commands_of_type(AnswerAgentRequest) == [AnswerAgentRequest(ASKED.id, (2,))]
+        )
 
 
 async def test_our_terminal_when_switched_then_it_shows_its_conversation_until_it_is_typed_into(log):

@@ -3,9 +3,9 @@
 import pytest
 
 from tests.screens.fleets import NOW
-from tests.screens.list.scenes import cockpit, press
+from tests.screens.list.scenes import open_scene, press
 from tests.screens.merge_scene import NAMES, MergeScene
-from tests.screens.pictures import check_when
+from tests.screens.pictures import assert_snapshot_when
 
 SIZES = {"S": (50, 20), "M": (80, 24), "L": (120, 40), "XL": (200, 60)}
 PICTURES = {
@@ -27,7 +27,7 @@ async def test_merge_picture(name, size, svg, txt):
     scene = MergeScene()
     if name.startswith(("queue", "list")):
         scene.show_running_queue(NOW)
-    async with cockpit(scene, SIZES[size], "sot-mono" if size == "S" else "sot-dark") as one:
+    async with open_scene(scene, SIZES[size], "sot-mono" if size == "S" else "sot-dark") as one:
         one.nav.select("shop-wt-coupons-box")
         if name == "several":
             one.app.window_state.marked.update(f"row:shop-wt-{agent}" for agent in NAMES)
@@ -36,4 +36,4 @@ async def test_merge_picture(name, size, svg, txt):
         if then:
             await one.until(lambda: "Adds" in one.screen_text() or "test_totals.py" in one.screen_text())
             await press(one, *then.split())
-        await check_when(lambda text: words in text, one.pilot, svg, txt)
+        await assert_snapshot_when(lambda text: words in text, one.pilot, svg, txt)

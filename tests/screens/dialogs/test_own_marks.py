@@ -13,7 +13,7 @@ from sot_tui.fleet.user_marks import AgentAnnotations, UserPreferencesFile
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import themes
 from sot_tui.screens.terminal.colours import contrast_ratio
-from tests.screens.list.scenes import Scene, cockpit, press, terminal
+from tests.screens.list.scenes import Scene, open_scene, press, terminal
 
 COLOURED = [theme for theme in (*themes.CUSTOM_THEMES, *BUILTIN_THEMES.values()) if not theme.ansi]
 
@@ -45,7 +45,7 @@ def test_terminal_when_any_of_the_sixteen_stands_on_any_other_then_it_can_be_rea
 async def test_themes_when_one_moves_through_all_then_each_is_shown_readable_and_only_enter_keeps_one(file):
     scene = Scene({"a": "o"})
     scene.viewers["a"] = terminal("".join(f"\x1b[{code}m¤" for code in (*range(30, 38), *range(90, 98))))
-    async with cockpit(scene, (80, 20)) as one:
+    async with open_scene(scene, (80, 20)) as one:
         one.app.window_state.marks_file, seen = file, set()
         await press(one, "T", "g")
         for _ in one.app.available_themes:
@@ -64,13 +64,13 @@ async def test_themes_when_one_moves_through_all_then_each_is_shown_readable_and
 
 
 async def test_name_note_and_pin_when_given_then_they_are_shown_found_and_kept_beside_another_windows(file):
-    async with cockpit({"a": "o", "b": "o"}) as one:
+    async with open_scene({"a": "o", "b": "o"}) as one:
         one.app.window_state.marks_file = file
         assert not file.update_preferences("row:a", {"note": "from there", "colour": "of a later version"})
         await press(one, "j", "N", *"[b]x", "tab", *"#ux", "enter", "p")
         assert one.lines.line_keys[0] == "b-box"
         assert "[b]x *" in one.line_of("b-box")
-        assert "[b]x  #ux" in one.says("#card")
+        assert "[b]x  #ux" in one.widget_text("#card")
         await press(one, "slash", *"#ux")
         assert list(one.lines.line_keys) == ["b-box"]
         await one.until(lambda: one.app.window_state.marks.get_agent_annotations("row:a").note)
@@ -82,15 +82,15 @@ async def test_marks_when_their_file_is_damaged_then_it_stays_and_that_is_said(f
     file.update_preferences("row:a", {"note": "mine"})
     cut = Path(file.path).read_bytes()[:-3]
     Path(file.path).write_bytes(cut)
-    async with cockpit({"a": "o"}) as one:
+    async with open_scene({"a": "o"}) as one:
         one.app.window_state.marks_file = file
         await press(one, "p")
-        await one.until(lambda: "Not saved" in one.says("#message"))
+        await one.until(lambda: "Not saved" in one.widget_text("#message"))
     assert Path(file.path).read_bytes() == cut
 
 
 async def test_theme_when_the_window_is_read_only_then_no_file_is_made(file):
-    async with cockpit({"a": "o"}) as one:
+    async with open_scene({"a": "o"}) as one:
         one.app.window_state.marks_file = file
         one.engine.show(one.fleet._replace(stance=EngineRole.READ_ONLY, stance_why="Read-only"))
         await press(one, "T", "j", "enter")

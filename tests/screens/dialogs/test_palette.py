@@ -32,8 +32,8 @@ from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 from sot_tui.screens.terminal.wall import TerminalGridScreen
-from tests.screens.list.scenes import CROWD, cockpit
-from tests.screens.real_engine import Opened, dashboard, joined, put
+from tests.screens.list.scenes import MANY_AGENTS, open_scene
+from tests.screens.real_engine import OpenDashboard, dashboard, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -64,11 +64,11 @@ SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
 }
 
 
-def is_open(opened: Opened) -> bool:
+def is_open(opened: OpenDashboard) -> bool:
     return isinstance(opened.app.screen, CommandPalette)
 
 
-async def open_palette(opened: Opened, query: str = "") -> list[str]:
+async def open_palette(opened: OpenDashboard, query: str = "") -> list[str]:
     """Open the palette, type, and return what it lists."""
     await opened.pilot.press("ctrl+p")
     await opened.until(lambda: is_open(opened), "the palette")
@@ -77,7 +77,7 @@ async def open_palette(opened: Opened, query: str = "") -> list[str]:
     return await listed(opened, query)
 
 
-async def listed(opened: Opened, query: str) -> list[str]:
+async def listed(opened: OpenDashboard, query: str) -> list[str]:
     found = opened.app.screen.query_one(OptionList)
 
     def names() -> list[str]:
@@ -87,14 +87,14 @@ async def listed(opened: Opened, query: str) -> list[str]:
     return names()
 
 
-async def choose(opened: Opened) -> None:
+async def choose(opened: OpenDashboard) -> None:
     await opened.pilot.press("enter")
     await opened.until(lambda: not is_open(opened), "it is closed")
 
 
 async def test_palette_when_opened_then_lists_every_action_that_works_here_and_every_handle(comm_home: Path) -> None:
-    put(comm_home, anna=WORKING, bob=WORKING)
-    async with joined(comm_home, (120, 60)) as opened:
+    put_entries(comm_home, anna=WORKING, bob=WORKING)
+    async with joined_dashboard(comm_home, (120, 60)) as opened:
         names = "\n".join(await open_palette(opened))
         for action in (
             *actions.actions_for_context(KeyContext.AGENTS),
@@ -107,8 +107,8 @@ async def test_palette_when_opened_then_lists_every_action_that_works_here_and_e
 
 
 async def test_palette_when_a_handle_is_chosen_then_goes_there_whatever_the_filter_says(comm_home: Path) -> None:
-    put(comm_home, anna=WORKING, bob=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=WORKING, bob=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", *"anna", "enter")
         await opened.until(lambda: list(opened.lines.line_keys) == ["anna"])
         await opened.pilot.press("l")
@@ -119,27 +119,27 @@ async def test_palette_when_a_handle_is_chosen_then_goes_there_whatever_the_filt
 
 
 async def test_palette_when_an_action_is_chosen_then_it_is_done(comm_home: Path) -> None:
-    put(comm_home, anna=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         await open_palette(opened, "locks")
         await choose(opened)
         await opened.until(lambda: isinstance(opened.app.screen, LocksScreen))
 
 
 async def test_palette_when_an_action_can_do_nothing_then_it_says_why_before_and_after(comm_home: Path) -> None:
-    put(comm_home, anna=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
         await opened.pilot.pause()
         names = await open_palette(opened, "mark seen")
         assert "Not now: anna has no finished work to mark as seen" in names[0]
         await choose(opened)
-        await opened.until(lambda: opened.says("#message") == "anna has no finished work to mark as seen")
+        await opened.until(lambda: opened.widget_text("#message") == "anna has no finished work to mark as seen")
 
 
 async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: Path) -> None:
     hostile = "[/]\x1b]2;x\x07[@click=app.quit]"
-    home = put(comm_home, anna={"state": "waiting", "waiting": "x", "summary": hostile})
+    home = put_entries(comm_home, anna={"state": "waiting", "waiting": "x", "summary": hostile})
 
     def change(book: registry.Registry) -> bool:
         book.entries_by_handle["bob" + hostile] = dict(book.entry("anna") or {})
@@ -156,7 +156,7 @@ async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: 
 
 
 async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_letters_find():
-    async with cockpit(CROWD) as opened:
+    async with open_scene(MANY_AGENTS) as opened:
         for key in ("ctrl+p", *"idle07", "enter", "ctrl+p", *"events", "enter", "slash", *"mail"):
             opened.app.post_message(Key(key, key if len(key) == 1 else None))
         await opened.until(lambda: opened.app.screen.query_one("#filter").text == "mail")
@@ -237,8 +237,8 @@ def _meaning(action: actions.UserAction) -> str:
 
 @pytest.mark.parametrize("where", [KeyContext.AGENTS, KeyContext.LOCKS, KeyContext.EVENTS])
 async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_home: Path, where: KeyContext) -> None:
-    put(comm_home, anna=WORKING)
-    async with joined(comm_home, (120, 95)) as opened:
+    put_entries(comm_home, anna=WORKING)
+    async with joined_dashboard(comm_home, (120, 95)) as opened:
         if where is not KeyContext.AGENTS:
             await opened.pilot.press("l" if where is KeyContext.LOCKS else "e")
         await opened.pilot.press("question_mark")
@@ -261,9 +261,9 @@ async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_hom
 async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted_least(
     comm_home: Path, width: int
 ) -> None:
-    put(comm_home, anna=WORKING)
-    async with joined(comm_home, (width, 30)) as opened:
-        told = opened.says("#keys").split("  ")
+    put_entries(comm_home, anna=WORKING)
+    async with joined_dashboard(comm_home, (width, 30)) as opened:
+        told = opened.widget_text("#keys").split("  ")
         await opened.pilot.pause()
         can = [
             action

@@ -11,7 +11,7 @@ from textual.widgets import Button
 
 from sot_tui.comm import lock_inspection, registry, registry_lock
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from tests.screens.real_engine import Opened, hold_lock, joined, kill, put
+from tests.screens.real_engine import OpenDashboard, hold_lock, joined_dashboard, kill, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 IDLE: dict[str, object] = {"state": "idle"}
 
 
-async def open_dialog(opened: Opened) -> LockRecoveryDialog:
-    await opened.until(lambda: opened.says("#lock-banner"), "the banner")
+async def open_dialog(opened: OpenDashboard) -> LockRecoveryDialog:
+    await opened.until(lambda: opened.widget_text("#lock-banner"), "the banner")
     await opened.pilot.press("ctrl+r")
     await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog), "the dialog")
     screen = opened.app.screen
@@ -28,13 +28,13 @@ async def open_dialog(opened: Opened) -> LockRecoveryDialog:
     return screen
 
 
-def flat(opened: Opened) -> str:
+def flat(opened: OpenDashboard) -> str:
     return " ".join(opened.screen_text().replace("│", " ").split())
 
 
 async def test_lock_of_a_live_holder_when_looked_at_then_no_key_clears_it(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         holder = hold_lock(home)
         try:
             record = (comm_home / ".registry.lock").read_bytes()
@@ -74,9 +74,9 @@ UNPROVABLE = [
 async def test_lock_that_nobody_can_prove_when_looked_at_then_the_failed_lines_own_next_step_is_given(
     comm_home: Path, record: str | None, words: str
 ) -> None:
-    home = put(comm_home, anna=IDLE)
+    home = put_entries(comm_home, anna=IDLE)
     lock = comm_home / ".registry.lock"
-    async with joined(comm_home) as opened:
+    async with joined_dashboard(comm_home) as opened:
         if record is None:
             lock.mkdir()
         else:
@@ -92,8 +92,8 @@ async def test_lock_that_nobody_can_prove_when_looked_at_then_the_failed_lines_o
 
 
 async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         kill(hold_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
@@ -105,8 +105,8 @@ async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path)
 
 
 async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so_until_free(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         kill(hold_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
@@ -124,8 +124,8 @@ async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so
 
 async def test_recover_when_another_writer_is_first_at_the_key_press_then_says_so(comm_home: Path) -> None:
     """Both begin at once; whoever is second finds the marker, and waits for the first."""
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         kill(hold_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
@@ -142,8 +142,8 @@ async def test_recover_when_another_writer_is_first_at_the_key_press_then_says_s
 
 
 async def test_own_writes_when_a_dialog_is_open_then_rest(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         kill(hold_lock(home))
         await open_dialog(opened)
         await opened.until(lambda: not opened.engine.core.may_write.is_set(), "the writes rest")
@@ -152,15 +152,15 @@ async def test_own_writes_when_a_dialog_is_open_then_rest(comm_home: Path) -> No
 
 
 async def test_lock_when_free_then_there_is_nothing_to_recover(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: opened.fleet.lock.phase.value == "free")
         await opened.pilot.press("ctrl+r")
-        await opened.until(lambda: "The address book is not locked" in opened.says("#message"))
+        await opened.until(lambda: "The address book is not locked" in opened.widget_text("#message"))
 
 
 def test_write_of_a_moment_when_looked_at_twice_then_is_no_wedge(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE)
+    home = put_entries(comm_home, anna=IDLE)
     held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
     assert isinstance(held, registry_lock.HeldRegistryLock)
     try:

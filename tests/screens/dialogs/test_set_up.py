@@ -16,8 +16,8 @@ from sot_tui.verbs import hooks
 from sot_tui.verbs.installing import setup
 from tests.e2e.cli_sandbox import COMMAND
 from tests.notify import ntfy
-from tests.screens.list.scenes import cockpit, press
-from tests.screens.real_engine import joined
+from tests.screens.list.scenes import open_scene, press
+from tests.screens.real_engine import joined_dashboard
 
 
 @pytest.fixture(autouse=True)
@@ -36,8 +36,8 @@ def claude():
 async def answer(opened, key, *keys):
     opened.app.window_state.home = get_current_comm_home()
     await opened.pilot.press(key)
-    await opened.until(lambda: opened.says("#confirm-lines"))
-    assert "…" not in opened.says("#confirm-lines").partition("Saves")[0]
+    await opened.until(lambda: opened.widget_text("#confirm-lines"))
+    assert "…" not in opened.widget_text("#confirm-lines").partition("Saves")[0]
     await press(opened, *keys)
     await opened.until(lambda: all(one.is_finished for one in opened.app.workers))
 
@@ -45,10 +45,10 @@ async def answer(opened, key, *keys):
 @pytest.mark.usefixtures("claude")
 @pytest.mark.parametrize(("who", "piece"), [({}, "#known"), ({"a": "o"}, "#message")])
 async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(who, piece):
-    async with cockpit(who, (50, 20)) as opened:
+    async with open_scene(who, (50, 20)) as opened:
         desk, was = opened.app.window_state, opened.nav.query_one("#cockpit").region
         await set_up.offer_missing_setup(desk, get_current_comm_home())
-        await opened.until(lambda: "Press H for other terminals, P for phone alerts" in opened.says(piece))
+        await opened.until(lambda: "Press H for other terminals, P for phone alerts" in opened.widget_text(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
         desk.setup_hints = {}
         await set_up.offer_missing_setup(desk, get_current_comm_home())
@@ -59,12 +59,12 @@ async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_set
     broken = Path.home() / ".gemini/settings.json"
     broken.parent.mkdir()
     broken.write_text("{")
-    async with cockpit({}, (50, 20)) as opened:
+    async with open_scene({}, (50, 20)) as opened:
         await answer(opened, "H", "enter")
         assert not list(claude.iterdir())
         await answer(opened, "H", "right", "enter")
-        assert "Set up Claude Code." in opened.says("#message")
-        assert "is left alone" in opened.says("#message")
+        assert "Set up Claude Code." in opened.widget_text("#message")
+        assert "is left alone" in opened.widget_text("#message")
     assert hooks.main(["status", "--agent", "claude"]) == 0
     assert [one.read_text() for one in broken.parent.iterdir()] == ["{"]
     assert other_terminals.plan_setup(get_current_comm_home(), os.environ).is_empty
@@ -73,7 +73,7 @@ async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_set
 async def test_preview_when_four_agents_are_here_then_it_is_whole_at_the_smallest_size():
     for name in (".claude", ".codex", ".gemini", ".copilot"):
         (Path.home() / name).mkdir()
-    async with cockpit({}, (50, 20)) as opened:
+    async with open_scene({}, (50, 20)) as opened:
         opened.app.window_state.home = get_current_comm_home()
         await opened.pilot.press("H")
         await opened.until(lambda: "Undo" in opened.screen_text())
@@ -90,7 +90,7 @@ async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_ever
         link.symlink_to(COMMAND)
         elsewhere.setenv("PATH", str(Path.home()), prepend=":")
         assert setup.main(["--yes"]) == 0
-    async with cockpit({}, (80, 24)) as opened:
+    async with open_scene({}, (80, 24)) as opened:
         desk = opened.app.window_state
         for _ in range(2):
             desk.setup_hints = {}
@@ -104,10 +104,10 @@ async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_ever
 @pytest.mark.usefixtures("claude")
 async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_the_topic(comm_home, topic):
     kept = Path(paths.ntfy_url_file_path(os.environ))
-    async with joined(comm_home, (50, 20)) as opened:
+    async with joined_dashboard(comm_home, (50, 20)) as opened:
         await opened.until(opened.engine.decisions.is_set)
         await answer(opened, "P", "shift+tab", "x", "enter", "enter", "escape")
-        assert (kept.exists(), topic.got) == (False, [])
+        assert (kept.exists(), topic.requests) == (False, [])
         await answer(opened, "P", "right", "enter")
         assert (kept.stat().st_mode & 0o777, topic.bodies) == (0o600, ["A push for a test."])
         assert hooks.main(["status", "--notify"]) == 0
@@ -124,7 +124,7 @@ async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_t
             frames.encode_frame("a-box", "operator-box", "", "Hello", format_timestamp(opened.engine.now())),
         )
         await opened.until(lambda: "Hello" in topic.bodies[-1], "the engine's own push")
-        assert topic.got[-1].path == topic.got[0].path + "z"
+        assert topic.requests[-1].path == topic.requests[0].path + "z"
         opened.app.window_state.last_outcome = None
         await set_up.offer_missing_setup(opened.app.window_state, opened.home)
         assert not opened.app.window_state.setup_hints

@@ -33,10 +33,10 @@ from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup
 from sot_tui.work import new_worktree
-from tests.rows.real_rows import capsules_below
-from tests.screens.fleets import FakeClient, with_rows
-from tests.screens.list.scenes import cockpit, press
-from tests.screens.real_engine import Opened, joined
+from tests.rows.real_rows import find_capsules_under
+from tests.screens.fleets import FakeClient, fleet_with_rows
+from tests.screens.list.scenes import open_scene, press
+from tests.screens.real_engine import OpenDashboard, joined_dashboard
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -51,7 +51,7 @@ def ended_rows(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Have every row ended that a test starts."""
     monkeypatch.setenv("SOT_COMM_TEST_HOST", "box")
     yield
-    for pid in capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
+    for pid in find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
 
@@ -63,21 +63,21 @@ def project(comm_home: Path, name: str = "Api") -> Path:
     return folder
 
 
-def form(opened: Opened) -> StartAgentDialog:
+def form(opened: OpenDashboard) -> StartAgentDialog:
     screen = opened.app.screen
     assert isinstance(screen, StartAgentDialog), opened.screen_text()
     return screen
 
 
-def left(opened: Opened) -> StartAgentForm | None:
+def left(opened: OpenDashboard) -> StartAgentForm | None:
     return opened.app.window_state.form
 
 
-async def until_open(opened: Opened) -> None:
+async def until_open(opened: OpenDashboard) -> None:
     await opened.until(lambda: isinstance(opened.app.screen, StartAgentDialog), "the form")
 
 
-async def until_started(opened: Opened, label: str = "Api") -> str:
+async def until_started(opened: OpenDashboard, label: str = "Api") -> str:
     """Wait until a row is started and selected; return its id."""
     await opened.until(lambda: opened.app.screen is opened.nav and opened.fleet.rows, "a started row")
     row = next(row for row in opened.fleet.rows.values() if row.label == label)
@@ -85,7 +85,7 @@ async def until_started(opened: Opened, label: str = "Api") -> str:
     return row.id
 
 
-def selected_row(opened: Opened) -> str:
+def selected_row(opened: OpenDashboard) -> str:
     one = rules.find_agent(opened.fleet, opened.lines.selected_key or "")
     row = rules.find_terminal(opened.fleet, one) if one else None
     return row.id if row else ""
@@ -97,7 +97,7 @@ def selected_row(opened: Opened) -> str:
 async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_home: Path) -> None:
     folder = project(comm_home)
     project(comm_home, "Web")
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.pilot.press("n")
         await until_open(opened)
         await opened.pilot.press("shift+tab", *f"{folder.parent}/")
@@ -119,7 +119,7 @@ async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_ho
 async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder = project(comm_home)
     monkeypatch.setenv("SHELL", "/bin/sh")
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.click_key("new agent")
         await until_open(opened)
         await opened.pilot.click("#spawn-folder")
@@ -142,11 +142,11 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
     for words in ("init", "commit --allow-empty -m first", "branch wt/command-2"):
         git = ["git", "-c", "user.name=a", "-c", "user.email=a@b", *words.split()]
         await asyncio.to_thread(subprocess.run, git, cwd=folder, check=True, capture_output=True)
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
 
         async def refused(words, field, *keys):
             await opened.pilot.press(*keys, "ctrl+s")
-            await opened.until(lambda: words in opened.says("#spawn-result"), words)
+            await opened.until(lambda: words in opened.widget_text("#spawn-result"), words)
             assert opened.app.focused.id == f"spawn-{field}"
 
         await opened.until(lambda: opened.engine.rows)
@@ -155,8 +155,8 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
         await until_started(opened)
         assert left(opened) == StartAgentForm(agent="command")
         await opened.pilot.press("n")
-        await opened.until(lambda: opened.says("#spawn-result") == "This folder is in use by Api")
-        assert "● a new worktree" in opened.says("#spawn-where")
+        await opened.until(lambda: opened.widget_text("#spawn-result") == "This folder is in use by Api")
+        assert "● a new worktree" in opened.widget_text("#spawn-where")
         await refused("Start in a new worktree", "where", "tab", "enter", *"nope", "enter", "left")
         await refused("another Branch: there is a branch wt/command-2", "branch", "right", "enter", *"command-2")
         await refused("a branch name has up to", "branch", "ctrl+u", *"../x")
@@ -178,7 +178,7 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
     ("keys", "base"), [("enter", ""), ("down enter", "v2"), ("n / v tab", "origin/v2"), ("v 2 enter", "v2")]
 )
 async def test_base_when_a_worktree_is_chosen_then_it_is_shown_and_completed_and_warnings_are_told(keys, base):
-    async with cockpit({"a": "o"}, (50, 20)) as opened:
+    async with open_scene({"a": "o"}, (50, 20)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
         opened.engine.answers[CreateRow] = StartRowResult(
             good=True, sentence="", row="a", base="main", warnings=("could not fetch",)
@@ -191,11 +191,11 @@ async def test_base_when_a_worktree_is_chosen_then_it_is_shown_and_completed_and
         assert "^s start" in opened.screen_text()
         await press(opened, *keys.split(), "ctrl+s")
         await opened.until(lambda: "from main; could not fetch" in opened.screen_text(), "the warning")
-        assert opened.engine.asked_for(CreateRow)[0].base == base
+        assert opened.engine.commands_of_type(CreateRow)[0].base == base
 
 
 async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the_recent_ones():
-    async with cockpit({"a": "o", "b": "o"}, (50, 20)) as opened:
+    async with open_scene({"a": "o", "b": "o"}, (50, 20)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(
             recent=("/old",), agents=(("copilot", "GitHub Copilot CLI"),)
         )
@@ -227,17 +227,17 @@ async def test_worktree_when_the_folder_is_corrected_then_it_stays_if_the_user_h
         is_project = asked.prefix in {"/src/a", folder}
         return FolderSuggestions(project=asked.prefix * is_project, in_git=is_project and "src" in asked.prefix)
 
-    async with cockpit({"a": "o"}) as opened:
+    async with open_scene({"a": "o"}) as opened:
         opened.engine.answers[ListFolders] = listed
         opened.engine.answers[CreateRow] = StartRowResult(good=True, sentence="", row="a")
         opened.nav.select("a-box")
         await press(opened, "n")
-        await opened.until(lambda: "● a new worktree" in opened.says("#spawn-where"))
+        await opened.until(lambda: "● a new worktree" in opened.widget_text("#spawn-where"))
         await press(opened, *keys.split(), "end", "ctrl+u", *folder)
-        await opened.until(lambda: ("● a new worktree" in opened.says("#spawn-where")) == makes_worktree)
+        await opened.until(lambda: ("● a new worktree" in opened.widget_text("#spawn-where")) == makes_worktree)
         await press(opened, "ctrl+s")
-        await opened.until(lambda: opened.engine.asked_for(CreateRow))
-        request = opened.engine.asked_for(CreateRow)[0]
+        await opened.until(lambda: opened.engine.commands_of_type(CreateRow))
+        request = opened.engine.commands_of_type(CreateRow)[0]
         assert (request.root, bool(request.worktree)) == (folder, makes_worktree)
 
 
@@ -248,25 +248,25 @@ async def test_where_is_unmarked_until_the_folder_is_known_and_a_new_worktree_na
         await go.wait()
         return FolderSuggestions(project=asked.prefix, in_git=True)
 
-    async with cockpit({name: "o"}) as opened:
+    async with open_scene({name: "o"}) as opened:
         opened.engine.answers[ListFolders] = listed
         opened.app.window_state.form = StartAgentForm(f"/src/{name}")
         opened.nav.select(f"{name}-box")
         await opened.pilot.press("n")
         await opened.until(lambda: "○ this folder ○ a new worktree" in " ".join(opened.screen_text().split()))
         go.set()
-        await opened.until(lambda: "● a new worktree" in opened.says("#spawn-where"))
-        assert opened.says("#spawn-title") == "Start an agent in shop (from your draft)"
+        await opened.until(lambda: "● a new worktree" in opened.widget_text("#spawn-where"))
+        assert opened.widget_text("#spawn-title") == "Start an agent in shop (from your draft)"
         assert "in use" not in opened.screen_text()
         form(opened).query_one("#spawn-where").focus()
         await press(opened, "left")
-        assert opened.says("#spawn-title") == "Start an agent in shop-wt-cart (from your draft)"
+        assert opened.widget_text("#spawn-title") == "Start an agent in shop-wt-cart (from your draft)"
         await opened.until(lambda: "This folder is in use" in opened.screen_text())
 
 
 async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monkeypatch):
     monkeypatch.setattr("sot_tui.screens.key_queue.WAIT_SECS", 600)
-    async with cockpit({"a": "o"}) as opened:
+    async with open_scene({"a": "o"}) as opened:
         scene, go = opened.engine, asyncio.Event()
 
         async def made(_):
@@ -277,10 +277,10 @@ async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monk
         scene.answers[CreateRow] = made
         for key in ("n", "t", "ctrl+s", "enter", "x"):
             opened.app.post_message(Key(key, key if len(key) == 1 else None))
-        await opened.until(lambda: scene.asked_for(CreateRow))
+        await opened.until(lambda: scene.commands_of_type(CreateRow))
         go.set()
         await opened.until(lambda: "new" in scene.viewers and scene.viewers["new"].typed)
-        assert (scene.asked_for(CreateRow)[0].task, scene.viewers["a"].typed) == ("t", [])
+        assert (scene.commands_of_type(CreateRow)[0].task, scene.viewers["a"].typed) == ("t", [])
 
 
 async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_agent_and_arguments(
@@ -291,7 +291,7 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
     program.parent.mkdir(parents=True)
     program.write_text(f'#!/bin/sh\nprintf "%s|" "$@" >> {log}; echo >> {log}\n')
     program.chmod(0o755)
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.until(lambda: opened.engine.rows)
         opened.app.window_state.form = StartAgentForm(str(folder), "pi")
         await opened.pilot.press("n", "tab", "tab", *"--model 'a b' hello", "ctrl+s")
@@ -300,7 +300,7 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
         opened.app.window_state.form = None  # as in a new window
         await opened.pilot.press("n")
         await opened.until(lambda: "--model 'a b'" in opened.screen_text(), "the remembered arguments")
-        assert "● this folder" in opened.says("#spawn-where")
+        assert "● this folder" in opened.widget_text("#spawn-where")
         await opened.pilot.press(*"go on", "ctrl+s")
         await opened.until(lambda: log.exists() and log.read_text().count("\n") == 2, "the second start")
         starts = [line.partition("--skill|")[0] for line in log.read_text().splitlines()]
@@ -309,7 +309,7 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
 
 
 async def test_arguments_when_typed_then_another_projects_do_not_replace_them() -> None:
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     remembered = (("claude", ("--model", "opus")), ("codex", ("--search",)))
     client.answers[ListFolders] = FolderSuggestions(project="/a", arguments=remembered)
     client.answers[CreateRow] = StartRowResult(good=False, sentence="no")
@@ -318,7 +318,7 @@ async def test_arguments_when_typed_then_another_projects_do_not_replace_them() 
         await pilot.press("n", "tab", "right", "ctrl+s", "left", "tab", "ctrl+u", "ctrl+s")
         app.screen.query_one("#spawn-folder", Input).value = "/other"
         await pilot.press("ctrl+s")
-        asked = [(one.agent, one.arguments) for one in client.asked_for(CreateRow)]
+        asked = [(one.agent, one.arguments) for one in client.commands_of_type(CreateRow)]
         assert asked == [("codex", ("--search",)), ("claude", ()), ("claude", ())]
 
 
@@ -354,14 +354,14 @@ async def test_arguments_when_typed_then_another_projects_do_not_replace_them() 
     ],
 )
 async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled, field, words):
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     client.answers[ListFolders] = FolderSuggestions(project="/a")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         app.window_state.form = filled
         await pilot.press("n", "ctrl+s")
         assert (str(app.screen.query_one("#spawn-result").content), app.focused.id) == (words, f"spawn-{field}")
-        assert not client.asked_for(CreateRow)
+        assert not client.commands_of_type(CreateRow)
 
 
 @pytest.mark.parametrize(
@@ -378,7 +378,7 @@ async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled, fi
 async def test_new_when_refused_then_the_field_that_the_refusal_is_about_has_the_keys(
     code: str, filled: StartAgentForm, field: str
 ) -> None:
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     client.answers[CreateRow] = StartRowResult(good=False, sentence="no", code=code)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -391,7 +391,7 @@ async def test_new_when_refused_then_the_field_that_the_refusal_is_about_has_the
 
 
 async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_says_so() -> None:
-    app = SotApp(FakeClient(with_rows()))
+    app = SotApp(FakeClient(fleet_with_rows()))
     async with app.run_test(size=(50, 20)) as pilot:
         await pilot.pause()
         await pilot.press("n", "question_mark")
@@ -409,7 +409,7 @@ async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_
 async def test_folder_when_it_is_completed_then_the_next_tab_goes_into_it(comm_home: Path) -> None:
     folder = project(comm_home)
     (folder / "docs").mkdir()
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.pilot.press("n")
         await until_open(opened)
         field = form(opened).query_one("#spawn-folder", Input)
@@ -422,7 +422,7 @@ async def test_folder_when_it_is_completed_then_the_next_tab_goes_into_it(comm_h
 
 async def test_folder_when_an_older_list_comes_after_tab_then_none_of_it_is_taken() -> None:
     """Who typed a whole path and pressed Tab at once got another folder now and then, and an agent ran there."""
-    client, held = FakeClient(with_rows()), asyncio.Event()
+    client, held = FakeClient(fleet_with_rows()), asyncio.Event()
 
     async def listed(asked: ListFolders) -> FolderSuggestions:
         if asked.prefix == "/new":
@@ -449,7 +449,7 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
     folder = project(comm_home)
     for name in ("work", "wife"):
         (comm_home.parent / "home" / ".claude-auth" / name).mkdir(parents=True)
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.pilot.press("n")
         await until_open(opened)
         account, known = (
@@ -473,7 +473,7 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
 
 
 async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     client.answers[ListFolders] = FolderSuggestions(accounts=("default",))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -498,7 +498,7 @@ def test_form_when_whole_then_asks_for_what_its_agent_has(filled: StartAgentForm
 
 
 async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_started() -> None:
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     client.answers[ListFolders] = FolderSuggestions(fault="/x: Permission denied")
     client.answers[CreateRow] = StartRowResult(good=True, sentence="", row=next(iter(client.fleet.rows)))
     app = SotApp(client)
@@ -506,12 +506,12 @@ async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_sta
         await pilot.press("n", "shift+tab", "slash", "x")
         assert str(app.screen.query_one("#spawn-result").content) == "/x: Permission denied"  # type: ignore[attr-defined]
         await pilot.press("ctrl+s")
-        assert client.asked_for(CreateRow) == [CreateRow("", "/x", "claude", size=app.nav.terminal_size())]
+        assert client.commands_of_type(CreateRow) == [CreateRow("", "/x", "claude", size=app.nav.terminal_size())]
         assert isinstance(app.screen, AgentListScreen)
 
 
 async def test_task_when_the_form_opens_then_has_focus_and_is_kept() -> None:
-    app = SotApp(FakeClient(with_rows()))
+    app = SotApp(FakeClient(fleet_with_rows()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
         task = app.screen.query_one("#spawn-task", TextArea)
@@ -536,7 +536,7 @@ async def test_branch_when_its_name_is_taken_then_only_a_suggested_one_gets_a_nu
             return StartRowResult(good=False, sentence=error.message, code="no_worktree")
         return StartRowResult(good=True, sentence="", row="a")
 
-    async with cockpit({"a": "o"}, (80, 24)) as opened:
+    async with open_scene({"a": "o"}, (80, 24)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
         opened.engine.answers[ListBranches] = BranchSuggestions("main", ("main", "wt/go"))
         opened.engine.answers[CreateRow] = create
@@ -547,5 +547,5 @@ async def test_branch_when_its_name_is_taken_then_only_a_suggested_one_gets_a_nu
         await press(opened)
         await press(opened, "ctrl+s")
         await opened.until(lambda: ("choose another Branch" if typed else "Started a") in opened.screen_text())
-        asked = [request.worktree for request in opened.engine.asked_for(CreateRow)]
+        asked = [request.worktree for request in opened.engine.commands_of_type(CreateRow)]
         assert asked == (["go-3"] if typed else ["go-2", "go-3", "go-4"])

@@ -20,7 +20,7 @@ from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.machine import machine
 from tests.screens.fleets import FakeClient, fleet
-from tests.screens.real_engine import Opened, joined, put
+from tests.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 
 __all__ = ["machine"]
 
@@ -49,11 +49,11 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
     write_transcript(machine.folder, "claude", f"{machine.folder}/worktrees/Api-wt-gone", "yak", session="two")
     (machine.home / ".claude-auth").mkdir()
     account = (machine.folder / ".claude").rename(machine.home / ".claude-auth/work")
-    put(comm_home, Api_box={"root": str(machine.project)})
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, Api_box={"root": str(machine.project)})
+    async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
         await look_for(opened, "ox")
-        await opened.click_in(opened.app.screen.result_list, "1", times=2)
+        await opened.click_list_line(opened.app.screen.result_list, "1", times=2)
         await opened.until(lambda: starts() and opened.app.screen is opened.nav)
         assert starts()[0].startswith(f"{machine.project} [] --permission-mode acceptEdits --resume one ")
         (row,) = opened.fleet.rows
@@ -90,7 +90,7 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
     machine, comm_home, starts
 ):
     write_transcript(machine.home, "claude", machine.project, "ox", session="one")
-    async with joined(comm_home) as opened:
+    async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
         wish = CreateRow("", str(machine.project), arguments=("--model", "opus", "--session-id", "one"))
         first = (await opened.engine.run_command(wish)).row
@@ -115,7 +115,7 @@ async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_
     )
     app = SotApp(FakeClient(fleet(stance=EngineRole.READ_ONLY, stance_why="It is read-only")))
     async with app.run_test(size=(50, 20)) as pilot:
-        opened = Opened(None, app.window_state.client, app, pilot)
+        opened = OpenDashboard(None, app.window_state.client, app, pilot)
         await look_for(opened, "ox")
         await sees(opened, "\n   [b]ox␛ here")
         await pilot.press("F")
@@ -132,7 +132,7 @@ async def test_conversation_when_open_in_another_terminal_then_it_asks_first(com
     write_transcript(comm_home.parent / "home", "claude", "/p", "ox", session="one")
     app = SotApp(FakeClient(fleet(sessions={"x": Session("claude", "one", pid=7, terminal="pts/3")})))
     async with app.run_test(size=(80, 24)) as pilot:
-        opened = Opened(None, app.window_state.client, app, pilot)
+        opened = OpenDashboard(None, app.window_state.client, app, pilot)
         await look_for(opened, "ox")
         await pilot.press("enter")
         await sees(opened, "still open elsewhere")
@@ -143,7 +143,7 @@ async def test_conversation_when_begun_where_no_row_can_be_then_it_gets_a_folder
     write_transcript(
         machine.home, "claude", machine.folder, "ox", session="one"
     )  # it holds the state root, as ~ usually does
-    async with joined(comm_home) as opened:
+    async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
         await look_for(opened, "ox")
         await opened.pilot.press("enter")

@@ -16,10 +16,10 @@ from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.screens.app import SotApp
 from tests.screens.fake_viewer import FakeViewer
-from tests.screens.fleets import NOW, FakeClient, agents, counted, entry, fleet
-from tests.screens.real_engine import Opened, is_still
+from tests.screens.fleets import NOW, FakeClient, agents, entry, fleet, unread_summary
+from tests.screens.real_engine import OpenDashboard, is_layout_stable
 
-DAY = {
+TYPICAL_AGENTS = {
     "infra": "? rm -r build && make build",
     "billing-wt-ledger": "? psql -f drop_amount.sql",
     "docs": "+ Every link works again",
@@ -36,21 +36,21 @@ DAY = {
     "parser-wt-fuzz": "-",
     "website": "o",
 }
-CROWD = (
+MANY_AGENTS = (
     {f"ask{number}": f"? make step{number}" for number in range(6)}
     | {"crash": "x"}
     | {f"done{number}": "+ The tests pass" for number in range(4)}
     | {f"busy{number:02}": "* Writing tests" for number in range(18)}
     | {f"idle{number:02}": "o" for number in range(11)}
 )
-WORK = (
+AGENT_OUTPUT = (
     "> make clean leaves old files behind. Please fix it.\n\n\x1b[32m●\x1b[m \x1b[1mUpdate\x1b[m(Makefile)\n"
     "\x1b[31m    12 -  python -m build\n\x1b[32m    12 +  python -m build --outdir build/dist\x1b[m\n\n"
     "\x1b[32m●\x1b[m \x1b[1mBash\x1b[m(make test)\n  └ \x1b[33m214 passed\x1b[m in 8.31s\n\n"
 )
 
 
-def asking(command, columns=80):
+def permission_dialog(command, columns=80):
     """Return what Claude Code draws for a permission."""
     return (
         f"\x1b[?25l\x1b[35m{'─' * columns}\n Bash command\x1b[m\n\n   {command}\n\n Do you want to proceed?\n"
@@ -66,32 +66,36 @@ def terminal(text, size=(80, 24)):
 class Scene(FakeClient):
     """Agents that go on when they are answered."""
 
-    def __init__(self, who):
-        super().__init__(fleet(agents=agents({"operator-box": entry(at=None)}), mail={"operator-box": counted(0)}))
+    def __init__(self, activities):
+        super().__init__(
+            fleet(agents=agents({"operator-box": entry(at=None)}), mail={"operator-box": unread_summary(0)})
+        )
         self.opened = []
         self.answers[SendPrompt] = SendPromptResult(good=True, delivered=True)
-        for number, (name, does) in enumerate(who.items()):
-            self.put(name, does, age=3000 // (number + 1))
+        for number, (name, activity) in enumerate(activities.items()):
+            self.put(name, activity, age=3000 // (number + 1))
 
-    def put(self, name, does, age=0):
+    def put(self, name, activity, age=0):
         """Let an agent do something, by the first sign of `does`."""
-        sign, words, handle = does[0], does[2:], f"{name}-box"
-        facts = {"+": {"state": "done", "done": True, "note": words}, "~": {"state": "waiting", "waiting": words}}
-        one = entry(at=age, workspace_id=name, root=f"/src/{name}", **facts.get(sign, {"state": "idle"}))
-        state, says = {"?": (BLOCKED, f"Run {words}?"), "*": (WORKING, words)}.get(sign, (IDLE, ""))
-        report = StatusReport(state, says, REPORT, NOW - age)
+        code, text, handle = activity[0], activity[2:], f"{name}-box"
+        facts = {"+": {"state": "done", "done": True, "note": text}, "~": {"state": "waiting", "waiting": text}}
+        fields = entry(at=age, workspace_id=name, root=f"/src/{name}", **facts.get(code, {"state": "idle"}))
+        state, summary = {"?": (BLOCKED, f"Run {text}?"), "*": (WORKING, text)}.get(code, (IDLE, ""))
+        report = StatusReport(state, summary, REPORT, NOW - age)
         row = RowSnapshot(name, name, name, f"/src/{name}", "claude", "ready", handle, report=report, is_agent=True)
         viewer = self.viewers.setdefault(name, terminal(""))
-        shows = f"\x1b[H\x1b[2J{WORK}" + (asking(words, viewer.size[0]) if sign == "?" else f"{name} says: {words}")
-        viewer.terminal.feed(shows.replace("\n", "\r\n").encode(), 0.0)
+        output = f"\x1b[H\x1b[2J{AGENT_OUTPUT}" + (
+            permission_dialog(text, viewer.size[0]) if code == "?" else f"{name} says: {text}"
+        )
+        viewer.terminal.feed(output.replace("\n", "\r\n").encode(), 0.0)
         viewer.change()
-        if sign in "x-":
-            how = "it exited with 134" if sign == "x" else "it was ended by signal 1 (ended at the dashboard)"
-            row = row._replace(phase="ended_no_respawn", ended=how, crashed=sign == "x", since=NOW - age)
-            self.viewers[name] = TerminalUnavailable(how, viewer.terminal.snapshot(0.0), NOW - age)
-        was = self.fleet
-        listed, mail = {**was.agents, **agents({handle: one})}, {**was.mail, handle: counted(0)}
-        self.show(was._replace(agents=listed, mail=mail, rows={**was.rows, name: row}))
+        if code in "x-":
+            reason = "it exited with 134" if code == "x" else "it was ended by signal 1 (ended at the dashboard)"
+            row = row._replace(phase="ended_no_respawn", ended=reason, crashed=code == "x", since=NOW - age)
+            self.viewers[name] = TerminalUnavailable(reason, viewer.terminal.snapshot(0.0), NOW - age)
+        previous = self.fleet
+        listed, mail = {**previous.agents, **agents({handle: fields})}, {**previous.mail, handle: unread_summary(0)}
+        self.show(previous._replace(agents=listed, mail=mail, rows={**previous.rows, name: row}))
 
     def make_peers(self, *names):
         """Turn agents into plain programs that only have an inbox."""
@@ -132,12 +136,12 @@ class Scene(FakeClient):
 
 
 @asynccontextmanager
-async def cockpit(who=DAY, size=(120, 40), theme="sot-dark"):
+async def open_scene(activities=TYPICAL_AGENTS, size=(120, 40), theme="sot-dark"):
     """Open the dashboard on a scene, which stands for its engine."""
-    scene = who if isinstance(who, Scene) else Scene(who)
+    scene = activities if isinstance(activities, Scene) else Scene(activities)
     app = SotApp(scene, theme=theme)
     async with app.run_test(size=size) as pilot:
-        opened = Opened(None, scene, app, pilot)
+        opened = OpenDashboard(None, scene, app, pilot)
         await press(opened)
         yield opened
 
@@ -149,8 +153,8 @@ async def press(opened, *keys):
     await opened.until(lambda: opened.app._keys.is_empty and not opened.nav.pane.view.is_opening)
 
 
-async def click_words(one, words, times=1):
-    await one.until(lambda: is_still(one.lines))
-    y, line = next((y, line) for y, line in enumerate(one.screen_text().split("\n")) if words in line)
-    await one.pilot.click(offset=(line.index(words), y), times=times)
-    await press(one)
+async def click_words(dashboard, text, times=1):
+    await dashboard.until(lambda: is_layout_stable(dashboard.lines))
+    y, line = next((y, line) for y, line in enumerate(dashboard.screen_text().split("\n")) if text in line)
+    await dashboard.pilot.click(offset=(line.index(text), y), times=times)
+    await press(dashboard)

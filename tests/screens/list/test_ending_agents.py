@@ -5,11 +5,11 @@ import pytest
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import CommandOutcome, StopAgentTerminal
 from tests.screens.fleets import agents, entry
-from tests.screens.list.scenes import Scene, cockpit, press
+from tests.screens.list.scenes import Scene, open_scene, press
 
 
 def words(one):
-    return " ".join(one.says("#confirm-lines").split())
+    return " ".join(one.widget_text("#confirm-lines").split())
 
 
 async def mark_and_press_x(one, *names):
@@ -17,7 +17,7 @@ async def mark_and_press_x(one, *names):
         one.nav.select(f"{name}-box")
         await press(one, "plus")
     await press(one, "x")
-    await one.until(lambda: one.says("#confirm-lines"))
+    await one.until(lambda: one.widget_text("#confirm-lines"))
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ async def mark_and_press_x(one, *names):
 async def test_confirmation_names_what_stays_on_disk(git, kept):
     scene = Scene({"api": "o"})
     scene.show(scene.fleet._replace(git={"/src/api": git}))
-    async with cockpit(scene) as one:
+    async with open_scene(scene) as one:
         await mark_and_press_x(one)
         assert f"On disk Nothing is deleted: {kept}" in words(one)
         assert "worktree-clean" not in words(one)
@@ -48,7 +48,7 @@ async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
     scene = Scene({"api": "o"})
     git = GitStatus(top="/src/worktrees/shop-wt-api", common="/src/shop/.git", branch="wt/api")
     scene.show(scene.fleet._replace(git={"/src/api": git}))
-    async with cockpit(scene) as one:
+    async with open_scene(scene) as one:
         await mark_and_press_x(one)
         assert "sot-tui worktree-clean removes the worktree" in words(one)
 
@@ -64,15 +64,15 @@ async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
 async def test_marked_agents_are_ended_after_one_confirmation_that_lists_them(keys, commands):
     scene = Scene({"api": "o", "shop": "* Testing", "over": "-", "docs": "o"})
     scene.show(scene.fleet._replace(agents={**scene.fleet.agents, **agents({"outside-box": entry(state="idle")})}))
-    async with cockpit(scene) as one:
+    async with open_scene(scene) as one:
         await mark_and_press_x(one, "api", "shop", "over", "outside")
-        assert one.says("#confirm-question") == "End 3 marked agents?"
+        assert one.widget_text("#confirm-question") == "End 3 marked agents?"
         for expected in ("api (Idle)", "shop (Working)", "the 2 still running", "Skipped outside was started outside"):
             assert expected in words(one)
         assert "docs" not in words(one)
         await press(one, *keys)
-        await one.until(lambda: f"{len(commands)} agents" in one.says("#message"))
-        assert set(scene.asked_for(StopAgentTerminal)) == commands
+        await one.until(lambda: f"{len(commands)} agents" in one.widget_text("#message"))
+        assert set(scene.commands_of_type(StopAgentTerminal)) == commands
 
 
 async def test_agent_that_cannot_be_ended_is_named_and_stays_marked():
@@ -81,19 +81,19 @@ async def test_agent_that_cannot_be_ended_is_named_and_stays_marked():
 
     scene = Scene({"api": "o", "shop": "o"})
     scene.answers[StopAgentTerminal] = end
-    async with cockpit(scene) as one:
+    async with open_scene(scene) as one:
         await mark_and_press_x(one, "api", "shop")
         await press(one, "y")
-        await one.until(lambda: one.says("#message") == "Ended shop. api: it does not stop")
+        await one.until(lambda: one.widget_text("#message") == "Ended shop. api: it does not stop")
         assert [line.name for line in one.nav.selection.marked_entries] == ["api"]
 
 
 async def test_ended_agent_that_runs_again_meanwhile_is_not_removed():
     scene = Scene({"api": "-"})
-    async with cockpit(scene) as one:
+    async with open_scene(scene) as one:
         await mark_and_press_x(one)
         del scene.viewers["api"]
         scene.put("api", "* Testing")
         await press(one, "y")
-        await one.until(lambda: "running again" in one.says("#message"))
-        assert not scene.asked_for(StopAgentTerminal)
+        await one.until(lambda: "running again" in one.widget_text("#message"))
+        assert not scene.commands_of_type(StopAgentTerminal)

@@ -10,9 +10,9 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerDialog, ReadDialogInEnlargedTerminal, TerminalDialogContent
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.terminal import question
-from tests.screens.fleets import NOW, fleet, with_rows
+from tests.screens.fleets import NOW, fleet, fleet_with_rows
 from tests.screens.list.test_nav_row_pictures import no_second_try, select
-from tests.screens.pictures import SIZES, check, opened
+from tests.screens.pictures import SIZES, assert_snapshot, open_fleet
 from tests.screens.pilot import render_screen_lines
 
 __all__ = ["no_second_try"]
@@ -42,28 +42,28 @@ async def test_number_when_pressed_again_and_again_then_it_answers_only_once_all
     size, dialog, monkeypatch
 ):
     monkeypatch.setattr(question, "READ_SECS", 0.0)
-    async with opened(size, with_rows(), laid_out=asking(dialog)) as pilot:
+    async with open_fleet(size, fleet_with_rows(), prepare_client=asking(dialog)) as pilot:
         await select(pilot, "MyRepo-box")
         seen, client = "", pilot.app.window_state.client
         for _ in range(6):
-            if not client.asked_for(AnswerDialog):
+            if not client.commands_of_type(AnswerDialog):
                 seen += text(pilot)
                 await pilot.press("1")
                 await pilot.pause()
-        assert [(one.key, one.seen) for one in client.asked_for(AnswerDialog)] == [("1", dialog.lines)]
+        assert [(one.key, one.seen) for one in client.commands_of_type(AnswerDialog)] == [("1", dialog.lines)]
         assert [number for number in range(45) if f"word{number}." not in seen] == []
 
 
 async def test_number_when_held_down_then_it_answers_no_long_dialog(monkeypatch, svg, txt):
-    async with opened((80, 24), with_rows(), laid_out=asking(TALL)) as pilot:
+    async with open_fleet((80, 24), fleet_with_rows(), prepare_client=asking(TALL)) as pilot:
         await select(pilot, "MyRepo-box")
         await pilot.press("1")
         await pilot.pause()
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         await pilot.press(*"11111")
         await pilot.pause()
-        assert not pilot.app.window_state.client.asked_for(AnswerDialog)
-        check(pilot, svg, txt)
+        assert not pilot.app.window_state.client.commands_of_type(AnswerDialog)
+        assert_snapshot(pilot, svg, txt)
 
 
 @SIZES
@@ -82,17 +82,17 @@ async def test_nav_with_sessions_of_other_terminals(size, svg, txt):
         row("infra", "codex", "ended_no_respawn", ended="it exited with 134", crashed=True),
         row("notes", "none", running="vim"),
     )
-    async with opened(
+    async with open_fleet(
         size, fleet(agents={}, mail={}, sessions=sessions, rows={one.id: one for one in rows}), "enter"
     ) as pilot:
-        check(pilot, svg, txt)
+        assert_snapshot(pilot, svg, txt)
 
 
 ONE_OF_EACH_KIND = {(theme.dark, theme.ansi): name for name, theme in BUILTIN_THEMES.items()}
 
 
 async def test_theme_when_it_is_any_of_textuals_then_every_sheet_has_its_colours():
-    async with opened((50, 20), fleet()) as pilot:
+    async with open_fleet((50, 20), fleet()) as pilot:
         for theme in BUILTIN_THEMES:
             pilot.app.theme = theme
             await pilot.pause()
@@ -101,7 +101,7 @@ async def test_theme_when_it_is_any_of_textuals_then_every_sheet_has_its_colours
 
 @pytest.mark.parametrize("theme", ONE_OF_EACH_KIND.values())
 async def test_theme_when_it_is_not_ours_then_the_dashboard_opens_in_it_and_changes_to_it(theme):
-    async with opened((80, 24), fleet(), theme=theme) as pilot:
+    async with open_fleet((80, 24), fleet(), theme=theme) as pilot:
         for name in ("sot-light", theme):
             pilot.app.theme = name
             await pilot.pause()

@@ -14,9 +14,9 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.fleets import ENTRIES, NOW, FakeClient, agents, counted, entry, fleet
-from tests.screens.mail_fixtures import IDLE, body, index, listed, mail_to
-from tests.screens.real_engine import joined, put
+from tests.screens.fleets import ENTRIES, NOW, FakeClient, agents, entry, fleet, unread_summary
+from tests.screens.mail_fixtures import IDLE, body, index, mail_to, visible_index_lines
+from tests.screens.real_engine import joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -63,15 +63,15 @@ async def test_help_when_asked_then_explains_the_signs_of_this_screen(
 
 async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(comm_home: Path) -> None:
     names = [f"h{number}" for number in range(9)]
-    home = put(comm_home, **dict.fromkeys(names, IDLE))
+    home = put_entries(comm_home, **dict.fromkeys(names, IDLE))
     for age, name in enumerate(names):
         mail_to(home, name, "numbers please", to="", age=age)
     mail_to(home, "h1", "numbers please, you alone")
-    async with joined(comm_home, (120, 40)) as opened:
+    async with joined_dashboard(comm_home, (120, 40)) as opened:
         await opened.pilot.press("m", "slash", *"numbers")
-        await opened.until(lambda: "2 found" in opened.says("#mail-title"))
+        await opened.until(lambda: "2 found" in opened.widget_text("#mail-title"))
         assert len(index(opened).line_keys) == 2
-        assert sum("all (9 inboxes)" in line for line in listed(opened)) == 1
+        assert sum("all (9 inboxes)" in line for line in visible_index_lines(opened)) == 1
         await opened.pilot.press("enter", "g", "j")
         await opened.until(lambda: "numbers please" in body(opened))
 
@@ -107,7 +107,7 @@ async def test_line_when_nothing_was_heard_of_a_working_one_then_it_says_so() ->
 
 async def test_selection_when_the_first_sessions_come_after_the_person_then_the_first_need_is_selected() -> None:
     alone = {"operator-box": ENTRIES["operator-box"]}
-    client = FakeClient(fleet(agents=agents(alone), mail=MappingProxyType({"operator-box": counted(0)})))
+    client = FakeClient(fleet(agents=agents(alone), mail=MappingProxyType({"operator-box": unread_summary(0)})))
     app = SotApp(client)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()

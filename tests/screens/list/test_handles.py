@@ -11,20 +11,20 @@ from textual.widgets import Input
 from sot_tui.comm import registry
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
-from tests.screens.list.scenes import CROWD, Scene, cockpit, press
-from tests.screens.real_engine import dashboard, joined, put
+from tests.screens.list.scenes import MANY_AGENTS, Scene, open_scene, press
+from tests.screens.real_engine import dashboard, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.screens.real_engine import Opened
+    from tests.screens.real_engine import OpenDashboard
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"}
 
 
-def handles(opened: Opened) -> list[str]:
+def handles(opened: OpenDashboard) -> list[str]:
     return list(opened.lines.line_keys)
 
 
@@ -36,7 +36,7 @@ async def test_line_when_there_is_much_unread_mail_then_its_count_is_whole():
     scene = Scene({"a": "* " + "long " * 30, "b": "o"})
     mail = {"a-box": InboxSummary(MailCountStatus.COUNTED, 10_000), "b-box": InboxSummary(MailCountStatus.BUSY, 1999)}
     scene.show(scene.fleet._replace(mail=mail))
-    async with cockpit(scene, (80, 24)) as one:
+    async with open_scene(scene, (80, 24)) as one:
         assert " 10,000 unread" in one.line_of("a-box")
         assert " 1,999? unread" in one.line_of("b-box")
 
@@ -46,8 +46,8 @@ async def test_line_when_there_is_much_unread_mail_then_its_count_is_whole():
 
 async def test_filter_when_typed_then_shows_what_fits_and_says_so_and_esc_shows_all(comm_home: Path) -> None:
     """`/` sets a filter (`state:blocked`, `host:box`, `!text`), which gets its own line; Esc clears it."""
-    put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, far={"host": "laptop", **WORKING})
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, far={"host": "laptop", **WORKING})
+    async with joined_dashboard(comm_home) as opened:
         everyone = handles(opened)
         await opened.pilot.press("slash", *"state:work")
         await opened.until(lambda: handles(opened) == ["busy", "far"], "only who works")
@@ -63,36 +63,38 @@ async def test_filter_when_typed_then_shows_what_fits_and_says_so_and_esc_shows_
 
 
 async def test_filter_when_a_slash_is_typed_into_it_then_it_is_a_sign(comm_home: Path) -> None:
-    put(comm_home, aa={**WORKING, "summary": "a/b"}, bb=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, aa={**WORKING, "summary": "a/b"}, bb=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", "a", "slash", "b")
         await opened.until(lambda: handles(opened) == ["aa"])
 
 
 async def test_filter_when_it_counts_then_new_handles_come_and_go_by_it(comm_home: Path) -> None:
-    put(comm_home, aa=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, aa=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", *"!state:you built", "down")
         await opened.until(lambda: handles(opened) == [], "nobody fits")
         assert opened.app.focused is opened.lines
         assert "Nothing matches the filter" in opened.screen_text()
-        put(comm_home, bb=DONE)
+        put_entries(comm_home, bb=DONE)
         await opened.until(lambda: handles(opened) == ["bb"], "who fits appears")
-        put(comm_home, bb=WORKING)
+        put_entries(comm_home, bb=WORKING)
         await opened.until(lambda: handles(opened) == [], "and goes")
 
 
 async def test_filter_when_it_hides_all_who_need_a_person_then_space_says_so(comm_home: Path) -> None:
-    put(comm_home, asks=BLOCKED, busy=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, asks=BLOCKED, busy=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", *"busy", "enter", "space")
-        await opened.until(lambda: opened.says("#message") == "The filter hides those who need you; esc shows all")
+        await opened.until(
+            lambda: opened.widget_text("#message") == "The filter hides those who need you; esc shows all"
+        )
         assert opened.lines.selected_key == "busy"
 
 
 async def test_space_when_a_filter_hides_some_who_need_a_person_then_goes_round_the_others(comm_home: Path) -> None:
-    put(comm_home, aa=BLOCKED, bb=DONE, busy=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, aa=BLOCKED, bb=DONE, busy=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", *"!aa", "enter")
         for start in ("busy", "bb"):
             opened.nav.select(start)
@@ -101,16 +103,16 @@ async def test_space_when_a_filter_hides_some_who_need_a_person_then_goes_round_
 
 
 async def test_filter_when_empty_words_are_entered_then_there_is_none(comm_home: Path) -> None:
-    put(comm_home, busy=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, busy=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", "enter")
         assert not opened.app.screen.query_one("#filter").display
         assert opened.app.focused is opened.lines
 
 
 async def test_filter_when_hostile_text_is_pasted_then_none_of_its_controls_is_taken(comm_home: Path) -> None:
-    put(comm_home, busy=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, busy=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash")
         box = opened.app.screen.query_one("#filter-text", Input)
         for text in ("\x1b]2;pwned\x07", "a\u202eb", "x\x9by"):
@@ -126,19 +128,19 @@ async def test_filter_when_hostile_text_is_pasted_then_none_of_its_controls_is_t
 
 
 async def test_need_when_set_aside_then_is_out_of_the_way_until_something_changes(comm_home: Path) -> None:
-    put(comm_home, asks=BLOCKED, busy=WORKING)
-    async with joined(comm_home) as opened:
+    put_entries(comm_home, asks=BLOCKED, busy=WORKING)
+    async with joined_dashboard(comm_home) as opened:
         opened.nav.select("asks")
-        await opened.until(lambda: "1 needs you" in opened.says("#top"))
+        await opened.until(lambda: "1 needs you" in opened.widget_text("#top"))
         await opened.pilot.press("z")
-        await opened.until(lambda: "Nobody needs you" in opened.says("#top"), "the header counts it no more")
-        await opened.until(lambda: opened.says("#message") == "Snoozed asks until something changes")
+        await opened.until(lambda: "Nobody needs you" in opened.widget_text("#top"), "the header counts it no more")
+        await opened.until(lambda: opened.widget_text("#message") == "Snoozed asks until something changes")
         assert "Snoozed" in opened.line_of("asks")
         assert list(snoozes.read_snoozes(opened.home, os.environ).by_handle) == ["asks"]
         await opened.pilot.press("space")
-        await opened.until(lambda: opened.says("#message") == "Nobody needs you")
-        put(comm_home, asks={**BLOCKED, "status_at": "2002-02-02T02:02:02Z"})
-        await opened.until(lambda: "1 needs you" in opened.says("#top"), "another dialog")
+        await opened.until(lambda: opened.widget_text("#message") == "Nobody needs you")
+        put_entries(comm_home, asks={**BLOCKED, "status_at": "2002-02-02T02:02:02Z"})
+        await opened.until(lambda: "1 needs you" in opened.widget_text("#top"), "another dialog")
 
 
 # -- copy -------------------------------------------------------------------------------------------------------------
@@ -146,7 +148,7 @@ async def test_need_when_set_aside_then_is_out_of_the_way_until_something_change
 
 async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) -> None:
     """What stands in a registry is foreign: pasted into a shell it could be a command."""
-    home = put(comm_home)
+    home = put_entries(comm_home)
 
     def change(book: registry.Registry) -> bool:
         book.entries_by_handle["x; rm -rf ~"] = {"host": "box", "last_seen": "2030-01-01T00:00:00Z", "state": "idle"}
@@ -157,7 +159,7 @@ async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) ->
         await opened.until(lambda: len(handles(opened)) == 2, "the join")
         opened.nav.select("x; rm -rf ~")
         await opened.pilot.press("y")
-        await opened.until(lambda: opened.says("#message") == "That is not a valid address")
+        await opened.until(lambda: opened.widget_text("#message") == "That is not a valid address")
         assert opened.app.clipboard == ""
 
 
@@ -165,7 +167,7 @@ async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) ->
 
 
 async def test_wheel_when_turned_then_moves_the_list_only_over_the_list():
-    async with cockpit(CROWD) as one:
+    async with open_scene(MANY_AGENTS) as one:
         for over in ("#fleet", "#terminal"):
             await one.pilot._post_mouse_events([MouseScrollDown], over, offset=(5, 3))
             await press(one)

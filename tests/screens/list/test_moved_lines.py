@@ -17,7 +17,7 @@ from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.fleets import DEAD, ENTRIES, FREE, FakeClient, agents, entry, fleet
+from tests.screens.fleets import DEAD_HOLDER_LOCK, ENTRIES, FREE_LOCK, FakeClient, agents, entry, fleet
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 DONE = {
     name: entry(at=100 + at, state="done", done=True, summary="ready") for at, name in enumerate(("B-box", "A-box"))
 }
-WEDGED = RegistryLockState(*DEAD)
+WEDGED = RegistryLockState(*DEAD_HOLDER_LOCK)
 
 
 async def lay_out(pilot: Pilot[None], client: FakeClient, **changes: object) -> None:
@@ -52,7 +52,7 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
             await lay_out(pilot, client, agents=agents(ENTRIES | DONE | older))
         before = lines.selected_key
         await pilot.click(offset=(10, aimed))
-        assert client.asked_for(MarkTurnSeen) == []
+        assert client.commands_of_type(MarkTurnSeen) == []
         assert lines.selected_key == before
         assert "click again" in str(app.screen.query_one("#message", SanitizedTextWidget).content)
         monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 0.0)
@@ -70,7 +70,7 @@ async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
         young = {"Z-box": entry(at=5, state="idle")}
         await lay_out(pilot, client, agents=agents(ENTRIES | DONE | young))
         await pilot.click(offset=(10, lines.region.y + lines.get_visible_row_of_line_key("B-box")))
-        assert client.asked_for(MarkTurnSeen) == [MarkTurnSeen("B-box")]
+        assert client.commands_of_type(MarkTurnSeen) == [MarkTurnSeen("B-box")]
 
 
 @pytest.mark.parametrize("way", ["keys", "mouse"])
@@ -88,7 +88,7 @@ async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
 async def test_lock_when_it_is_wedged_then_every_screen_says_so_and_leads_to_recover(
     keys: tuple[str, ...], kind: type[object], way: str
 ) -> None:
-    client = FakeClient(fleet(lock=FREE))
+    client = FakeClient(fleet(lock=FREE_LOCK))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()

@@ -10,8 +10,8 @@ from sot_tui.engine.client import CreateRow, StartRowResult
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.spawn_form import StartAgentForm
 from sot_tui.screens.terminal import live
-from tests.screens.fleets import FakeClient, with_rows
-from tests.screens.pictures import EXTREMES, Size, check, opened
+from tests.screens.fleets import FakeClient, fleet_with_rows
+from tests.screens.pictures import EXTREMES, Size, assert_snapshot, open_fleet
 
 if TYPE_CHECKING:
     from syrupy.assertion import SnapshotAssertion
@@ -56,28 +56,28 @@ def outside_any_project(monkeypatch):
 @EXTREMES
 async def test_form_when_opened(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The task has focus, and the rest has defaults."""
-    async with opened(size, with_rows(), "n", theme=theme) as pilot:
-        check(pilot, svg, txt)
+    async with open_fleet(size, fleet_with_rows(), "n", theme=theme) as pilot:
+        assert_snapshot(pilot, svg, txt)
 
 
 @EXTREMES
 async def test_form_when_refused(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """Why, in the daemon's own words, and all that was filled in."""
-    async with opened(size, with_rows(), laid_out=refused, theme=theme) as pilot:
+    async with open_fleet(size, fleet_with_rows(), prepare_client=refused, theme=theme) as pilot:
         fill(
             pilot, StartAgentForm("/home/me/src/Api", "claude", "fix the login", task="Look at the login.\n\nIt fails.")
         )
         await pilot.press("n", "ctrl+s")
-        check(pilot, svg, txt)
+        assert_snapshot(pilot, svg, txt)
 
 
 @EXTREMES
 async def test_form_of_a_command(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The command in the place of the account; it has the keys."""
-    async with opened(size, with_rows(), theme=theme) as pilot:
+    async with open_fleet(size, fleet_with_rows(), theme=theme) as pilot:
         fill(pilot, StartAgentForm("/home/me/src/Api", "command", command="make -k test"))
         await pilot.press("n", "tab", "enter")
-        check(pilot, svg, txt)
+        assert_snapshot(pilot, svg, txt)
 
 
 @EXTREMES
@@ -90,14 +90,14 @@ async def test_question_about_a_row(
     key: str, pressed: str, size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion
 ) -> None:
     """What ends and what stays; or the command that will run. Cancel has the focus."""
-    async with opened(size, with_rows(), theme=theme) as pilot:
+    async with open_fleet(size, fleet_with_rows(), theme=theme) as pilot:
         await select(pilot, key)
         await pilot.press(pressed)
-        check(pilot, svg, txt)
+        assert_snapshot(pilot, svg, txt)
 
 
 @EXTREMES
 async def test_help_of_the_form(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
     """The keys of the form alone."""
-    async with opened(size, with_rows(), "n", "f1", theme=theme) as pilot:
-        check(pilot, svg, txt)
+    async with open_fleet(size, fleet_with_rows(), "n", "f1", theme=theme) as pilot:
+        assert_snapshot(pilot, svg, txt)

@@ -26,11 +26,11 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.terminal import live, question
-from tests.rows.real_rows import capsules_below
-from tests.screens.fleets import FakeClient, with_rows
-from tests.screens.list.scenes import click_words, cockpit, press
+from tests.rows.real_rows import find_capsules_under
+from tests.screens.fleets import FakeClient, fleet_with_rows
+from tests.screens.list.scenes import click_words, open_scene, press
 from tests.screens.list.test_nav_row_pictures import select
-from tests.screens.real_engine import Opened, joined
+from tests.screens.real_engine import OpenDashboard, joined_dashboard
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -58,12 +58,12 @@ def ended_rows(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Have every row ended that a test starts."""
     monkeypatch.setenv("SOT_COMM_TEST_HOST", "box")
     yield
-    for pid in capsules_below(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
+    for pid in find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
 
 
-async def started(opened: Opened, comm_home: Path, command: tuple[str, ...] = SHELL) -> str:
+async def started(opened: OpenDashboard, comm_home: Path, command: tuple[str, ...] = SHELL) -> str:
     folder = comm_home.parent / "src" / "Api"
     folder.mkdir(parents=True)
     await opened.until(lambda: opened.engine.rows is not None)
@@ -74,7 +74,7 @@ async def started(opened: Opened, comm_home: Path, command: tuple[str, ...] = SH
     return done.row
 
 
-async def ask(opened: Opened, way: str, key: str, label: str) -> None:
+async def ask(opened: OpenDashboard, way: str, key: str, label: str) -> None:
     await (opened.pilot.press(key) if way == "keys" else opened.click_key(label))
     await opened.until(lambda: isinstance(opened.app.screen, ConfirmDialog), "the question")
 
@@ -85,7 +85,7 @@ def asked(app: SotApp) -> str:
 
 @WAYS
 async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(comm_home: Path, way: str) -> None:
-    async with joined(comm_home, (200, 40)) as opened:
+    async with joined_dashboard(comm_home, (200, 40)) as opened:
         row = await started(opened, comm_home)
         key = rules.make_agent_key_for_terminal(row)
         opened.nav.select(key)
@@ -113,21 +113,21 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
         await ask(opened, way, "x", "end")
         await (opened.pilot.press("left", "enter") if way == "keys" else opened.pilot.click("#confirm-other"))
         await opened.until(lambda: not opened.fleet.rows and key not in opened.lines.line_keys, "it is removed")
-        await opened.until(lambda: opened.says("#message") == "Removed Api")
+        await opened.until(lambda: opened.widget_text("#message") == "Removed Api")
 
 
 @WAYS
 async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home, way, monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0)
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         row = await started(opened, comm_home, ("/bin/sh", "-c", ASKING))
         await opened.until(lambda: "Api-box" in opened.lines.line_keys, "the join")
         opened.nav.select("Api-box")
-        await opened.until(lambda: "1 2 answer" in opened.says("#keys"), "the dialog")
+        await opened.until(lambda: "1 2 answer" in opened.widget_text("#keys"), "the dialog")
         assert "rm -r build" in opened.screen_text()
         await (opened.pilot.press("2") if way == "keys" else click_words(opened, "2 answer"))
         said = "Answered “No” in Api: Allow Bash?"
-        await opened.until(lambda: opened.says("#message") == said, "the answer")
+        await opened.until(lambda: opened.widget_text("#message") == said, "the answer")
         await opened.until(lambda: opened.fleet.agents["Api-box"].state is not State.BLOCKED, "it goes on")
         await opened.until(lambda: "rm -r build" not in opened.nav.pane.view.visible_text)
         assert opened.engine.rows is not None
@@ -156,7 +156,7 @@ REFUSALS = [
 
 
 async def test_action_when_a_line_has_not_what_it_needs_then_says_why():
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         for key, pressed, words in REFUSALS:
@@ -164,12 +164,12 @@ async def test_action_when_a_line_has_not_what_it_needs_then_says_why():
             app.nav.select(key)
             await pilot.press(pressed)
             assert (app.window_state.last_outcome.sentence, app.screen) == (words, app.nav)
-        assert not client.asked_for(AnswerDialog)
+        assert not client.commands_of_type(AnswerDialog)
 
 
 async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_typed(monkeypatch):
     monkeypatch.setattr(live, "RETRY_COUNT", 0)
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     client.answers[ReadDialogInEnlargedTerminal] = TerminalDialogContent(fault="its screen shows no dialog")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -178,25 +178,25 @@ async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_t
         await pilot.press("1")
         assert app.window_state.last_outcome is not None
         assert app.window_state.last_outcome.sentence == "MyRepo: its screen shows no dialog"
-        assert not client.asked_for(AnswerDialog)
+        assert not client.commands_of_type(AnswerDialog)
 
 
 async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_be_read(monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 3600)
-    async with cockpit({"a": "? make", "b": "? make"}) as one:
+    async with open_scene({"a": "? make", "b": "? make"}) as one:
         await press(one, "j")
         one.engine.put("b", "? git push")
         await one.until(lambda: "git push" in one.nav.pane.view.visible_text)
         await press(one, "1")
-        assert "only just appeared" in one.says("#message")
+        assert "only just appeared" in one.widget_text("#message")
         monkeypatch.setattr(question, "READ_SECS", 0)
         await press(one, "1")
-        (answer,) = one.engine.asked_for(AnswerDialog)
+        (answer,) = one.engine.commands_of_type(AnswerDialog)
         assert "git push" in "".join(answer.seen)
 
 
 async def test_end_when_the_run_is_over_then_only_removes() -> None:
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
@@ -204,11 +204,11 @@ async def test_end_when_the_run_is_over_then_only_removes() -> None:
         await pilot.press("x")
         assert not app.screen.query("#confirm-other")
         await pilot.press("right", "enter")
-        assert client.asked_for(StopAgentTerminal) == [StopAgentTerminal("ws-paper-52", remove=True)]
+        assert client.commands_of_type(StopAgentTerminal) == [StopAgentTerminal("ws-paper-52", remove=True)]
 
 
 async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_nothing() -> None:
-    client = FakeClient(with_rows())
+    client = FakeClient(fleet_with_rows())
     client.answers[GetResumeCommand] = ResumeCommandLine("", "codex not found (searched: /bin)")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -218,4 +218,4 @@ async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_not
         assert app.window_state.last_outcome is not None
         assert app.window_state.last_outcome.sentence == "Paper: codex not found (searched: /bin)"
         assert isinstance(app.screen, AgentListScreen)
-        assert not client.asked_for(ResumeRow)
+        assert not client.commands_of_type(ResumeRow)

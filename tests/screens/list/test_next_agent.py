@@ -7,7 +7,7 @@ import pytest
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.screens.list.next_agent import NextAgentCandidate, NextAgentChoice, choose_next_agent
-from tests.screens.list.scenes import Scene, cockpit, press
+from tests.screens.list.scenes import Scene, open_scene, press
 
 NEEDS = {"ask1": "? make", "ask2": "? make", "done1": "+ ok", "done2": "+ ok", "quiet": "o"}
 
@@ -33,23 +33,23 @@ async def test_answer_when_a_question_is_open_above_then_it_is_selected_but_a_ha
     monkeypatch,
 ):
     monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
-    async with cockpit(NEEDS) as opened:
+    async with open_scene(NEEDS) as opened:
         await answer_second_question(opened)
         assert opened.nav.selected_entry.name == "ask1"
         await press(opened, "1")
         assert "only just appeared" in opened.screen_text()
-        assert [command.row for command in opened.engine.asked_for(AnswerDialog)] == ["ask2"]
+        assert [command.row for command in opened.engine.commands_of_type(AnswerDialog)] == ["ask2"]
 
 
 @pytest.mark.parametrize("key", ["space", "f9"])
 async def test_next_when_pressed_again_and_again_then_questions_come_first_and_everybody_is_reached(key):
-    async with cockpit(NEEDS) as opened:
+    async with open_scene(NEEDS) as opened:
         assert await visit(opened, "j" + f" {key}" * 6) == "ask2 ask1 done1 done2 ask1 ask2 done1"
         assert await visit(opened, f"j {key}") == "done2 ask1"
 
 
 async def test_next_when_an_agent_asks_during_the_round_then_it_comes_before_finished_work():
-    async with cockpit(NEEDS) as opened:
+    async with open_scene(NEEDS) as opened:
         assert await visit(opened, "space space") == "ask2 done1"
         opened.engine.put("ask1", "? make again")
         assert await visit(opened, "space") == "ask1"
@@ -70,13 +70,13 @@ def test_next_when_the_list_is_in_any_order_then_every_agent_that_needs_the_user
 async def proposed_folder(opened):
     await press(opened, "n")
     folder = opened.app.window_state.form.folder
-    assert opened.says("#spawn-title") == f"Start an agent in {folder.rpartition('/')[2]}"
+    assert opened.widget_text("#spawn-title") == f"Start an agent in {folder.rpartition('/')[2]}"
     await press(opened, "escape")
     return folder
 
 
 async def test_start_form_when_the_selection_moved_by_itself_then_it_proposes_the_selected_project():
-    async with cockpit(NEEDS) as opened:
+    async with open_scene(NEEDS) as opened:
         assert await proposed_folder(opened) == "/src/ask1"
         await answer_second_question(opened)
         assert await proposed_folder(opened) == "/src/ask1"
@@ -84,7 +84,7 @@ async def test_start_form_when_the_selection_moved_by_itself_then_it_proposes_th
 
 async def test_start_form_when_no_agent_is_selected_then_it_proposes_the_working_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    async with cockpit({}) as opened:
+    async with open_scene({}) as opened:
         assert await proposed_folder(opened) == str(tmp_path)
 
 
@@ -101,18 +101,18 @@ async def test_start_form_when_the_agent_is_in_a_worktree_then_it_proposes_the_m
 ):
     scene, root = Scene({name: "o"}), f"/src/{name}"
     scene.show(scene.fleet._replace(git={root: GitStatus(top=root, common=git_folder)} if git_folder else {}))
-    async with cockpit(scene) as opened:
+    async with open_scene(scene) as opened:
         assert await proposed_folder(opened) == proposed
 
 
 async def test_start_form_when_a_draft_supplies_another_folder_then_the_title_says_so():
-    async with cockpit({"blog": "o", "shop": "o"}, (50, 20)) as opened:
+    async with open_scene({"blog": "o", "shop": "o"}, (50, 20)) as opened:
         await press(opened, "n", "t", "escape", "n")
-        assert opened.says("#spawn-title") == "Start an agent in blog"
+        assert opened.widget_text("#spawn-title") == "Start an agent in blog"
         await press(opened, "escape", "j", "n")
         assert "Start an agent in blog (from your draft)" in opened.screen_text()
         await press(opened, "shift+tab", "end", "s")
-        assert opened.says("#spawn-title") == "Start an agent in blogs"
+        assert opened.widget_text("#spawn-title") == "Start an agent in blogs"
 
 
 def show_startup_question(scene, name, heading, yes="Continue"):
@@ -126,7 +126,7 @@ def show_startup_question(scene, name, heading, yes="Continue"):
 async def test_answer_when_it_is_to_a_startup_question_then_the_agent_stays_selected_for_its_next_one(heading):
     scene = Scene(NEEDS)
     show_startup_question(scene, "ask2", heading)
-    async with cockpit(scene) as opened:
+    async with open_scene(scene) as opened:
         await press(opened, "j")
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
         await press(opened, "2")
@@ -137,7 +137,7 @@ async def test_answer_when_it_is_to_a_startup_question_then_the_agent_stays_sele
 
 async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_neighbour_is_not_answered(monkeypatch):
     monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
-    async with cockpit({"ask1": "? make", "ask2": "? make", "ask3": "? make"}) as opened:
+    async with open_scene({"ask1": "? make", "ask2": "? make", "ask3": "? make"}) as opened:
         await press(opened, "j")
         fleet = opened.engine.fleet
         agents = {handle: agent for handle, agent in fleet.agents.items() if handle != "ask2-box"}
@@ -146,7 +146,7 @@ async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_nei
         await press(opened)
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
         await press(opened, "1")
-        assert opened.engine.asked_for(AnswerDialog) == []
+        assert opened.engine.commands_of_type(AnswerDialog) == []
 
 
 @pytest.mark.parametrize(
@@ -160,7 +160,7 @@ async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_nei
 async def test_trust_when_confirmed_then_the_words_name_what_is_trusted(heading, yes, note, title):
     scene = Scene(NEEDS)
     show_startup_question(scene, "ask2", heading, yes)
-    async with cockpit(scene) as opened:
+    async with open_scene(scene) as opened:
         await press(opened, "j")
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible and note in opened.screen_text())
         await press(opened, "1")

@@ -12,9 +12,9 @@ from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutco
 from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.screens.terminal import question
 from tests.screens.fleets import NOW, FakeClient, fleet
-from tests.screens.list.scenes import Scene, cockpit, press, terminal
+from tests.screens.list.scenes import Scene, open_scene, press, terminal
 from tests.screens.list.test_evidence_screens import text
-from tests.screens.pictures import check, opened
+from tests.screens.pictures import assert_snapshot, open_fleet
 
 SIZES = pytest.mark.parametrize("size", [(80, 24), (50, 20)], ids=["80x24", "50x20"])
 LINES = ("Allow Bash?", "command: make clean")
@@ -42,23 +42,23 @@ def shown_at(size):
 async def answers_after(pilot, *keys):
     await pilot.press(*keys)
     await pilot.pause()
-    return pilot.app.window_state.client.asked_for(AnswerAgentRequest)
+    return pilot.app.window_state.client.commands_of_type(AnswerAgentRequest)
 
 
 @pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
 async def test_request_of_another_terminal_when_all_in_sight_then_a_number_answers_it(size, svg, txt):
-    async with opened(size, asking(), *shown_at(size)) as pilot:
-        check(pilot, svg, txt)
+    async with open_fleet(size, asking(), *shown_at(size)) as pilot:
+        assert_snapshot(pilot, svg, txt)
         assert await answers_after(pilot, "2") == [AnswerAgentRequest(ASKED.id, (2,))]
 
 
 @SIZES
 async def test_own_words_when_refused_then_they_are_kept(size, svg, txt):
-    async with opened(size, asking(), *shown_at(size), "4") as pilot:
+    async with open_fleet(size, asking(), *shown_at(size), "4") as pilot:
         client, answer = pilot.app.window_state.client, AnswerAgentRequest(ASKED.id, (), "no")
         client.answers[AnswerAgentRequest] = CommandOutcome(good=False, sentence=TOO_LATE)
         assert await answers_after(pilot, *"no", "enter") == [answer]
-        check(pilot, svg, txt)
+        assert_snapshot(pilot, svg, txt)
         del client.answers[AnswerAgentRequest]
         assert await answers_after(pilot, "escape", *shown_at(size), "4", "enter") == [answer, answer]
         assert not pilot.app.window_state.unsent_answers
@@ -66,7 +66,7 @@ async def test_own_words_when_refused_then_they_are_kept(size, svg, txt):
 
 async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
     lines, seen = tuple(f"echo word{number}." for number in range(30)), ""
-    async with opened((50, 20), asking(lines=lines)) as pilot:
+    async with open_fleet((50, 20), asking(lines=lines)) as pilot:
         for _ in lines:
             seen += text(pilot)
             if given := await answers_after(pilot, "1"):
@@ -76,7 +76,7 @@ async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
 
 
 async def test_request_when_just_replaced_then_the_key_answers_nothing(monkeypatch):
-    async with opened((80, 24), asking()) as pilot:
+    async with open_fleet((80, 24), asking()) as pilot:
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         pilot.app.screen.selection.by_user = True  # the first one could be answered at once
         pilot.app.window_state.client.show(asking(id="77777777", lines=("command: git push",)))
@@ -87,7 +87,7 @@ async def test_request_when_just_replaced_then_the_key_answers_nothing(monkeypat
 
 async def test_request_when_its_text_is_hostile_then_it_is_shown_and_not_obeyed():
     words = "[/b]\x1b[2J\x9b\u202e\r\n1  No"
-    async with opened(
+    async with open_fleet(
         (80, 24), asking(title=words, lines=(words,), options=(words,), asker=words, several=True)
     ) as pilot:
         in_list = text(pilot)
@@ -101,10 +101,10 @@ async def test_request_when_its_text_is_hostile_then_it_is_shown_and_not_obeyed(
 
 @pytest.mark.parametrize("away", [False, True])
 async def test_away_when_its_key_is_pressed_then_the_opposite_is_said(away):
-    async with opened((80, 24), asking()._replace(away=away), "A") as pilot:
+    async with open_fleet((80, 24), asking()._replace(away=away), "A") as pilot:
         await pilot.pause()
         assert ("Press A when you are back" in text(pilot)) is away
-        assert pilot.app.window_state.client.asked_for(SetAwayMode) == [SetAwayMode(not away)]
+        assert pilot.app.window_state.client.commands_of_type(SetAwayMode) == [SetAwayMode(not away)]
 
 
 # -- in a row, whose own dialog has "Yes, and don't ask again" where the request has "No" -----------------------------
@@ -120,8 +120,8 @@ def given(one):
     """Return what reached the door, the agent's dialog and its terminal."""
     scene = one.engine
     return (
-        scene.asked_for(AnswerAgentRequest)
-        + [asked.key for asked in scene.asked_for(AnswerDialog)]
+        scene.commands_of_type(AnswerAgentRequest)
+        + [asked.key for asked in scene.commands_of_type(AnswerDialog)]
         + scene.viewers["shop"].typed
     )
 
@@ -132,7 +132,7 @@ async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_sh
     scene.viewers["shop"] = terminal("", (50, 16))
     scene.run_command = partial(FakeClient.run_command, scene)  # it goes on asking
     scene.put("shop", "? make clean")
-    async with cockpit(knock(scene), size) as one:
+    async with open_scene(knock(scene), size) as one:
         for keys, wanted in (
             (shown_at(size), at_door),
             (["v"], "2"),
@@ -144,7 +144,7 @@ async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_sh
             shown, hidden = (f"2  {NO}", "2. Yes, and")[:: 1 if wanted is at_door else -1]
             await one.until(lambda shown=shown: shown in one.screen_text())
             assert hidden not in one.screen_text()
-            scene.asked.clear()
+            scene.commands.clear()
             scene.viewers["shop"].typed.clear()
             await press(one, "2")
             if wanted == "2":  # the agent's own 2 allows later requests
@@ -156,24 +156,24 @@ async def test_request_in_a_row_when_it_replaces_the_dialog_then_a_number_meant_
     monkeypatch, svg, txt
 ):
     monkeypatch.setattr(question, "READ_SECS", 3600.0)
-    async with cockpit({"api": "? make", "shop": "? make clean"}) as one:
+    async with open_scene({"api": "? make", "shop": "? make clean"}) as one:
         await press(one, "j")
         knock(one.engine)
         await press(one)
-        check(one.pilot, svg, txt)
+        assert_snapshot(one.pilot, svg, txt)
         await press(one, "2")
         await press(one, "v", "2")
         assert given(one) == []
 
 
 async def test_request_in_a_row_when_its_agent_draws_nothing_of_it_then_an_entered_terminal_leads_to_it():
-    async with cockpit(knock(Scene({"shop": "* Busy"}), asker="tester")) as one:
-        assert "make clean" in one.says("#ask")
+    async with open_scene(knock(Scene({"shop": "* Busy"}), asker="tester")) as one:
+        assert "make clean" in one.widget_text("#ask")
         await press(one, "enter")
-        assert "its question is in the list" in one.says("#card")
+        assert "its question is in the list" in one.widget_text("#card")
         await press(one, "f12", "v")
-        assert "1 show question  0 no" in one.says("#keys")
+        assert "1 show question  0 no" in one.widget_text("#keys")
         await press(one, "2")
-        assert "make clean" in one.says("#whole-text")
+        assert "make clean" in one.widget_text("#whole-text")
         await press(one, "2")
         assert given(one) == [AnswerAgentRequest(ASKED.id, (2,))]

@@ -10,9 +10,9 @@ from sot_tui.fleet import state as rules
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.terminal import question
-from tests.screens.list.scenes import Scene, click_words, cockpit, press, terminal
+from tests.screens.list.scenes import Scene, click_words, open_scene, press, terminal
 from tests.screens.list.test_requests import ASKED, asking
-from tests.screens.pictures import check
+from tests.screens.pictures import assert_snapshot
 
 SIZES = pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
 LASTING = {"options": ("Yes", "Yes, for make in this project", "No"), "effects": ("allow", "lasting", "deny")}
@@ -72,8 +72,8 @@ def door(**changes):
 
 def sent(one):
     scene = one.engine
-    return [it.numbers or it.text for it in scene.asked_for(AnswerAgentRequest)] + [
-        it.key for it in scene.asked_for(AnswerDialog)
+    return [it.numbers or it.text for it in scene.commands_of_type(AnswerAgentRequest)] + [
+        it.key for it in scene.commands_of_type(AnswerDialog)
     ]
 
 
@@ -89,42 +89,42 @@ def rendered(width=70, **changes):
 
 @SIZES
 async def test_zero_refuses_a_request_without_reading_it_all(size):
-    async with cockpit(door(**PLAN), size) as one:
-        assert "0 no" in one.says("#keys")
+    async with open_scene(door(**PLAN), size) as one:
+        assert "0 no" in one.widget_text("#keys")
         await press(one, "0")
         assert sent(one) == [(0,)]
 
 
 @SIZES
 async def test_zero_refuses_a_dialog_on_a_screen(size):
-    async with cockpit({"api": "? make"}, size) as one:
+    async with open_scene({"api": "? make"}, size) as one:
         await press(one, "0")
         assert sent(one) == ["0"]
 
 
 async def test_zero_refuses_on_the_full_screen():
-    async with cockpit(door(**PLAN), (80, 24)) as one:
+    async with open_scene(door(**PLAN), (80, 24)) as one:
         await press(one, "2")
-        assert "3  No, keep planning" in one.says("#whole-text")
-        assert "0  No" not in one.says("#whole-text")
+        assert "3  No, keep planning" in one.widget_text("#whole-text")
+        assert "0  No" not in one.widget_text("#whole-text")
         await press(one, "0")
         assert sent(one) == [(0,)]
 
 
 async def test_zero_pressed_twice_does_not_refuse_the_next_agent(monkeypatch):
-    async with cockpit({"api": "? make", "shop": "? make"}) as one:
+    async with open_scene({"api": "? make", "shop": "? make"}) as one:
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         await press(one, "j")
         await press(one, "0")
         await press(one, "0")
-        assert [it.row for it in one.engine.asked_for(AnswerDialog)] == ["shop"]
+        assert [it.row for it in one.engine.commands_of_type(AnswerDialog)] == ["shop"]
 
 
 @pytest.mark.parametrize("keys", ["7", "27"], ids=["pane", "full screen"])
 async def test_a_digit_without_an_answer_says_so(keys):
-    async with cockpit(door(**PLAN), (120, 24)) as one:
+    async with open_scene(door(**PLAN), (120, 24)) as one:
         await press(one, *keys)
-        assert one.says("#message") == "This question has no answer 7. Press 1, 2, 3, 4, or 0 for No"
+        assert one.widget_text("#message") == "This question has no answer 7. Press 1, 2, 3, 4, or 0 for No"
         assert sent(one) == []
 
 
@@ -133,10 +133,10 @@ async def test_a_digit_without_an_answer_says_so(keys):
 
 @pytest.mark.parametrize(("scene", "answer"), [(lambda: door(**LASTING), (2,)), (lambda: {"api": "? make"}, "2")])
 async def test_a_lasting_answer_is_marked_and_asks_once_more(scene, answer):
-    async with cockpit(scene()) as one:
-        assert "also allows later requests)" in one.says("#ask")
+    async with open_scene(scene()) as one:
+        assert "also allows later requests)" in one.widget_text("#ask")
         await press(one, "2")
-        assert "from now on?" in one.says("#confirm-question")
+        assert "from now on?" in one.widget_text("#confirm-question")
         await press(one, "2", "enter")
         assert (sent(one), one.app.screen) == ([], one.nav)
         await press(one, "2")
@@ -146,25 +146,25 @@ async def test_a_lasting_answer_is_marked_and_asks_once_more(scene, answer):
 
 @pytest.mark.parametrize("change", [{"id": "77777777"}, {"lines": ("git push",)}, None], ids=["next", "other", "gone"])
 async def test_a_confirmation_is_too_late_if_the_request_changed(change):
-    async with cockpit(door(**LASTING)) as one:
+    async with open_scene(door(**LASTING)) as one:
         await press(one, "2")
         one.engine.show(asking(**LASTING, **change) if change else asking()._replace(requests={}))
         await press(one, "right", "enter")
         assert sent(one) == []
-        assert one.says("#message").startswith("Too late")
+        assert one.widget_text("#message").startswith("Too late")
 
 
 async def test_a_confirmation_is_too_late_if_the_dialog_was_answered_elsewhere():
-    async with cockpit({"api": "? make"}) as one:
+    async with open_scene({"api": "? make"}) as one:
         await press(one, "2")
         one.engine.put("api", "* Going on")
         await press(one, "right", "enter")
         assert sent(one) == []
-        assert one.says("#message").startswith("Too late")
+        assert one.widget_text("#message").startswith("Too late")
 
 
 async def test_a_click_does_not_confirm_a_dialog_that_has_just_opened(monkeypatch):
-    async with cockpit(door(**LASTING)) as one:
+    async with open_scene(door(**LASTING)) as one:
         await press(one, "2")
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         await one.pilot.click("#confirm-yes")
@@ -200,7 +200,7 @@ CLICKS = pytest.mark.parametrize(
 
 @CLICKS
 async def test_a_click_on_an_answer_gives_it(scene, words, answer):
-    async with cockpit(scene()) as one:
+    async with open_scene(scene()) as one:
         await click_words(one, words)
         assert sent(one) == [answer]
 
@@ -208,34 +208,34 @@ async def test_a_click_on_an_answer_gives_it(scene, words, answer):
 @CLICKS
 async def test_a_click_on_an_answer_that_has_just_appeared_does_nothing(scene, words, answer, monkeypatch):
     del answer
-    async with cockpit(scene()) as one:
+    async with open_scene(scene()) as one:
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         one.nav.selection.by_user = True  # a key would answer at once
         await click_words(one, words)
         assert sent(one) == []
-        assert "only just appeared" in one.says("#message")
+        assert "only just appeared" in one.widget_text("#message")
 
 
 async def test_a_click_is_judged_by_its_own_time_when_press_and_release_arrive_together():
-    async with cockpit({"api": "? make"}) as one:
+    async with open_scene({"api": "? make"}) as one:
         y, line = next((y, line) for y, line in enumerate(one.screen_text().split("\n")) if "1. Yes" in line)
         for event in (MouseDown, MouseUp):
             one.app.post_message(event(None, line.index("Yes"), y, 0, 0, 1, False, False, False))
         await press(one)
-        await one.until(lambda: sent(one) or one.says("#message").strip())
+        await one.until(lambda: sent(one) or one.widget_text("#message").strip())
         assert sent(one) == ["1"]
 
 
 async def test_a_click_on_the_full_screen_answers_and_confirms():
-    async with cockpit(door(**LASTING), (50, 20)) as one:
+    async with open_scene(door(**LASTING), (50, 20)) as one:
         await press(one, "1")
         await click_words(one, "Yes, for make")
         assert isinstance(one.app.screen, ConfirmDialog)
 
 
 async def test_text_that_looks_like_an_answer_is_indented_and_takes_no_click():
-    async with cockpit(door(lines=("Allow Bash?", "1  Forged", " 0  Forged"), options=("Yes " + "x" * 200,))) as one:
-        keyed = [line[:3].strip() for line in one.says("#ask").split("\n") if line[:3].strip(" ─")]
+    async with open_scene(door(lines=("Allow Bash?", "1  Forged", " 0  Forged"), options=("Yes " + "x" * 200,))) as one:
+        keyed = [line[:3].strip() for line in one.widget_text("#ask").split("\n") if line[:3].strip(" ─")]
         assert keyed == ["1", "2", "0"]
         await click_words(one, "1  Forged")
         assert sent(one) == []
@@ -247,17 +247,17 @@ async def test_text_that_looks_like_an_answer_is_indented_and_takes_no_click():
 @SIZES
 @pytest.mark.parametrize("request_", [EDIT, PLAN, PARTS], ids=["edit", "plan", "ticks"])
 async def test_picture(request_, size, svg, txt):
-    async with cockpit(door(**request_), size, "sot-mono" if size[0] == 50 else "sot-dark") as one:
+    async with open_scene(door(**request_), size, "sot-mono" if size[0] == 50 else "sot-dark") as one:
         for key in "1" * (size[0] < 60) + "13" * (request_ is PARTS):
             await press(one, key)
         assert sent(one) == []
-        check(one.pilot, svg, txt)
+        assert_snapshot(one.pilot, svg, txt)
 
 
 async def test_picture_of_the_confirmation(svg, txt):
-    async with cockpit(door(**EDIT)) as one:
+    async with open_scene(door(**EDIT)) as one:
         await press(one, "2")
-        check(one.pilot, svg, txt)
+        assert_snapshot(one.pilot, svg, txt)
 
 
 def test_every_row_of_a_wrapped_diff_line_has_its_sign():
@@ -301,15 +301,15 @@ def test_rendering_hides_nothing_of_a_plan(source):
 
 
 async def test_a_long_plan_scrolls_under_its_answers_and_is_approved_only_at_the_end():
-    async with cockpit(door(**PLAN), (120, 24)) as one:
+    async with open_scene(door(**PLAN), (120, 24)) as one:
         view, seen = one.nav.pane.request_view, ""
         while "step30." not in seen:
             assert not one.nav.pane.shown_question.fully_visible
-            assert "2  Yes, manually" in one.says("#ask")
-            seen += one.says("#ask")
+            assert "2  Yes, manually" in one.widget_text("#ask")
+            seen += one.widget_text("#ask")
             view.move_by_lines(1000)
             await press(one)
-            seen += one.says("#ask")
+            seen += one.widget_text("#ask")
         assert [number for number in range(1, 31) if f"step{number}." not in seen] == []
         await press(one, "2")
         assert sent(one) == [(2,)]
@@ -317,7 +317,7 @@ async def test_a_long_plan_scrolls_under_its_answers_and_is_approved_only_at_the
 
 async def test_answers_too_long_to_stay_visible_scroll_and_must_all_be_seen():
     options = tuple(f"Option{number} " + "word " * 30 for number in range(8))
-    async with cockpit(door(kind="question", options=options), (50, 20)) as one:
+    async with open_scene(door(kind="question", options=options), (50, 20)) as one:
         seen = ""
         for _ in range(8):
             if not sent(one):
@@ -331,7 +331,7 @@ async def test_a_dialog_wider_than_the_pane_is_wrapped_and_the_first_digit_answe
     scene = Scene({})
     scene.viewers["api"] = terminal("", (160, 40))
     scene.put("api", "? " + "true; " * 20 + "rm -r /")
-    async with cockpit(scene) as one:
+    async with open_scene(scene) as one:
         assert "rm -r /" in one.screen_text()
         await press(one, "1")
         assert sent(one) == ["1"]
@@ -342,7 +342,7 @@ async def test_a_dialog_wider_than_the_pane_is_wrapped_and_the_first_digit_answe
 
 @pytest.mark.parametrize(("size", "first"), [((120, 40), ""), ((50, 20), "1")], ids=["pane", "full screen"])
 async def test_digits_and_clicks_tick_and_only_enter_sends(size, first):
-    async with cockpit(door(**PARTS), size) as one:
+    async with open_scene(door(**PARTS), size) as one:
         for key in f"{first}122":
             await press(one, key)
         await click_words(one, "[ ] Tax")
@@ -354,22 +354,22 @@ async def test_digits_and_clicks_tick_and_only_enter_sends(size, first):
 async def test_ticks_survive_moving_away_and_belong_to_one_request():
     scene = door(**PARTS)
     scene.put("other", "o")
-    async with cockpit(scene) as one:
+    async with open_scene(scene) as one:
         await press(one, "2")
         await press(one, "j")
         assert "Mail" not in one.screen_text()
         await press(one, "k")
-        assert "[x] Mail" in one.says("#ask")
+        assert "[x] Mail" in one.widget_text("#ask")
         scene.show(scene.fleet._replace(requests=asking(**PARTS, id="77777777").requests))
         await press(one)
         await click_words(one, "Submit")
-        assert "[x]" not in one.says("#ask")
-        assert one.says("#message").startswith("Nothing is ticked")
+        assert "[x]" not in one.widget_text("#ask")
+        assert one.widget_text("#message").startswith("Nothing is ticked")
         assert sent(one) == []
 
 
 async def test_enter_in_the_filter_submits_no_ticks():
-    async with cockpit(door(**PARTS)) as one:
+    async with open_scene(door(**PARTS)) as one:
         await press(one, "1")
         await press(one, "slash", "enter")
         assert sent(one) == []
@@ -379,23 +379,23 @@ async def test_enter_in_the_filter_submits_no_ticks():
 
 
 async def test_a_form_that_cannot_be_represented_gets_no_numbers():
-    async with cockpit(door(**FORM, asker="tester")) as one:
-        shown = one.says("#ask")
+    async with open_scene(door(**FORM, asker="tester")) as one:
+        shown = one.widget_text("#ask")
         assert all(words in shown for words in ("tester", "Card number?", "enter  Answer it in its terminal"))
-        assert not any(map(str.isdecimal, shown + one.says("#keys")))
+        assert not any(map(str.isdecimal, shown + one.widget_text("#keys")))
         for key in "01":
             await press(one, key)
-            assert "No number answers this" in one.says("#message")
+            assert "No number answers this" in one.widget_text("#message")
         await press(one, "enter")
-        assert "pts/3" in one.says("#message")
+        assert "pts/3" in one.widget_text("#message")
         assert sent(one) == []
 
 
 async def test_r_at_a_permission_says_that_it_refuses():
-    async with cockpit(door()) as one:
-        assert "r no, say why" in one.says("#keys")
+    async with open_scene(door()) as one:
+        assert "r no, say why" in one.widget_text("#keys")
         await press(one, "r")
-        assert "enter refuse and send" in one.says("#keys")
+        assert "enter refuse and send" in one.widget_text("#keys")
 
 
 @pytest.mark.parametrize("failure", ["settled", "refused", "disconnected", "closed"])
@@ -403,7 +403,7 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
     async def disconnect(_):
         raise SotError("the engine is gone")
 
-    async with cockpit(door()) as one:
+    async with open_scene(door()) as one:
         await press(one, "r")
         await press(one, *"later")
         if failure == "settled":
@@ -412,24 +412,24 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
             disconnect if failure == "disconnected" else CommandOutcome(False, "not taken")
         )
         await press(one, "escape" if failure == "closed" else "enter")
-        assert [draft.text for draft in one.engine.kept.values()] == ["later"]
-        assert failure == "closed" or "in the drafts" in one.says("#own-fault")
+        assert [draft.text for draft in one.engine.drafts.values()] == ["later"]
+        assert failure == "closed" or "in the drafts" in one.widget_text("#own-fault")
 
 
 async def test_the_outcome_uses_the_name_in_the_list():
-    async with cockpit(door()) as one:
+    async with open_scene(door()) as one:
         line = one.nav.selected_entry
         one.engine.answers[AnswerAgentRequest] = CommandOutcome(
             True, f"sent “Yes” to {rules.format_agent_name(line.agent)} (Bash)"
         )
         await press(one, "1")
-        assert one.says("#message") == f"sent “Yes” to {line.name} (Bash)"
+        assert one.widget_text("#message") == f"sent “Yes” to {line.name} (Bash)"
 
 
 async def test_a_tile_of_the_wall_shows_the_request():
     scene = Scene({"shop": "? hidden", "api": "* Busy"})
     asked = asking(**EDIT)
     scene.show(scene.fleet._replace(sessions={"row:shop": asked.sessions["session:claude:s"]}, requests=asked.requests))
-    async with cockpit(scene) as one:
+    async with open_scene(scene) as one:
         await press(one, "w")
         assert "- lost-price" in one.screen_text()

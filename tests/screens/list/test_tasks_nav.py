@@ -18,14 +18,14 @@ from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.unsent import DraftsScreen
-from tests.screens.mail_fixtures import STALE, until_on
-from tests.screens.real_engine import entry, joined, put
+from tests.screens.mail_fixtures import STALE, wait_for_screen
+from tests.screens.real_engine import entry, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
-    from tests.screens.real_engine import Opened
+    from tests.screens.real_engine import OpenDashboard
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
@@ -36,15 +36,15 @@ WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 SIZES = pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40)], ids=["narrow", "medium", "wide"])
 
 
-async def choose(opened: Opened, handle: str) -> None:
+async def choose(opened: OpenDashboard, handle: str) -> None:
     """Select a handle without a click, which would count as a view."""
     opened.nav.select(handle)
     await opened.pilot.pause()
 
 
-async def refused(opened: Opened, key: str, label: str) -> None:
+async def refused(opened: OpenDashboard, key: str, label: str) -> None:
     """Press the key of what cannot be done now: it is not offered to a mouse, and the key says why."""
-    await opened.until(lambda: f" {label}  " not in f"{opened.says('#keys')}  ", "it is not offered")
+    await opened.until(lambda: f" {label}  " not in f"{opened.widget_text('#keys')}  ", "it is not offered")
     await opened.pilot.press(key)
 
 
@@ -64,15 +64,15 @@ def is_listed(home: CommHome, handle: str) -> bool:
 
 async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(comm_home: Path) -> None:
     """Every row offers `why`, with the same answer as `sot-tui explain @handle`."""
-    put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, gone=STALE, plain={})
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, gone=STALE, plain={})
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         for handle in opened.lines.line_keys:
             await choose(opened, handle)
             await opened.pilot.press("I")
             why = dict(explanation.explain_agent_state(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))[
                 "why"
             ]
-            assert f"Why {ageless(why)}" in ageless(opened.says("#details")), handle
+            assert f"Why {ageless(why)}" in ageless(opened.widget_text("#details")), handle
             await opened.pilot.press("escape")
 
 
@@ -89,8 +89,8 @@ async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(co
 async def test_selection_when_moved_by_keys_then_is_in_sight_and_nothing_is_viewed(
     comm_home: Path, moves: tuple[tuple[str, int | str], ...]
 ) -> None:
-    home = put(comm_home, **{f"h{number:02}": DONE for number in range(40)})
-    async with joined(comm_home) as opened:
+    home = put_entries(comm_home, **{f"h{number:02}": DONE for number in range(40)})
+    async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("g")
         lines = opened.lines
         for key, wanted in moves:
@@ -108,12 +108,12 @@ async def test_selection_when_moved_by_keys_then_is_in_sight_and_nothing_is_view
 async def test_click_when_the_screen_has_this_width_then_clears_done_and_shows_the_detail(
     comm_home: Path, size: tuple[int, int]
 ) -> None:
-    home = put(comm_home, aa=DONE, bb={**DONE, "summary": "the other one"})
-    async with joined(comm_home, size) as opened:
+    home = put_entries(comm_home, aa=DONE, bb={**DONE, "summary": "the other one"})
+    async with joined_dashboard(comm_home, size) as opened:
         await opened.click_line("bb")
         await opened.until(lambda: "done" not in entry(home, "bb"), "it is viewed")
-        await opened.until(lambda: opened.says("#message") == "Marked bb as seen")
-        assert "the other one" in (opened.says("#known") if size[0] >= 60 else opened.screen_text())
+        await opened.until(lambda: opened.widget_text("#message") == "Marked bb as seen")
+        assert "the other one" in (opened.widget_text("#known") if size[0] >= 60 else opened.screen_text())
         assert entry(home, "aa")["done"] is True
 
 
@@ -121,22 +121,22 @@ async def test_click_when_the_screen_has_this_width_then_clears_done_and_shows_t
 async def test_done_when_cleared_by_its_key_then_only_there_and_where_there_is_none_says_why(
     comm_home: Path, way: str
 ) -> None:
-    home = put(comm_home, aa=DONE, bb=DONE, busy=WORKING)
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, aa=DONE, bb=DONE, busy=WORKING)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "bb")
         await opened.act(way, "d", "mark seen")
         await opened.until(lambda: "done" not in entry(home, "bb"))
-        await opened.until(lambda: opened.says("#message") == "Marked bb as seen")
+        await opened.until(lambda: opened.widget_text("#message") == "Marked bb as seen")
         assert entry(home, "aa")["done"] is True
         await choose(opened, "busy")
         await refused(opened, "d", "mark seen")
-        await opened.until(lambda: opened.says("#message") == "busy has no finished work to mark as seen")
+        await opened.until(lambda: opened.widget_text("#message") == "busy has no finished work to mark as seen")
 
 
 @pytest.mark.parametrize("how", ["enter", "m", "the key line", "a double click"])
 async def test_mail_when_opened_then_its_done_is_viewed_and_another_boxs_is_not(comm_home: Path, how: str) -> None:
-    home = put(comm_home, aa=DONE, far={"host": "laptop", **DONE})
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, aa=DONE, far={"host": "laptop", **DONE})
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         far = entry(home, "far")
         for handle in ("aa", "far"):
             await choose(opened, handle)
@@ -144,7 +144,7 @@ async def test_mail_when_opened_then_its_done_is_viewed_and_another_boxs_is_not(
                 await opened.click_line(handle, times=2)
             else:
                 await opened.act("mouse" if how == "the key line" else "keys", how, "messages")
-            await until_on(opened, InboxScreen)
+            await wait_for_screen(opened, InboxScreen)
             screen = opened.app.screen
             assert isinstance(screen, InboxScreen)
             assert screen.handle == handle
@@ -157,8 +157,8 @@ async def test_mail_when_opened_then_its_done_is_viewed_and_another_boxs_is_not(
 
 @WAYS
 async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobody(comm_home: Path, way: str) -> None:
-    home = put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
         needed = list(opened.lines.line_keys[:2])
         seen = []
@@ -169,29 +169,29 @@ async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobo
         assert set(needed) == {"asks", "ready"}
         assert seen == [*needed, needed[0]]
         assert entry(home, "ready")["done"] is True
-        put(comm_home, asks=WORKING, ready=WORKING)
-        await opened.until(lambda: "Nobody needs you" in opened.says("#top"))
+        put_entries(comm_home, asks=WORKING, ready=WORKING)
+        await opened.until(lambda: "Nobody needs you" in opened.widget_text("#top"))
         await refused(opened, "space", "who needs you")
-        await opened.until(lambda: opened.says("#message") == "Nobody needs you")
+        await opened.until(lambda: opened.widget_text("#message") == "Nobody needs you")
 
 
 @WAYS
 async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(comm_home: Path, way: str) -> None:
-    home = put(comm_home, asks=BLOCKED, busy=WORKING)
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, asks=BLOCKED, busy=WORKING)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "asks")
         await opened.act(way, "z", "snooze")
         await opened.until(lambda: list(snoozes.read_snoozes(home, os.environ).by_handle) == ["asks"])
-        await opened.until(lambda: "Nobody needs you" in opened.says("#top"))
-        await opened.until(lambda: opened.says("#message") == "Snoozed asks until something changes")
+        await opened.until(lambda: "Nobody needs you" in opened.widget_text("#top"))
+        await opened.until(lambda: opened.widget_text("#message") == "Snoozed asks until something changes")
         await opened.act(way, "z", "snooze")
         await opened.until(lambda: not snoozes.read_snoozes(home, os.environ).by_handle)
-        await opened.until(lambda: "1 needs you" in opened.says("#top"))
-        await opened.until(lambda: opened.says("#message") == "asks needs you again")
+        await opened.until(lambda: "1 needs you" in opened.widget_text("#top"))
+        await opened.until(lambda: opened.widget_text("#message") == "asks needs you again")
         await choose(opened, "busy")
         await refused(opened, "z", "snooze")
         why = "There is nothing to snooze"
-        await opened.until(lambda: opened.says("#message") == why)
+        await opened.until(lambda: opened.widget_text("#message") == why)
 
 
 # -- the filter -------------------------------------------------------------------------------------------------------
@@ -199,8 +199,8 @@ async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(com
 
 async def test_filter_when_opened_and_ended_by_the_mouse_then_as_by_keys(comm_home: Path) -> None:
     """Only the words are typed; a click on a line leaves the filter standing, one on its count shows all again."""
-    put(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         everyone = list(opened.lines.line_keys)
         await opened.click_key("filter")
         assert isinstance(opened.app.focused, Input)
@@ -219,32 +219,32 @@ async def test_filter_when_opened_and_ended_by_the_mouse_then_as_by_keys(comm_ho
 
 @WAYS
 async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_alone(comm_home: Path, way: str) -> None:
-    home = put(comm_home, gone=STALE, busy=WORKING)
+    home = put_entries(comm_home, gone=STALE, busy=WORKING)
     inbox = comm_home / "inbox" / "gone.jsonl"
     inbox.write_text("x\n")
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "gone")
         before = (comm_home / "registry.json").read_bytes()
         for no in ("escape", "enter") if way == "keys" else ("#confirm-no",):
             await opened.act(way, "x", "remove")
-            await until_on(opened, ConfirmDialog)
+            await wait_for_screen(opened, ConfirmDialog)
             assert all(words in opened.screen_text() for words in ("Remove gone?", "off the list", "Its messages"))
             assert opened.app.focused is opened.app.screen.query_one("#confirm-no", Button)
             await (opened.pilot.press(no) if way == "keys" else opened.pilot.click(no))
             await opened.until(lambda: opened.app.screen is opened.nav)
             assert (comm_home / "registry.json").read_bytes() == before
         await opened.act(way, "x", "remove")
-        await until_on(opened, ConfirmDialog)
+        await wait_for_screen(opened, ConfirmDialog)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not is_listed(home, "gone"))
         await opened.until(lambda: "gone" not in opened.lines.line_keys)
-        await opened.until(lambda: opened.says("#message") == "Removed gone")
+        await opened.until(lambda: opened.widget_text("#message") == "Removed gone")
         assert is_listed(home, "busy")
         assert inbox.read_text() == "x\n"
         await choose(opened, "busy")
         await refused(opened, "x", "end")
         why = "End it in its own terminal. busy was started outside this dashboard"
-        await opened.until(lambda: opened.says("#message") == why)
+        await opened.until(lambda: opened.widget_text("#message") == why)
 
 
 # -- what leads elsewhere ---------------------------------------------------------------------------------------------
@@ -252,12 +252,12 @@ async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_a
 
 @WAYS
 async def test_copy_when_asked_then_the_handle_goes_to_the_clipboard_and_it_is_said(comm_home: Path, way: str) -> None:
-    put(comm_home, busy=WORKING)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, busy=WORKING)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
         await opened.act(way, "y")
         said = "Copied busy (if your terminal allows it)"
-        await opened.until(lambda: opened.says("#message") == said)
+        await opened.until(lambda: opened.widget_text("#message") == said)
         assert opened.app.clipboard == "busy"
 
 
@@ -276,11 +276,11 @@ LEADING = [
 async def test_screen_when_it_is_opened_then_shows_what_it_is_for_and_leads_back(
     comm_home: Path, way: str, key: str, label: str, kind: type, words: str
 ) -> None:
-    put(comm_home, busy=WORKING)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, busy=WORKING)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
         await opened.act(way, key, label)
-        await until_on(opened, kind)
+        await wait_for_screen(opened, kind)
         await opened.until(lambda: words in opened.screen_text(), words)
         if way == "mouse" and kind is ComposeScreen:
             await opened.pilot.click("#compose-close")
@@ -292,8 +292,8 @@ async def test_screen_when_it_is_opened_then_shows_what_it_is_for_and_leads_back
 
 
 async def test_palette_when_used_by_the_mouse_alone_then_does_what_is_clicked(comm_home: Path) -> None:
-    home = put(comm_home, asks=BLOCKED, ready=DONE)
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, asks=BLOCKED, ready=DONE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "ready")
         await opened.act("mouse", "ctrl+p")
         await opened.until(lambda: isinstance(opened.app.screen, CommandPalette))

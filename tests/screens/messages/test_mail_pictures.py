@@ -25,8 +25,8 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.messages import mail_search
-from tests.screens.fleets import DEAD, NOW, fleet, letter
-from tests.screens.pictures import check_when, opened, states
+from tests.screens.fleets import DEAD_HOLDER_LOCK, NOW, fleet, inbox_message
+from tests.screens.pictures import assert_snapshot_when, open_fleet, parametrize_states
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import InboxMessage
@@ -38,18 +38,18 @@ SCHEMA = (
     "the column for one more release if you say so."
 )
 TO_ME = (
-    letter(1, "Docs-box", "numbers please", 86_000, read=True, opened=True),
-    letter(2, "Analysis-wt-rot-box", "the rotation fit converges, chi² = 1.03", 8000, read=True, opened=True),
-    letter(3, "Backend-box", "going down for CI", 900, kind=MessageKind.BROADCAST, read=True, opened=True),
-    letter(4, "Backend-box", SCHEMA, 240, read=True),
-    letter(5, "Paper-laptop", "漢字 und 👍🏽: figures are in\x1b]2;pwned\x07", 120, read=True),
-    letter(6, "", "{not json", None, kind=MessageKind.UNPARSED, read=True),
+    inbox_message(1, "Docs-box", "numbers please", 86_000, read=True, opened=True),
+    inbox_message(2, "Analysis-wt-rot-box", "the rotation fit converges, chi² = 1.03", 8000, read=True, opened=True),
+    inbox_message(3, "Backend-box", "going down for CI", 900, kind=MessageKind.BROADCAST, read=True, opened=True),
+    inbox_message(4, "Backend-box", SCHEMA, 240, read=True),
+    inbox_message(5, "Paper-laptop", "漢字 und 👍🏽: figures are in\x1b]2;pwned\x07", 120, read=True),
+    inbox_message(6, "", "{not json", None, kind=MessageKind.UNPARSED, read=True),
 )
 TO_OTHERS = (
-    letter(3, ME, "please fit again with the new schema", 7000, inbox="Analysis-wt-rot-box", read=True),
-    letter(9, ME, "keep it for one release", 200, inbox="Backend-box"),
-    letter(4, ME, "freeze at noon: only fixes to the schema", 90, inbox="Docs-box", kind=MessageKind.BROADCAST),
-    letter(2, "Docs-box", "which schema do the docs describe?", 3000, inbox="Backend-box", read=True),
+    inbox_message(3, ME, "please fit again with the new schema", 7000, inbox="Analysis-wt-rot-box", read=True),
+    inbox_message(9, ME, "keep it for one release", 200, inbox="Backend-box"),
+    inbox_message(4, ME, "freeze at noon: only fixes to the schema", 90, inbox="Docs-box", kind=MessageKind.BROADCAST),
+    inbox_message(2, "Docs-box", "which schema do the docs describe?", 3000, inbox="Backend-box", read=True),
 )
 REFUSED = "FAILED -> @Old-laptop: no live session holds @Old-laptop"
 
@@ -95,13 +95,13 @@ async def never(_):
 
 NIGHT = "The log of the night, line by line. " * 30
 LONG = {
-    ReadInbox: MessagePage(ME, (replace(letter(1, "Docs-box", NIGHT[:400], 60), chars=10_000_000),), 1),
+    ReadInbox: MessagePage(ME, (replace(inbox_message(1, "Docs-box", NIGHT[:400], 60), chars=10_000_000),), 1),
     ReadMessage: MessageBody(NIGHT, 10_000_000),
 }
 PEEK = (
-    letter(1, "Docs-box", "which schema do the docs describe?", 3000, inbox="Backend-box", read=True),
-    letter(2, ME, "keep it for one release", 200, inbox="Backend-box", opened=True),
-    letter(3, "Analysis-wt-rot-box", "thanks, refitting", 100, inbox="Backend-box"),
+    inbox_message(1, "Docs-box", "which schema do the docs describe?", 3000, inbox="Backend-box", read=True),
+    inbox_message(2, ME, "keep it for one release", 200, inbox="Backend-box", opened=True),
+    inbox_message(3, "Analysis-wt-rot-box", "thanks, refitting", 100, inbox="Backend-box"),
 )
 BROKEN = MessagePage(ME, fault=f"the inbox of @{ME} could not be read: Input/output error")
 SOME = BroadcastResult(False, "Broadcast to 8 of 9 agent(s).", failed=(REFUSED,), left=("Old-laptop",), reached=8)
@@ -111,7 +111,7 @@ STATES = {
     "inbox": ("SL", "m", ME, "Please look", {}),
     "inbox-light": ("M", "m", ME, "Please look", {}),
     "inbox-ascii": ("S", "m", ME, "Please look", {}),
-    "dead-lock": ("M", "m", ME, "Please look", {"fleet": fleet(lock=DEAD)}),
+    "dead-lock": ("M", "m", ME, "Please look", {"fleet": fleet(lock=DEAD_HOLDER_LOCK)}),
     "read-only": ("M", "m r", ME, "opened read-only", {"fleet": READ_ONLY}),
     "reading": ("S", "m enter", ME, "Please look", {}),
     "of-an-agent": ("SM", "m", "Backend-box", "keep it", {ReadInbox: MessagePage("Backend-box", PEEK, 3)}),
@@ -144,7 +144,7 @@ STATES = {
 """Sizes, keys, who is selected before them, the words to wait for, and what the engine answers."""
 
 
-@states(STATES)
+@parametrize_states(STATES)
 async def test_picture(size, look, keys, state, svg, txt, monkeypatch):
     monkeypatch.setattr(mail_search, "DEBOUNCE_SECS", 0)  # else a part of the word may be what is marked
     who, words, answers = state
@@ -152,9 +152,9 @@ async def test_picture(size, look, keys, state, svg, txt, monkeypatch):
     def laid_out(client):
         client.answers |= {ReadInbox: MessagePage(ME, TO_ME, len(TO_ME)), SearchMail: found} | answers
 
-    async with opened(size, answers.get("fleet", fleet()), laid_out=laid_out, **look) as pilot:
+    async with open_fleet(size, answers.get("fleet", fleet()), prepare_client=laid_out, **look) as pilot:
         app = pilot.app
         app.nav.select(who)
         await pilot.pause()
         await pilot.press(*keys)
-        await check_when(lambda text: words in text, pilot, svg, txt)
+        await assert_snapshot_when(lambda text: words in text, pilot, svg, txt)

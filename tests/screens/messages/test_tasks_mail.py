@@ -24,27 +24,27 @@ from tests.screens.mail_fixtures import (
     InboxScreen,
     body,
     index,
-    lines_of,
-    listed,
     mail_to,
+    mark_all_read,
     open_mail,
-    read_by,
-    until_on,
+    read_inbox,
+    visible_index_lines,
+    wait_for_screen,
 )
-from tests.screens.real_engine import joined, put
+from tests.screens.real_engine import joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
-    from tests.screens.real_engine import Opened
+    from tests.screens.real_engine import OpenDashboard
 
 ROOMY = (240, 40)
 """Where every key has its place in the key line."""
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 
 
-async def click_row(opened: Opened, row: int, times: int = 1) -> None:
+async def click_row(opened: OpenDashboard, row: int, times: int = 1) -> None:
     """Click a line of the index."""
     await opened.pilot.click(index(opened), offset=(8, row), times=times)
 
@@ -63,19 +63,19 @@ def cursor_of(home: CommHome, handle: str) -> int:
 async def test_own_mail_when_opened_then_the_whole_batch_is_listed_before_the_cursor_passes_it(
     comm_home: Path, way: str
 ) -> None:
-    home = put(comm_home, anna=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         mail_to(home, ME, "one", "two", "three")
         await opened.until(lambda: opened.fleet.get_mail(ME).unread == 3)
         if way == "keys":
             opened.nav.select(ME)
             await opened.pilot.press("m")
         else:
-            await opened.click_top("message")
-        await until_on(opened, InboxScreen)
+            await opened.click_top_bar("message")
+        await wait_for_screen(opened, InboxScreen)
         await opened.until(lambda: len(index(opened).line_keys) == 3)
         await opened.until(lambda: cursor_of(home, ME) == 3)
-        assert "your inbox" in opened.says("#mail-title")
+        assert "your inbox" in opened.widget_text("#mail-title")
         await opened.until(lambda: opened.fleet.get_mail(ME).unread == 0)
 
 
@@ -83,31 +83,33 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_before_the_cu
 async def test_other_mail_when_looked_at_then_each_message_is_shown_and_no_cursor_moves(
     comm_home: Path, way: str
 ) -> None:
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one", "two\n\nwith more", "three")
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         if way == "keys":
             opened.nav.select("bob")
             await opened.pilot.press("enter")
         else:
             await opened.click_line("bob", times=2)
-        await until_on(opened, InboxScreen)
+        await wait_for_screen(opened, InboxScreen)
         await opened.until(lambda: len(index(opened).line_keys) == 3)
-        assert "they stay unread" in opened.says("#mail-title")
+        assert "they stay unread" in opened.widget_text("#mail-title")
         for row, key, text in ((2, "G", "three"), (1, "k", "two\n\nwith more"), (0, "g", "one")):
             await (opened.pilot.press(key) if way == "keys" else click_row(opened, row))
             await opened.until(lambda text=text: body(opened) == text)  # type: ignore[misc]
-            assert "Delivered, not read yet" in opened.says("#letter-head")
+            assert "Delivered, not read yet" in opened.widget_text("#letter-head")
         assert not list((comm_home / "read").iterdir())
-        read_by(home, "bob")
-        await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"), "its own session has read it")
+        mark_all_read(home, "bob")
+        await opened.until(
+            lambda: "Delivered, read" in opened.widget_text("#letter-head"), "its own session has read it"
+        )
 
 
 @WAYS
 async def test_message_when_gone_into_then_scrolls_and_one_step_back_is_the_index(comm_home: Path, way: str) -> None:
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "\n".join(f"line {at}" for at in range(200)))
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).line_keys) == 1)
         reader = opened.app.screen.query_one("#letter-text", TextViewer)
@@ -128,10 +130,10 @@ async def test_message_when_gone_into_then_scrolls_and_one_step_back_is_the_inde
 async def test_wheel_when_turned_over_the_index_then_the_index_alone_scrolls_and_nothing_is_selected(
     comm_home: Path,
 ) -> None:
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", *(f"number {at}" for at in range(60)))
-    read_by(home, "bob")
-    async with joined(comm_home) as opened:
+    mark_all_read(home, "bob")
+    async with joined_dashboard(comm_home) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).line_keys) == 60)
         await opened.pilot.press("g")
@@ -149,44 +151,44 @@ async def test_wheel_when_turned_over_the_index_then_the_index_alone_scrolls_and
 
 @WAYS
 async def test_reply_when_sent_then_quotes_what_is_answered_and_is_filed(comm_home: Path, way: str) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         mail_to(opened.home, ME, "which branch?")
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.act(way, "r", "reply")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"main")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-        await until_on(opened, InboxScreen)
-        assert opened.says("#message") == "Delivered to @anna"
-        (line,) = lines_of(comm_home, "anna")
+        await wait_for_screen(opened, InboxScreen)
+        assert opened.widget_text("#message") == "Delivered to @anna"
+        (line,) = read_inbox(comm_home, "anna")
         assert str(line["msg"]).endswith("> which branch?\n\nmain")
 
 
 @WAYS
 async def test_search_when_a_hit_is_opened_then_in_its_inbox_and_nothing_is_moved(comm_home: Path, way: str) -> None:
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "anna", "schema v3", sender="bob")
     mail_to(home, "bob", "schema v4", "numbers")
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.act(way, "slash", "search")
-        await until_on(opened, MailSearchScreen)
+        await wait_for_screen(opened, MailSearchScreen)
         await opened.pilot.press(*"schema from:bob")
-        await opened.until(lambda: len(index(opened).line_keys) == 1 and "1 found" in opened.says("#mail-title"))
+        await opened.until(lambda: len(index(opened).line_keys) == 1 and "1 found" in opened.widget_text("#mail-title"))
         if way == "keys":
             await opened.pilot.press("enter", "enter")
         else:
             await click_row(opened, 0, times=2)
-        await until_on(opened, InboxScreen)
+        await wait_for_screen(opened, InboxScreen)
         await opened.until(lambda: body(opened) == "schema v3")
-        assert "Messages to anna" in opened.says("#mail-title")
+        assert "Messages to anna" in opened.widget_text("#mail-title")
         await opened.act(way, "escape", "back")
-        await until_on(opened, MailSearchScreen)
+        await wait_for_screen(opened, MailSearchScreen)
         assert opened.app.screen.query_one("#search-words", Input).value == "schema from:bob"
         await opened.act(way, "escape", "back")
-        await until_on(opened, InboxScreen)
+        await wait_for_screen(opened, InboxScreen)
         assert not list((comm_home / "read").iterdir())
 
 
@@ -195,84 +197,84 @@ async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_
     comm_home: Path, way: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, ME, "from anna", sender="anna", age=30)
     mail_to(home, "anna", "to anna", sender=ME, age=20)
     mail_to(home, ME, "from bob", sender="bob", age=10)
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.act(way, "t", "threads")
-        await until_on(opened, ThreadListScreen)
+        await wait_for_screen(opened, ThreadListScreen)
         await opened.until(lambda: list(index(opened).line_keys) == ["bob", "anna"])
         await (opened.pilot.press("G", "enter") if way == "keys" else click_row(opened, 1, times=2))
-        await until_on(opened, ThreadScreen)
+        await wait_for_screen(opened, ThreadScreen)
         await opened.until(lambda: len(index(opened).line_keys) == 2)
 
         def heads() -> list[str]:
-            return [line[2:].split("  ")[0].strip() for line in listed(opened)]
+            return [line[2:].split("  ")[0].strip() for line in visible_index_lines(opened)]
 
         await opened.until(lambda: heads() == ["● anna", "○ → anna"])
         await opened.act(way, "escape", "back")
-        await until_on(opened, ThreadListScreen)
+        await wait_for_screen(opened, ThreadListScreen)
         await opened.act(way, "t", "threads")
-        await until_on(opened, InboxScreen)
+        await wait_for_screen(opened, InboxScreen)
 
 
 @WAYS
 async def test_sent_when_opened_then_each_message_says_whether_its_reader_has_read_it(
     comm_home: Path, way: str
 ) -> None:
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "anna", "to anna", sender=ME, age=20)
     mail_to(home, "bob", "to bob", sender=ME, age=10)
-    read_by(home, "anna")
-    async with joined(comm_home, ROOMY) as opened:
+    mark_all_read(home, "anna")
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, ME)
         await opened.act(way, "s", "sent")
-        await until_on(opened, SentMessagesScreen)
+        await wait_for_screen(opened, SentMessagesScreen)
         await opened.until(lambda: len(index(opened).line_keys) == 2)
-        assert [line[2] for line in listed(opened)] == ["○", "✓"]
+        assert [line[2] for line in visible_index_lines(opened)] == ["○", "✓"]
         await (opened.pilot.press("G") if way == "keys" else click_row(opened, 1))
-        await opened.until(lambda: "Delivered, read" in opened.says("#letter-head"))
+        await opened.until(lambda: "Delivered, read" in opened.widget_text("#letter-head"))
         assert body(opened) == "to anna"
         await (opened.pilot.press("g") if way == "keys" else click_row(opened, 0))
-        await opened.until(lambda: "Delivered, not read yet" in opened.says("#letter-head"))
+        await opened.until(lambda: "Delivered, not read yet" in opened.widget_text("#letter-head"))
         await opened.act(way, "s", "sent")
-        await until_on(opened, InboxScreen)
+        await wait_for_screen(opened, InboxScreen)
 
 
 @WAYS
 async def test_broadcast_when_begun_in_the_mail_then_asks_and_files_a_copy_for_each(comm_home: Path, way: str) -> None:
-    put(comm_home, anna=IDLE, bob=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE, bob=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "anna")
         await opened.act(way, "b", "to all")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"green")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-        await until_on(opened, ConfirmDialog)
+        await wait_for_screen(opened, ConfirmDialog)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
-        await until_on(opened, InboxScreen)
-        assert opened.says("#message") == "Delivered to 2 of 2 agents."
-        assert [line["msg"] for handle in ("anna", "bob") for line in lines_of(comm_home, handle)] == ["green"] * 2
+        await wait_for_screen(opened, InboxScreen)
+        assert opened.widget_text("#message") == "Delivered to 2 of 2 agents."
+        assert [line["msg"] for handle in ("anna", "bob") for line in read_inbox(comm_home, handle)] == ["green"] * 2
 
 
 @WAYS
 async def test_compose_when_begun_in_the_mail_then_a_new_message_and_back(comm_home: Path, way: str) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "anna")
         await opened.act(way, "c", "new message")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         assert opened.app.screen.query_one("#compose-to", Input).value == ""
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#compose-close"))
-        await until_on(opened, InboxScreen)
+        await wait_for_screen(opened, InboxScreen)
         await opened.act(way, "u", "drafts")
-        await until_on(opened, DraftsScreen)
+        await wait_for_screen(opened, DraftsScreen)
         await opened.until(lambda: "No drafts" in opened.screen_text())
         await opened.act(way, "escape", "back")
-        await until_on(opened, InboxScreen)
+        await wait_for_screen(opened, InboxScreen)
 
 
 # -- copying and the editor -------------------------------------------------------------------------------------------
@@ -280,20 +282,20 @@ async def test_compose_when_begun_in_the_mail_then_a_new_message_and_back(comm_h
 
 @WAYS
 async def test_copy_when_asked_then_the_message_goes_to_the_clipboard_inert(comm_home: Path, way: str) -> None:
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one\x1b[2J\ntwo")
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.act(way, "y", "copy")
         await opened.until(lambda: opened.app.clipboard == "one␛[2J\ntwo")
-        assert opened.says("#message").startswith("Copied 11 characters")
+        assert opened.widget_text("#message").startswith("Copied 11 characters")
 
 
 async def test_copy_when_a_part_is_marked_with_the_mouse_then_that_part(comm_home: Path) -> None:
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "first line\nsecond line")
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: "second line" in body(opened))
         await opened.pilot.mouse_down("#letter-text", offset=(0, 1))
@@ -307,13 +309,13 @@ async def test_copy_when_a_part_is_marked_with_the_mouse_then_that_part(comm_hom
 async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_leaves_no_file(
     comm_home: Path, way: str
 ) -> None:
-    home = put(comm_home, anna=IDLE, bob=IDLE)
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one")
-    async with joined(comm_home, ROOMY) as opened:
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.act(way, "o", "editor")
-        await opened.until(lambda: opened.says("#message") == "An editor cannot be opened from this window")
+        await opened.until(lambda: opened.widget_text("#message") == "An editor cannot be opened from this window")
         assert list((comm_home.parent / "state").rglob("message.txt")) == []
 
 
@@ -326,24 +328,24 @@ async def test_reload_when_asked_then_the_inbox_is_read_again(way: str) -> None:
         await pilot.press("m")
         await pilot.pause()
         await pilot.pause()
-        before = len([command for command in client.asked if isinstance(command, ReadInbox) and command.newest > 2])
+        before = len([command for command in client.commands if isinstance(command, ReadInbox) and command.newest > 2])
         if way == "keys":
             await pilot.press("R")
         else:
             line = app.screen.query_one("#keys")
             await pilot.click(line, offset=(str(line.render()).index(" refresh") + 2, 0))
         await pilot.pause()
-        after = [command for command in client.asked if isinstance(command, ReadInbox) and command.newest > 2]
+        after = [command for command in client.commands if isinstance(command, ReadInbox) and command.newest > 2]
         assert len(after) == before + 1
 
 
 async def test_key_when_there_is_no_message_then_is_not_offered_and_says_so(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE, bob=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE, bob=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         for key, label in (("enter", "open"), ("r", "reply"), ("y", "copy"), ("o", "editor")):
             opened.app.window_state.last_outcome = None
-            assert f" {label}  " not in opened.says("#keys")
+            assert f" {label}  " not in opened.widget_text("#keys")
             await opened.pilot.press(key)
-            await opened.until(lambda: opened.says("#message") == "No message is selected")
+            await opened.until(lambda: opened.widget_text("#message") == "No message is selected")
             assert isinstance(opened.app.screen, InboxScreen)

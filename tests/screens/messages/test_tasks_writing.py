@@ -10,13 +10,13 @@ from textual.widgets import Button, Input
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.screens.mail_fixtures import IDLE, ME, STALE, ComposeScreen, index, lines_of, until_on, writing
-from tests.screens.real_engine import joined, put
+from tests.screens.mail_fixtures import IDLE, ME, STALE, ComposeScreen, compose_area, index, read_inbox, wait_for_screen
+from tests.screens.real_engine import joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.screens.real_engine import Opened
+    from tests.screens.real_engine import OpenDashboard
 
 ROOMY = (200, 40)
 """Where every key has its place in the key line."""
@@ -28,11 +28,11 @@ def drafts(comm_home: Path) -> list[str]:
     return [path.read_text() for path in (comm_home.parent / "state").rglob("drafts/*.json")]
 
 
-async def refused(opened: Opened, handle: str, text: str) -> None:
+async def refused(opened: OpenDashboard, handle: str, text: str) -> None:
     """Have a message to a handle refused, and close it."""
     opened.nav.select(handle)
     await opened.pilot.press("r")
-    await until_on(opened, ComposeScreen)
+    await wait_for_screen(opened, ComposeScreen)
     await opened.pilot.press(*text, "ctrl+s")
     await opened.until(lambda: f"FAILED -> @{handle}" in opened.screen_text())
     await opened.pilot.press("escape")
@@ -43,10 +43,10 @@ async def refused(opened: Opened, handle: str, text: str) -> None:
 async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_the_contracts_line(
     comm_home: Path, way: str
 ) -> None:
-    put(comm_home, anna=IDLE, bob=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE, bob=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.act(way, "c")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         known = opened.app.screen.query_one("#compose-known", LineList)
         await opened.until(lambda: list(known.line_keys) == ["anna", "bob"])
         if way == "keys":
@@ -58,18 +58,18 @@ async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_th
             await opened.pilot.press(*"hello")
             await opened.pilot.click("#compose-send")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert opened.says("#message") == "Delivered to @bob"
-        assert [(line["from"], line["msg"]) for line in lines_of(comm_home, "bob")] == [(ME, "hello")]
-        assert lines_of(comm_home, "anna") == []
+        assert opened.widget_text("#message") == "Delivered to @bob"
+        assert [(line["from"], line["msg"]) for line in read_inbox(comm_home, "bob")] == [(ME, "hello")]
+        assert read_inbox(comm_home, "anna") == []
         await opened.until(lambda: drafts(comm_home) == [], "nothing is left of the draft")
 
 
 async def test_message_when_sent_by_the_button_with_keys_alone_then_is_filed(comm_home: Path) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("anna")
         await opened.pilot.press("r")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"hi")
         opened.app.screen.query_one("#compose-to", Input).focus()
         for _ in range(8):
@@ -80,15 +80,15 @@ async def test_message_when_sent_by_the_button_with_keys_alone_then_is_filed(com
         assert opened.app.focused.id == "compose-close"
         await opened.pilot.press("shift+tab", "enter")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["hi"]
+        assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["hi"]
 
 
 @WAYS
 async def test_message_when_it_cannot_be_sent_then_says_why_and_stays_as_it_is(comm_home: Path, way: str) -> None:
-    put(comm_home, anna=STALE, bob=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=STALE, bob=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.act(way, "c")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         for typed, said in (
             ("", "Not sent: choose a recipient first"),
             ("bob", "Not sent: the message is empty"),
@@ -96,84 +96,84 @@ async def test_message_when_it_cannot_be_sent_then_says_why_and_stays_as_it_is(c
         ):
             opened.app.screen.query_one("#compose-to", Input).value = typed
             if typed == "anna":
-                writing(opened).text = "are you there?"
+                compose_area(opened).text = "are you there?"
             # A button that was pressed takes no click while it shows that it was.
             send = opened.app.screen.query_one("#compose-send", Button)
             await opened.until(lambda send=send: not send.has_class("-active"))  # type: ignore[misc]
             await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click(send))
             await opened.until(lambda said=said: said in opened.screen_text())  # type: ignore[misc]
         assert isinstance(opened.app.screen, ComposeScreen)
-        assert writing(opened).text == "are you there?"
+        assert compose_area(opened).text == "are you there?"
         assert not (comm_home / "inbox" / "bob.jsonl").exists()
 
 
 @WAYS
 async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_again(comm_home: Path, way: str) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("anna")
         await opened.act(way, "r", "write")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"half")
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#compose-close"))
         await opened.until(lambda: opened.app.screen is opened.nav)
-        await opened.until(lambda: "1 draft" in opened.says("#top"))
+        await opened.until(lambda: "1 draft" in opened.widget_text("#top"))
         await opened.until(lambda: ['"text": "half"' in kept for kept in drafts(comm_home)] == [True])
-        await (opened.pilot.press("u") if way == "keys" else opened.click_top("draft"))
-        await until_on(opened, DraftsScreen)
+        await (opened.pilot.press("u") if way == "keys" else opened.click_top_bar("draft"))
+        await wait_for_screen(opened, DraftsScreen)
         if way == "keys":
             await opened.pilot.press("enter")
         else:
             await opened.pilot.click(index(opened), offset=(8, 0), times=2)
-        await until_on(opened, ComposeScreen)
-        assert writing(opened).text == "half"
+        await wait_for_screen(opened, ComposeScreen)
+        assert compose_area(opened).text == "half"
         await opened.pilot.press(*" and half")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-        await until_on(opened, DraftsScreen)
+        await wait_for_screen(opened, DraftsScreen)
         await opened.until(lambda: "No drafts" in opened.screen_text())
-        assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["half and half"]
+        assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["half and half"]
         await opened.act(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert opened.says("#top").strip() == "Nobody needs you"
+        assert opened.widget_text("#top").strip() == "Nobody needs you"
 
 
 @WAYS
 async def test_not_sent_when_tried_again_then_is_refused_or_filed_and_only_then_gone(comm_home: Path, way: str) -> None:
-    put(comm_home, anna=STALE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=STALE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await refused(opened, "anna", "hi")
-        await (opened.pilot.press("u") if way == "keys" else opened.click_top("not sent"))
-        await until_on(opened, DraftsScreen)
-        assert "FAILED -> @anna: no live session holds @anna" in opened.says("#letter-head")
+        await (opened.pilot.press("u") if way == "keys" else opened.click_top_bar("not sent"))
+        await wait_for_screen(opened, DraftsScreen)
+        assert "FAILED -> @anna: no live session holds @anna" in opened.widget_text("#letter-head")
         opened.app.window_state.last_outcome = None
         await opened.act(way, "ctrl+s", "send again")
-        await opened.until(lambda: opened.says("#message") == "FAILED -> @anna: no live session holds @anna")
+        await opened.until(lambda: opened.widget_text("#message") == "FAILED -> @anna: no live session holds @anna")
         assert len(index(opened).line_keys) == 1
-        put(comm_home, anna=IDLE)
+        put_entries(comm_home, anna=IDLE)
         await opened.act(way, "ctrl+s", "send again")
-        await opened.until(lambda: opened.says("#message") == "Delivered to @anna")
+        await opened.until(lambda: opened.widget_text("#message") == "Delivered to @anna")
         await opened.until(lambda: not index(opened).line_keys)
-        assert [line["msg"] for line in lines_of(comm_home, "anna")] == ["hi"]
-        assert "send again" not in opened.says("#keys"), "what can do nothing is not offered"
+        assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["hi"]
+        assert "send again" not in opened.widget_text("#keys"), "what can do nothing is not offered"
         await opened.pilot.press("ctrl+s")
-        await opened.until(lambda: opened.says("#message") == "There are no drafts")
+        await opened.until(lambda: opened.widget_text("#message") == "There are no drafts")
 
 
 @WAYS
 async def test_not_sent_when_deleted_then_no_keeps_it_and_yes_takes_it_off_the_disk(comm_home: Path, way: str) -> None:
-    put(comm_home, anna=STALE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=STALE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await refused(opened, "anna", "hi")
         await opened.pilot.press("u")
-        await until_on(opened, DraftsScreen)
+        await wait_for_screen(opened, DraftsScreen)
         await opened.until(lambda: len(drafts(comm_home)) == 1)
         await opened.act(way, "D", "delete")
-        await until_on(opened, ConfirmDialog)
+        await wait_for_screen(opened, ConfirmDialog)
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#confirm-no"))
-        await until_on(opened, DraftsScreen)
+        await wait_for_screen(opened, DraftsScreen)
         assert len(drafts(comm_home)) == 1
         await opened.act(way, "delete", "delete")
-        await until_on(opened, ConfirmDialog)
+        await wait_for_screen(opened, ConfirmDialog)
         await (opened.pilot.press("left", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not drafts(comm_home))
         await opened.until(lambda: "No drafts" in opened.screen_text())
@@ -183,14 +183,14 @@ async def test_not_sent_when_deleted_then_no_keeps_it_and_yes_takes_it_off_the_d
 async def test_broadcast_when_answered_no_then_nothing_is_filed_and_yes_files_a_copy_for_each(
     comm_home: Path, way: str
 ) -> None:
-    put(comm_home, anna=IDLE, bob=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE, bob=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.act(way, "b")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"green")
         for yes in (False, True):
             await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-            await until_on(opened, ConfirmDialog)
+            await wait_for_screen(opened, ConfirmDialog)
             assert "Send this to 2 agents?" in opened.screen_text()
             if way == "keys":
                 await opened.pilot.press(*(("right", "enter") if yes else ("enter",)))
@@ -198,24 +198,24 @@ async def test_broadcast_when_answered_no_then_nothing_is_filed_and_yes_files_a_
                 await opened.pilot.click("#confirm-yes" if yes else "#confirm-no")
             await opened.until(lambda: not isinstance(opened.app.screen, ConfirmDialog))
             if not yes:
-                assert lines_of(comm_home, "anna") == lines_of(comm_home, "bob") == []
+                assert read_inbox(comm_home, "anna") == read_inbox(comm_home, "bob") == []
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert opened.says("#message") == "Delivered to 2 of 2 agents."
-        assert [line["msg"] for handle in ("anna", "bob") for line in lines_of(comm_home, handle)] == ["green"] * 2
-        assert lines_of(comm_home, ME) == []
+        assert opened.widget_text("#message") == "Delivered to 2 of 2 agents."
+        assert [line["msg"] for handle in ("anna", "bob") for line in read_inbox(comm_home, handle)] == ["green"] * 2
+        assert read_inbox(comm_home, ME) == []
 
 
 @WAYS
 async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_the_text_stays(
     comm_home: Path, way: str
 ) -> None:
-    put(comm_home, anna=IDLE)
-    async with joined(comm_home, ROOMY) as opened:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("anna")
         await opened.pilot.press("r")
-        await until_on(opened, ComposeScreen)
+        await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press("x")
         await opened.act(way, "ctrl+o", "editor")
         await opened.until(lambda: "An editor cannot be opened" in opened.screen_text())
-        assert writing(opened).text == "x"
+        assert compose_area(opened).text == "x"
         assert list((comm_home.parent / "state").rglob("message.txt")) == []

@@ -19,7 +19,7 @@ from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.output.frame_encoder import FrameEncoder, has_background_colour_erase
 from sot_tui.screens.terminal.cells import UnderlineStyleFilter
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.oracles import AFRESH, Tmux
+from tests.oracles import RESET_SEQUENCE, Tmux
 
 WIDTH, HEIGHT = 48, 10
 CONSOLE = Console(color_system="truecolor", force_terminal=True)
@@ -172,12 +172,12 @@ def test_frames_when_tmux_gets_them_then_it_shows_what_a_full_repaint_would(tmp_
     words = [*WORDS, *UNCERTAIN_WORDS, "का"]
     with Tmux(tmp_path, WIDTH, HEIGHT, panes=2) as tmux:
         for seed in range(8):
-            tmux.write(0, AFRESH + START.encode())
+            tmux.write(0, RESET_SEQUENCE + START.encode())
             for frame, repaint in play(TwoPanes(random.Random(seed), words=words), FrameEncoder()):
                 tmux.write(0, frame)
                 if repaint:
-                    tmux.write(1, AFRESH + repaint)
-                    assert read(tmux.look(0)) == read(tmux.look(1)), seed
+                    tmux.write(1, RESET_SEQUENCE + repaint)
+                    assert read(tmux.capture(0)) == read(tmux.capture(1)), seed
 
 
 def log_screen(first, names):

@@ -3,8 +3,8 @@
 import pytest
 
 from sot_tui.engine.client import UNSENT_PROMPT, SavedDraft, SendPrompt, SendPromptResult
-from tests.screens.list.scenes import DAY, Scene, cockpit, press
-from tests.screens.pictures import check
+from tests.screens.list.scenes import TYPICAL_AGENTS, Scene, open_scene, press
+from tests.screens.pictures import assert_snapshot
 
 SIZES = {"S": (50, 20), "M": (80, 24), "L": (120, 40), "XL": (200, 60)}
 PICTURES = {
@@ -25,7 +25,7 @@ PICTURES = {
 )
 async def test_picture(name, size, svg, txt):
     _, agent, keys = PICTURES[name]
-    scene = Scene(DAY)
+    scene = Scene(TYPICAL_AGENTS)
     scene.queue("billing", "Add a test for the 7% rate", "Then:\n- update the docs\n- commit", paused="you pressed Esc")
     scene.queue("shop", "Run the linter")
     scene.answers[SendPrompt] = SendPromptResult(good=False, sentence="its queue could not be saved: the disk is full")
@@ -33,10 +33,10 @@ async def test_picture(name, size, svg, txt):
         scene.interrupt("website", "parser-wt-fuzz")
     if keys[:1] == ["u"]:
         slot = f"{UNSENT_PROMPT}1"
-        scene.kept[slot] = SavedDraft(slot, "", "Update the changelog", "Prompt for api", "Not sent: api is gone")
-    async with cockpit(scene, SIZES[size], "sot-mono" if size == "S" else "sot-dark") as one:
+        scene.drafts[slot] = SavedDraft(slot, "", "Update the changelog", "Prompt for api", "Not sent: api is gone")
+    async with open_scene(scene, SIZES[size], "sot-mono" if size == "S" else "sot-dark") as one:
         one.nav.select(f"{agent}-box")
         await press(one, *keys)
         one.app._refresh_screens()
         await one.pilot.pause(0.3)
-        check(one.pilot, svg, txt)
+        assert_snapshot(one.pilot, svg, txt)

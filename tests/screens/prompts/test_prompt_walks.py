@@ -10,7 +10,7 @@ import pytest
 from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import AgentInRow, until
 from tests.merging.conftest import box, machine, open_dashboard, project
-from tests.screens.mail_fixtures import lines_of
+from tests.screens.mail_fixtures import read_inbox
 
 __all__ = ["box", "machine", "open_dashboard", "project"]
 pytestmark = pytest.mark.e2e
@@ -31,7 +31,7 @@ class Agents:
         made = self._machine.do("create_row", label="", root=str(self._project.work), agent="pi", worktree=name)
         assert made["good"], made
         row = AgentInRow(self._machine, made["row"])
-        row.becomes("working" if self.busy.exists() else "idle")
+        row.wait_for_state("working" if self.busy.exists() else "idle")
         return row
 
     def prompts(self, count):
@@ -46,7 +46,7 @@ def agents(machine, project):
 
 
 def select(terminal, name):
-    terminal.shows(name)
+    terminal.wait_for_text(name)
     terminal.press("/", "C-e", "C-u", *name, "Enter")
 
 
@@ -56,21 +56,21 @@ def test_queue_when_it_is_rearranged_then_the_agent_gets_exactly_what_it_shows(a
     agents.start("cart")
     select(terminal, "alpha/cart")
     terminal.send("rone\rrtwo\rrthree\rr\x1b[200~four\rlines\x1b[201~\r")
-    terminal.shows("4 queued")
+    terminal.wait_for_text("4 queued")
     terminal.press("Q", "z")
-    terminal.shows("Paused: you paused it")
+    terminal.wait_for_text("Paused: you paused it")
     terminal.press("D", "Right", "Enter")
-    terminal.shows("Removed the prompt")
+    terminal.wait_for_text("Removed the prompt")
     terminal.send("GKKj\r more\r")
-    terminal.shows("2  two more")
+    terminal.wait_for_text("2  two more")
     agents.busy.unlink()
     terminal.press("Escape")
-    terminal.shows("Idle")
-    terminal.shows("3 queued, paused")
+    terminal.wait_for_text("Idle")
+    terminal.wait_for_text("3 queued, paused")
     terminal.press("Q")
     terminal.click("z resume")
     assert agents.prompts(3) == ["four\nlines", "two more", "three"]
-    terminal.shows("Nothing is queued")
+    terminal.wait_for_text("Nothing is queued")
 
 
 def test_queue_when_its_agent_is_removed_then_its_drafts_can_go_to_another_agent(agents, open_dashboard, machine):
@@ -82,23 +82,23 @@ def test_queue_when_its_agent_is_removed_then_its_drafts_can_go_to_another_agent
     agents.start("docs")
     select(terminal, "alpha/cart")
     terminal.send("rleft over\r")
-    terminal.shows("1 queued")
+    terminal.wait_for_text("1 queued")
     terminal.press("x")
-    terminal.shows("moves 1 queued prompt to the drafts")
+    terminal.wait_for_text("moves 1 queued prompt to the drafts")
     terminal.press("Right", "Right", "Enter")
-    terminal.shows("1 not sent")
+    terminal.wait_for_text("1 not sent")
     agents.busy.unlink()
     terminal.press("u")
-    terminal.shows("is gone")
+    terminal.wait_for_text("is gone")
     terminal.press("Enter", "Enter")
-    terminal.shows("Prompt for alpha/docs")
+    terminal.wait_for_text("Prompt for alpha/docs")
     terminal.press("C-o")
-    terminal.shows("left over edited")
+    terminal.wait_for_text("left over edited")
     terminal.press("Enter")
     assert agents.prompts(1) == ["left over edited"]
-    terminal.shows("your prompt")
+    terminal.wait_for_text("your prompt")
     assert "draft" not in terminal.text().split("\n")[0]  # the top bar; a toast below may still mention the draft
-    assert not terminal.says("not sent")
+    assert not terminal.has_text("not sent")
 
 
 def test_comments_and_conflicts_when_handed_back_then_they_are_prompts(agents, open_dashboard, project):
@@ -108,24 +108,24 @@ def test_comments_and_conflicts_when_handed_back_then_they_are_prompts(agents, o
     project.save(project.work, {"price.py": "RATE = 3\n"})
     select(terminal, "alpha/cart")
     agents.busy.touch()
-    row.becomes("working")
+    row.wait_for_state("working")
     terminal.press("f")
-    terminal.shows("RATE = 2")
+    terminal.wait_for_text("RATE = 2")
     terminal.send("cWhy two?\x13")
-    terminal.shows("line 1 · Queued")
+    terminal.wait_for_text("line 1 · Queued")
     agents.busy.unlink()
     assert agents.prompts(1) == ["1 comment on your changes.\n\nprice.py:1\n> +RATE = 2\nWhy two?"]
-    terminal.shows("line 1 · Sent")
+    terminal.wait_for_text("line 1 · Sent")
     terminal.press("M")
-    terminal.shows("Conflicts price.py")
+    terminal.wait_for_text("Conflicts price.py")
     terminal.press("r")
     assert "`git merge main`" in agents.prompts(2)[1]
     project.merge("alpha-wt-cart-box", "--ask-agent", code=1)
     assert "`git merge main`" in agents.prompts(3)[2]
-    assert not lines_of(project.box.comm, "alpha-wt-cart-box")
+    assert not read_inbox(project.box.comm, "alpha-wt-cart-box")
 
     project.box.join()
     command, as_agent = [COMMAND, "merge", "@alpha-wt-cart-box", "--ask-agent"], {**project.box.env, "CLAUDECODE": "1"}
     assert subprocess.run(command, cwd=project.work, env=as_agent, check=False).returncode == 1
-    assert "`git merge main`" in lines_of(project.box.comm, "alpha-wt-cart-box")[0]["msg"]
+    assert "`git merge main`" in read_inbox(project.box.comm, "alpha-wt-cart-box")[0]["msg"]
     assert len(agents.prompts(3)) == 3

@@ -13,7 +13,7 @@ from sot_tui.fleet import state as rules
 from sot_tui.setup import missing_steps
 from sot_tui.verbs.installing import setup
 from tests.screens.fleets import NOW, agents, entry
-from tests.screens.list.scenes import cockpit, press
+from tests.screens.list.scenes import open_scene, press
 
 FIRST = Session("claude", "aaaa", "/src/notes", report=StatusReport(IDLE, "", FILE, NOW), pid=4101, terminal="pts/3")
 SECOND = FIRST._replace(id="bbbb", pid=4102, terminal="pts/4")
@@ -36,7 +36,7 @@ def pinned(one):
 
 @pytest.mark.parametrize("change", [{"pid": 5000}, {"id": "cccc"}], ids=["restarted", "cleared"])
 async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that_agent(change):
-    async with cockpit({}) as one:
+    async with open_scene({}) as one:
         await show(one, FIRST, SECOND)
         one.nav.select(rules.make_agent_key_for_session(FIRST))
         await press(one, "r", *"go on", "escape")
@@ -51,12 +51,12 @@ async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that
         await press(one, "escape")
         one.nav.select(ADDRESS)
         await press(one, "r", "enter")
-        await one.until(lambda: one.engine.asked_for(SendPrompt))
-        assert [(sent.to, sent.text) for sent in one.engine.asked_for(SendPrompt)] == [(ADDRESS, "go on")]
+        await one.until(lambda: one.engine.commands_of_type(SendPrompt))
+        assert [(sent.to, sent.text) for sent in one.engine.commands_of_type(SendPrompt)] == [(ADDRESS, "go on")]
 
 
 async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_opening():
-    async with cockpit({}, (50, 20)) as one:
+    async with open_scene({}, (50, 20)) as one:
         await show(one, FIRST)
         one.nav.select(rules.make_agent_key_for_session(FIRST))
         await press(one, "r", *"go")
@@ -67,7 +67,7 @@ async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_openi
 
 
 async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_follow_it():
-    async with cockpit({}) as one:
+    async with open_scene({}) as one:
         await show(one, FIRST, SECOND)
         one.nav.select(rules.make_agent_key_for_session(SECOND))
         await press(one, "p", "N", *"mine", "enter")
@@ -78,7 +78,7 @@ async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_f
 
 
 async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conversation():
-    async with cockpit({}) as one:
+    async with open_scene({}) as one:
         await show(one, joined={ADDRESS: FIRST, NEXT_ADDRESS: SECOND})
         one.nav.select(ADDRESS)
         await press(one, "p")
@@ -96,7 +96,7 @@ async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conve
     ],
 )
 async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advice):
-    async with cockpit({}) as one:
+    async with open_scene({}) as one:
         await show(one, ASKING._replace(missing_step=step))
         one.nav.select(rules.make_agent_key_for_session(ASKING))
         await press(one, "1")
@@ -116,7 +116,7 @@ def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer
 
 
 async def test_prompt_box_when_one_of_several_agents_predates_setup_then_it_is_named_before_sending():
-    async with cockpit({}, (80, 24)) as one:
+    async with open_scene({}, (80, 24)) as one:
         await show(one, FIRST, SECOND._replace(door=BY_SIGNAL_FILE))
         await press(one, "g", "plus", "j", "plus", "r")
         await one.until(lambda: "May not reach notes~pts3: started before setup? Restart it" in one.screen_text())

@@ -10,7 +10,7 @@ from sot_tui.engine.client import AnswerDialog, FolderSuggestions, KeyPress, Lis
 from sot_tui.screens import key_queue
 from sot_tui.screens.list import terminal_focus
 from sot_tui.screens.terminal import question, reserved_keys
-from tests.screens.list.scenes import Scene, cockpit, press
+from tests.screens.list.scenes import Scene, open_scene, press
 
 F12, BRACKET = "\x1b[24~", "\x1d"
 TWO = {"a": "o", "b": "o"}
@@ -39,15 +39,15 @@ def typed(one, name):
 
 @pytest.mark.parametrize("size", [(50, 20), (120, 40)])
 async def test_burst_when_it_crosses_terminals_a_filter_and_a_letter_then_each_gets_its_own(size):
-    async with cockpit(Slow(TWO), size) as one:
+    async with open_scene(Slow(TWO), size) as one:
         await burst(one, f"\rqxn\x1b[200~pasted\x1b[201~{BRACKET}j\rcm{F12}/a-\rrnq/\x13")
         assert (typed(one, "a"), typed(one, "b")) == ("qxnpasted", "cm")
-        assert [(sent.to, sent.text) for sent in one.engine.asked_for(SendPrompt)] == [("row:a", "nq/")]
+        assert [(sent.to, sent.text) for sent in one.engine.commands_of_type(SendPrompt)] == [("row:a", "nq/")]
 
 
 @pytest.mark.parametrize(("size", "key"), [((50, 20), F12), ((120, 40), "\x1b[20~")], ids=["F12", "F9"])
 async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it_still_gets_all(size, key):
-    async with cockpit({"a": "? make", "b": "o"}, size) as one:
+    async with open_scene({"a": "? make", "b": "o"}, size) as one:
         await press(one, "j", "enter")
         viewer, takes = one.engine.viewers["b"], asyncio.Event()
 
@@ -67,7 +67,7 @@ async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it
 
 
 async def test_burst_when_it_opens_the_form_then_the_rest_is_its_task():
-    async with cockpit(TWO) as one:
+    async with open_scene(TWO) as one:
         await burst(one, "nfix the build")
         assert one.app.focused.text == "fix the build"
 
@@ -77,7 +77,7 @@ async def test_burst_when_it_has_a_tab_for_the_folder_then_the_rest_follows_the_
         await asyncio.sleep(0.1)
         return FolderSuggestions(names=("/srv",))
 
-    async with cockpit(TWO) as one:
+    async with open_scene(TWO) as one:
         one.engine.answers[ListFolders] = listed
         await burst(one, "n\x1b[Z/s\tx")
         assert one.app.focused.value == "/srv/x"
@@ -88,10 +88,10 @@ async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_
         await asyncio.Event().wait()
 
     monkeypatch.setattr(terminal_focus, "PAUSE_SECS", 0)
-    async with cockpit(TWO) as one:
+    async with open_scene(TWO) as one:
         one.engine.answers[OpenShell] = hangs
         await burst(one, "!")
-        await one.until(lambda: one.engine.asked_for(OpenShell))
+        await one.until(lambda: one.engine.commands_of_type(OpenShell))
         monkeypatch.setattr(key_queue, "WAIT_SECS", 0.01)
         await burst(one, "jx")
         assert (one.app.screen, one.lines.selected_key) == (one.nav, "a-box")
@@ -102,7 +102,7 @@ async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_
 
 @pytest.mark.parametrize("keys", ["fM", "Whq", "U"])
 async def test_next_need_when_other_screens_lie_over_the_list_then_it_is_offered_and_closes_them(keys):
-    async with cockpit({"a": "? make", "b": "o"}, (50, 20)) as one:
+    async with open_scene({"a": "? make", "b": "o"}, (50, 20)) as one:
         await burst(one, f"j{keys}")
         assert "1 needs you   F9 go" in one.screen_text()
         await burst(one, "\x1b[20~")
@@ -111,22 +111,22 @@ async def test_next_need_when_other_screens_lie_over_the_list_then_it_is_offered
 
 async def test_number_when_it_was_typed_before_its_question_was_shown_then_it_answers_nothing(monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0)
-    async with cockpit({"a": "? make", "b": "? rm -r /"}) as one:
+    async with open_scene({"a": "? make", "b": "? rm -r /"}) as one:
         await burst(one, "j1")
-        assert not one.engine.asked_for(AnswerDialog)
+        assert not one.engine.commands_of_type(AnswerDialog)
         await burst(one, "1")
-        assert [asked.row for asked in one.engine.asked_for(AnswerDialog)] == ["b"]
+        assert [asked.row for asked in one.engine.commands_of_type(AnswerDialog)] == ["b"]
 
 
 @pytest.mark.parametrize(("key", "name"), [(F12, "F12"), (BRACKET, "^]"), ("\x1b[57;5u", "^]"), ("\x1b[53;5u", "^]")])
 async def test_leave_key_when_pressed_once_then_it_leaves_and_twice_it_is_typed(key, name):
-    async with cockpit(Slow(TWO), (50, 20)) as one:
+    async with open_scene(Slow(TWO), (50, 20)) as one:
         await burst(one, f"\rx{key}{key}y{key}j")
         assert (typed(one, "a"), one.lines.selected_key) == (f"x{name}y", "b-box")
 
 
 async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing_is_typed(monkeypatch):
-    async with cockpit(TWO) as one:
+    async with open_scene(TWO) as one:
         await burst(one, f"\r{F12}{BRACKET}")
         monkeypatch.setattr(reserved_keys, "DOUBLE_PRESS_SECS", 0)
         await burst(one, f"\r{F12}")
@@ -136,7 +136,7 @@ async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing
 
 async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_gets_it(monkeypatch):
     monkeypatch.setattr(reserved_keys, "DOUBLE_PRESS_SECS", 600)
-    async with cockpit(TWO) as one:
+    async with open_scene(TWO) as one:
         await burst(one, f"\r{F12}")
         one.engine.show(Scene({"b": "o"}).fleet)
         await one.until(lambda: one.lines.selected_key == "b-box")
@@ -146,7 +146,7 @@ async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_
 
 async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(monkeypatch):
     monkeypatch.setattr(terminal_focus, "PAUSE_SECS", 600)
-    async with cockpit(TWO) as one:
+    async with open_scene(TWO) as one:
         await burst(one, "\rab")
         one.engine.put("a", "x")
         await burst(one, "xq")
@@ -162,10 +162,10 @@ def keys_of(**said):
 
 
 async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the_agent():
-    async with cockpit(TWO) as one:
+    async with open_scene(TWO) as one:
         one.app.window_state.keys, _ = keys_of(leave_key="Ctrl-G", second_leave_key="", next_need_key="")
         await burst(one, f"\r{F12}{BRACKET}\x1b[20~")
-        assert "^g back to the list" in one.says("#keys")
+        assert "^g back to the list" in one.widget_text("#keys")
         await burst(one, "\x07j")
         assert (typed(one, "a"), one.lines.selected_key) == ("F12^]F9", "b-box")
 

@@ -15,7 +15,7 @@ from sot_tui.engine.client import (
     StartRowResult,
 )
 from sot_tui.screens import key_queue
-from tests.screens.list.scenes import cockpit
+from tests.screens.list.scenes import open_scene
 from tests.screens.terminal.test_key_order import burst, typed
 
 
@@ -23,7 +23,7 @@ from tests.screens.terminal.test_key_order import burst, typed
 async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home, monkeypatch, keys, shown):
     monkeypatch.setattr(key_queue, "WAIT_SECS", 600)
     write_transcript(comm_home.parent / "home", "claude", "/src/a", "ox")
-    async with cockpit({"a": "-"}) as one:
+    async with open_scene({"a": "-"}) as one:
 
         async def started(_):
             await asyncio.sleep(0.5)

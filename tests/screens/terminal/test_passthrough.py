@@ -40,4 +40,4 @@ async def test_copy_when_the_user_types_in_that_terminal_then_and_only_then_it_r
         await press(one)
         assert one.app.clipboard == ("make deploy" if then == "types" else "")
         if then == "types":
-            assert "11 characters" in one.says("#message")
+            assert "11 characters" in one.widget_text("#message")

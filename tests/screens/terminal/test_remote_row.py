@@ -9,8 +9,8 @@ import pytest
 
 from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
 from sot_tui.screens.terminal import remote_row
-from tests.screens.fleets import FakeClient, with_rows
-from tests.screens.pictures import EXTREMES, SIZES, Size, check, opened
+from tests.screens.fleets import FakeClient, fleet_with_rows
+from tests.screens.pictures import EXTREMES, SIZES, Size, assert_snapshot, open_fleet
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -43,21 +43,21 @@ def laid_out(*answers: RemoteAgentScreen) -> Callable[[FakeClient], None]:
 
 def over_there() -> Fleet:
     """Return a fleet in which a handle of another box is a row's."""
-    shown = with_rows()
+    shown = fleet_with_rows()
     one = shown.agents["Paper-laptop"]._replace(workspace_id="ws-paper-1")
     return shown._replace(agents={**shown.agents, "Paper-laptop": one})
 
 
 @EXTREMES
 async def test_shown(size: Size, theme: str, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    async with opened(size, over_there(), *TO_IT, "enter", theme=theme, laid_out=laid_out(SHOWN)) as pilot:
-        check(pilot, svg, txt)
+    async with open_fleet(size, over_there(), *TO_IT, "enter", theme=theme, prepare_client=laid_out(SHOWN)) as pilot:
+        assert_snapshot(pilot, svg, txt)
 
 
 @SIZES
 async def test_silent(size: Size, svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    async with opened(size, over_there(), *TO_IT, "v", laid_out=laid_out(SILENT)) as pilot:
-        check(pilot, svg, txt)
+    async with open_fleet(size, over_there(), *TO_IT, "v", prepare_client=laid_out(SILENT)) as pilot:
+        assert_snapshot(pilot, svg, txt)
 
 
 async def test_silent_after_a_while(
@@ -65,10 +65,10 @@ async def test_silent_after_a_while(
 ) -> None:
     """The last picture stays, and is said to be old."""
     monkeypatch.setattr(remote_row, "POLL_SECS", 0.0)
-    async with opened((80, 24), over_there(), *TO_IT, "enter", laid_out=laid_out(SHOWN, SILENT)) as pilot:
-        check(pilot, svg, txt)
+    async with open_fleet((80, 24), over_there(), *TO_IT, "enter", prepare_client=laid_out(SHOWN, SILENT)) as pilot:
+        assert_snapshot(pilot, svg, txt)
 
 
 async def test_asked(svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    async with opened((80, 24), over_there(), *TO_IT, "enter", laid_out=laid_out()) as pilot:
-        check(pilot, svg, txt)
+    async with open_fleet((80, 24), over_there(), *TO_IT, "enter", prepare_client=laid_out()) as pilot:
+        assert_snapshot(pilot, svg, txt)

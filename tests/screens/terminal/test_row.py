@@ -9,7 +9,7 @@ from sot_tui.engine.client import KeyPress, MouseInput
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.terminal.view import TerminalView
 from tests.screens.fake_viewer import FakeViewer
-from tests.screens.list.scenes import Scene, cockpit, press
+from tests.screens.list.scenes import Scene, open_scene, press
 from tests.screens.pilot import render_screen_lines
 
 
@@ -18,7 +18,7 @@ async def entered(viewer, key, size=(80, 24), theme="sot-dark", does="o", **chan
     """Go into the terminal of the only agent, and yield the dashboard with its view."""
     scene = Scene({"api": does})
     scene.viewers["api"], scene.fleet = viewer, scene.fleet._replace(**changes)
-    async with cockpit(scene, size, theme) as one:
+    async with open_scene(scene, size, theme) as one:
         await press(one, key)
         view = one.nav.pane.view
         await one.until(lambda: not view.is_typing or view.current_snapshot.lines == view.size.height)
@@ -61,7 +61,7 @@ async def test_row_when_the_dashboard_may_only_look_then_nothing_is_typed_and_no
             [],
             120,
         )
-        assert "it was opened to look" in one.says("#message")
+        assert "it was opened to look" in one.widget_text("#message")
         await press(one, "escape")
         assert one.lines.has_focus
 
@@ -142,12 +142,12 @@ async def test_copy_when_nothing_is_marked_then_wrapped_lines_are_whole_also_whe
 
 
 async def test_key_line_when_a_row_has_ended_then_it_names_what_can_be_done_with_it():
-    async with cockpit({"api": "x"}, (80, 24)) as one:
+    async with open_scene({"api": "x"}, (80, 24)) as one:
         await press(one, "enter")
-        assert "a run again  x remove  " in one.says("#keys")
-        assert "type" not in one.says("#keys")
+        assert "a run again  x remove  " in one.widget_text("#keys")
+        assert "type" not in one.widget_text("#keys")
         await press(one, "x")
-        assert "Remove api?" in one.says("#confirm-question")
+        assert "Remove api?" in one.widget_text("#confirm-question")
         await press(one, "escape")
         assert one.nav.pane.view.has_focus
 
@@ -157,16 +157,16 @@ async def test_key_line_when_the_terminal_is_searched_then_it_names_the_searchs_
         for keys, hit in ((("slash", *"line 12"), 11), (("enter", "up"), 9), (("down",), 10)):
             await press(one, *keys)
             assert view.match_number_and_total == (hit, 11)
-        assert one.says("#keys") == "↑ up  ↓ down  esc close"
+        assert one.widget_text("#keys") == "↑ up  ↓ down  esc close"
         for word, found in (("up", (9, 11)), ("down", (10, 11)), ("close", (0, 0))):
             await one.click_key(word)
             await press(one)
             assert view.match_number_and_total == found
-        assert one.says("#keys").startswith("enter type  / search")
+        assert one.widget_text("#keys").startswith("enter type  / search")
 
 
 @pytest.mark.parametrize(("agent", "whom"), [("none", "shell"), ("make", "command")])
 async def test_key_line_when_a_person_types_then_it_names_what_they_type_to(agent, whom):
     row = Scene({"api": "o"}).fleet.rows["api"]._replace(agent=agent)
     async with entered(FakeViewer(b"prompt"), "enter", rows={"api": row}) as (one, _):
-        assert one.says("#keys") == f"F12 or ^] back to the list  every other key goes to the {whom}"
+        assert one.widget_text("#keys") == f"F12 or ^] back to the list  every other key goes to the {whom}"

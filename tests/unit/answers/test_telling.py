@@ -9,7 +9,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.inbox import UnreadCount
 from sot_tui.fleet import explanation, notice_policy
 from sot_tui.session import announced_mail
-from tests.screens.fleets import NOW, with_rows
+from tests.screens.fleets import NOW, fleet_with_rows
 
 BATCH = UnreadCount(2, 5, newest=5)
 
@@ -50,8 +50,8 @@ def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, re
     ],
 )
 def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(handle, agent, door, way):
-    one = with_rows().agents[handle]
-    fleet = with_rows(
+    one = fleet_with_rows().agents[handle]
+    fleet = fleet_with_rows(
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
     )
     assert dict(explanation.explain_agent_state(fleet, one, NOW)).get("alerted by", "").partition(",")[0] == way

@@ -25,7 +25,7 @@ from sot_tui.base.process_proof import (
 )
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import comm_home_guarantees_fresh_reads
-from tests.fake_system import Machine
+from tests.fake_system import FakeMachine
 
 ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")
 NOBODY = ProcessRecord("box", "-", "-", "-", "10", "-")
@@ -176,7 +176,7 @@ def test_own_when_all_fields_are_equal_and_read_then_only_it_is_this_processs() 
 
 def test_own_record_when_reads_are_not_fresh_then_the_last_four_proof_fields_are_unread() -> None:
     """LCK-05: on a mount that may serve stale data, boot, namespace, pid and start are written as `-`."""
-    process = Machine("Box.example.org").start(42)
+    process = FakeMachine("Box.example.org").start(42)
     assert build_record_for_this_process(process, fresh_reads=True) == ProcessRecord(
         "box", "m1", "b1", "4026531836", "42", "101"
     )
@@ -185,7 +185,7 @@ def test_own_record_when_reads_are_not_fresh_then_the_last_four_proof_fields_are
 
 @pytest.mark.parametrize("name", ["", "a:b", "a/b", "a b", "\x1b[31m"])
 def test_own_record_when_a_field_would_break_the_line_then_it_counts_as_unread(name: str) -> None:
-    record = build_record_for_this_process(Machine(name).start(), fresh_reads=True)
+    record = build_record_for_this_process(FakeMachine(name).start(), fresh_reads=True)
     assert record.name == "-"
     assert parse_process_record(record.serialized_lock_file_line.encode()) == record
 

@@ -23,7 +23,7 @@ from sot_tui.comm.inbox import (
     UnreadMessageBatch,
 )
 from sot_tui.comm.inbox_pages import InboxLine
-from tests.mailbox import NAMELESS, TS, mail_home
+from tests.mailbox import MACHINE_WITHOUT_ID, TS, mail_home
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -423,7 +423,7 @@ def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_c
 
         raced = False
 
-    home = mail_home(comm_home, disk=RacedDisk(), procs=NAMELESS)
+    home = mail_home(comm_home, disk=RacedDisk(), procs=MACHINE_WITHOUT_ID)
     put(comm_home, WHOLE, cursor.format_cursor(1, WHOLE).encode())
     assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([LINE[:-1]], start=1, total=2)
 

@@ -12,7 +12,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import InboxLockManagerRecord, LockManagerCheckResult
-from tests.mailbox import NAMELESS, Machine
+from tests.mailbox import MACHINE_WITHOUT_ID, MachineWithId
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -59,7 +59,7 @@ class MountedDisk(Disk):
 def home_on(path: Path, kind: str, options: str = "rw", *, procs: SystemProcessInfo | None = None) -> CommHome:
     (path / "inbox").mkdir(parents=True, exist_ok=True)
     line = f"2 1 0:9 / {path} rw,relatime - {kind} server:/export {options}\n".encode()
-    return CommHome(str(path), MountedDisk(ROOT + line), procs=procs or Machine())
+    return CommHome(str(path), MountedDisk(ROOT + line), procs=procs or MachineWithId())
 
 
 @pytest.mark.parametrize(
@@ -85,8 +85,8 @@ def test_lock_identity_when_each_mount_then_as_the_daemon_names_it(
 
 @pytest.mark.parametrize(("kind", "identity"), [("ext4", "none"), ("tmpfs", "none")])
 def test_lock_identity_when_the_machine_has_no_id_then_bare_none(comm_home: Path, kind: str, identity: str) -> None:
-    assert mounts.identify_file_locking_system(home_on(comm_home, kind, procs=NAMELESS)) == identity
-    nfs = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=NAMELESS)
+    assert mounts.identify_file_locking_system(home_on(comm_home, kind, procs=MACHINE_WITHOUT_ID)) == identity
+    nfs = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=MACHINE_WITHOUT_ID)
     assert mounts.identify_file_locking_system(nfs) == "nfs4 server:/export"
 
 
@@ -105,7 +105,7 @@ def test_lock_identity_when_mounts_or_folder_become_others_then_it_is_asked_anew
     comm_home.symlink_to(near)
     nfs = b"2 1 0:9 / %s rw - nfs4 nas:/home rw,vers=4.2,local_lock=none\n" % os.fsencode(far)
     disk = MountedDisk(ROOT + nfs)
-    home = CommHome(str(comm_home), disk=disk, procs=Machine("m1"))
+    home = CommHome(str(comm_home), disk=disk, procs=MachineWithId("m1"))
     assert [mounts.identify_file_locking_system(home) for _ in "ab"] == ["local m1", "local m1"]
     comm_home.unlink()
     comm_home.symlink_to(far)
@@ -116,7 +116,7 @@ def test_lock_identity_when_mounts_or_folder_become_others_then_it_is_asked_anew
 
 def test_lock_identity_when_the_mounts_cannot_be_told_then_none_of_a_mount(comm_home: Path) -> None:
     assert (
-        mounts.identify_file_locking_system(CommHome(str(comm_home), MountedDisk(b"garbage"), procs=Machine()))
+        mounts.identify_file_locking_system(CommHome(str(comm_home), MountedDisk(b"garbage"), procs=MachineWithId()))
         == "none@m1"
     )
 
@@ -148,7 +148,7 @@ def test_appends_here_when_each_record_then_line_1_alone_decides(
 
 def test_appends_here_when_both_are_bare_none_then_never(comm_home: Path) -> None:
     """RT1-07: `none` without a machine id is not even equal to itself."""
-    home = home_on(comm_home, "tmpfs", procs=NAMELESS)
+    home = home_on(comm_home, "tmpfs", procs=MACHINE_WITHOUT_ID)
     (comm_home / "inbox-lock-manager").write_text("none\n")
     assert mounts.get_lock_manager_if_may_write_inbox(home) is None
 
@@ -249,7 +249,7 @@ def test_record_when_another_machine_wrote_it_then_untouched_and_an_error(
 def test_record_when_the_hub_has_no_machine_id_then_nothing_and_the_recovery(
     comm_home: Path, before: str | None
 ) -> None:
-    home = home_on(comm_home, "ext4", procs=NAMELESS)
+    home = home_on(comm_home, "ext4", procs=MACHINE_WITHOUT_ID)
     if before is not None:
         (comm_home / "inbox-lock-manager").write_text(before)
     found = mounts.write_lock_manager_file_if_hub(home, named_hub=True)
@@ -298,7 +298,7 @@ def test_record_when_the_mac_cannot_tell_whose_disk_it_is_then_a_guest(comm_home
 
 
 def test_record_when_an_nfs_hub_has_no_machine_id_then_an_unknown_writer(comm_home: Path) -> None:
-    home = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=NAMELESS)
+    home = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=MACHINE_WITHOUT_ID)
     assert mounts.write_lock_manager_file_if_hub(home, named_hub=True) == LockManagerCheckResult(
         "nfs4 server:/export", ""
     )

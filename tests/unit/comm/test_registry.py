@@ -29,8 +29,8 @@ from sot_tui.comm.registry_lock import (
     acquire_registry_lock,
     release_registry_lock,
 )
-from tests.fake_system import EPOCH, JumpingClock, Machine
-from tests.faults.disks import Counting, Failing, Step
+from tests.fake_system import EPOCH, FakeMachine, JumpingClock
+from tests.faults.disks import CountingDisk, FailingDisk, Step
 from tests.golden.tables import rows
 from tests.oracles import file_version
 
@@ -43,7 +43,7 @@ BOOK = {"protocol_version": 1, "agents": {"a-box": {"host": "box", "last_seen": 
 
 @pytest.fixture
 def home(tmp_path: Path) -> CommHome:
-    made = CommHome(str(tmp_path / "comm"), Disk(), JumpingClock(), Machine().start())
+    made = CommHome(str(tmp_path / "comm"), Disk(), JumpingClock(), FakeMachine().start())
     ensure_comm_home(made)
     put(made, json.dumps(BOOK).encode())
     return made
@@ -72,7 +72,7 @@ def set_summary(text: str) -> Callable[[Registry], bool]:
     return change
 
 
-class Flaky(Counting):
+class Flaky(CountingDisk):
     """A disk on which the first reads of the registry fail or are empty; it says what was done between them."""
 
     def __init__(self, *answers: bytes | OSError) -> None:
@@ -96,7 +96,7 @@ STALE = OSError(errno.ESTALE, os.strerror(errno.ESTALE))
 
 
 def test_read_when_the_file_is_there_then_it_is_read_once(home: CommHome) -> None:
-    disk = Counting()
+    disk = CountingDisk()
     found = registry.read_registry(home._replace(disk=disk))
     assert isinstance(found, Registry)
     assert found.entry("a-box") == BOOK["agents"]["a-box"]  # type: ignore[index]
@@ -135,7 +135,7 @@ def test_read_when_it_fails_four_times_then_is_unreadable(home: CommHome) -> Non
 def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: CommHome) -> None:
     """WRI-15: malformed content fails on the first read."""
     put(home, b"not json\n")
-    disk = Counting()
+    disk = CountingDisk()
     found = registry.read_registry(home._replace(disk=disk))
     assert found == RegistryReadFailed(missing=False, why="it is not one JSON document with an object .agents")
     assert [step.name for step in disk.steps] == ["open", "read_all", "close"]
@@ -144,7 +144,7 @@ def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: CommHome) 
 def test_read_when_there_is_no_file_then_it_is_missing_and_told_at_the_open(home: CommHome) -> None:
     """WRI-14: only `open` decides whether the file exists; `stat` is not consulted."""
     os.unlink(home.registry_path)
-    disk = Counting()
+    disk = CountingDisk()
     assert registry.read_registry(home._replace(disk=disk)) == RegistryReadFailed(
         missing=True, why="there is no registry.json"
     )
@@ -154,7 +154,7 @@ def test_read_when_there_is_no_file_then_it_is_missing_and_told_at_the_open(home
 
 def test_read_when_it_may_not_be_opened_then_is_unreadable_and_not_missing(home: CommHome) -> None:
     for error in (errno.EACCES, errno.ELOOP, errno.ENOTDIR, errno.ESTALE):
-        found = registry.read_registry(home._replace(disk=Failing(1, error, until=99)))
+        found = registry.read_registry(home._replace(disk=FailingDisk(1, error, until=99)))
         assert found == RegistryReadFailed(missing=False, why=os.strerror(error), errno=error)
 
 
@@ -392,14 +392,14 @@ def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_t
 @pytest.mark.parametrize("entry", [{"host": "other"}, {"host": None}, {"host": 5}, {"host": ""}])
 def test_clear_done_when_it_is_another_hosts_then_takes_no_lock(home: CommHome, entry: dict[str, object]) -> None:
     put(home, done_book(**entry))
-    disk = Counting()
+    disk = CountingDisk()
     assert registry.clear_done_flag(home._replace(disk=disk), "a-box", "box") is None
     assert [step for step in disk.steps if step.changes] == []
 
 
 def test_clear_done_when_nothing_is_done_then_takes_no_lock(home: CommHome) -> None:
     for handle in ("a-box", "nobody"):
-        disk = Counting()
+        disk = CountingDisk()
         assert registry.clear_done_flag(home._replace(disk=disk), handle, "box") is None
         assert [step for step in disk.steps if step.changes] == []
     put(home, b"junk")
@@ -409,7 +409,7 @@ def test_clear_done_when_nothing_is_done_then_takes_no_lock(home: CommHome) -> N
 def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: CommHome) -> None:
     put(home, done_book())
 
-    class Between(Counting):
+    class Between(CountingDisk):
         def step(self, step: Step, act: Callable[[], Any]) -> Any:
             if step.name == "link":
                 put(home, done_book().replace(b'"done": true, ', b""))

@@ -29,8 +29,8 @@ from sot_tui.comm.registry_lock import (
     clear_stale_lock,
     release_registry_lock,
 )
-from tests.fake_system import STALE_MOUNT, JumpingClock, Machine, MountedDisk, Process
-from tests.faults.disks import Counting, Step
+from tests.fake_system import STALE_MOUNT, FakeMachine, FakeProcess, JumpingClock, MountedDisk
+from tests.faults.disks import CountingDisk, Step
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -45,14 +45,14 @@ class World:
     """One comm home, one clock, one machine; a process of it is a `CommHome`."""
 
     def __init__(self, path: Path) -> None:
-        self.path, self.clock, self.machine = str(path), JumpingClock(), Machine()
+        self.path, self.clock, self.machine = str(path), JumpingClock(), FakeMachine()
         self.lock = f"{path}/.registry.lock"
 
     def process(self, disk: Disk | None = None, pid: int | None = None) -> CommHome:
         return CommHome(self.path, disk or MountedDisk(), self.clock, self.machine.start(pid))
 
     def record(self, home: CommHome) -> ProcessRecord:
-        assert isinstance(home.procs, Process)
+        assert isinstance(home.procs, FakeProcess)
         return home.procs.record()
 
     def dead(self) -> ProcessRecord:
@@ -173,7 +173,7 @@ def test_take_when_free_then_the_lock_names_its_holder_and_no_temp_file_is_left(
 
 
 def test_take_when_free_then_its_steps_are_few(world: World) -> None:
-    disk = Counting()
+    disk = CountingDisk()
     home = world.process(disk)
     release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.RULED)))
     steps = [
@@ -214,8 +214,8 @@ def test_take_when_a_temp_file_has_its_name_then_it_is_neither_used_nor_touched(
 def test_take_when_two_machines_share_a_name_and_a_pid_then_they_are_two_takers(world: World) -> None:
     """Without proof fields two records can be one text; the temp files still are two."""
     disk = MountedDisk(STALE_MOUNT)
-    one = CommHome(world.path, disk, world.clock, Machine(machine="m1").start(7))
-    two = CommHome(world.path, disk, world.clock, Machine(machine="m2").start(7))
+    one = CommHome(world.path, disk, world.clock, FakeMachine(machine="m1").start(7))
+    two = CommHome(world.path, disk, world.clock, FakeMachine(machine="m2").start(7))
     held = taken(acquire_registry_lock(one, RegistryLockTimeout.HEARTBEAT))
     registry_lock._thread_mutex.release()  # the other one is another process
     assert "No box can prove box pid 7 dead" in refused(acquire_registry_lock(two, RegistryLockTimeout.HEARTBEAT))
@@ -256,7 +256,7 @@ def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bo
 ) -> None:
     """BND-01: a waiter retries at 50 ms intervals until its deadline."""
     world.hold(world.record(world.process()))
-    disk = Counting()
+    disk = CountingDisk()
     refused(acquire_registry_lock(world.process(disk), wait))
     assert sum(world.clock.slept) == pytest.approx(bound)
     assert all(slept == pytest.approx(0.05) for slept in world.clock.slept)
@@ -267,7 +267,7 @@ def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bo
 
 def test_take_when_it_is_the_heartbeat_then_one_try_is_made_and_no_sleep(world: World) -> None:
     world.hold(world.record(world.process()))
-    disk = Counting()
+    disk = CountingDisk()
     refused(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
     assert world.clock.slept == []
     assert len([step for step in disk.steps if step.name == "link"]) == 1
@@ -350,7 +350,7 @@ def test_take_when_a_later_link_comes_back_past_the_deadline_then_no_reclaim_sta
         links.append(1)
         if len(links) == 2:
             world.hold(dead)
-            world.clock.pass_(60)
+            world.clock.advance(60)
 
     sentence = refused(
         acquire_registry_lock(world.process(Acting("link", world.lock, slow, times=9)), RegistryLockTimeout.RULED)
@@ -427,7 +427,7 @@ def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world:
     """RCL-02, RSD-02: a reclaim creates its marker, waits 1 s, and rereads the holder before deleting the lock."""
     dead = world.dead()
     world.hold(dead)
-    disk = Counting()
+    disk = CountingDisk()
     taken(acquire_registry_lock(world.process(disk), RegistryLockTimeout.RULED))
     names = [
         (step.name, os.path.basename(str(step.args[-1] if step.name == "link" else step.args[0])))
@@ -635,7 +635,7 @@ def test_walk_when_the_deadline_is_over_then_it_goes_no_further_than_its_first_m
     assert world.clock.slept == []
     # A clock that passes the deadline within the walk is seen at the next marker.
     world.hold(three, world.marker(two))
-    slow = Acting("open", world.marker(two), lambda: world.clock.pass_(60))
+    slow = Acting("open", world.marker(two), lambda: world.clock.advance(60))
     assert "was still being walked at the deadline" in refused(
         acquire_registry_lock(world.process(slow), RegistryLockTimeout.RULED)
     )
@@ -784,7 +784,7 @@ def test_take_when_a_thread_left_the_lock_then_it_is_reclaimed_through_a_marker_
     world: World, points: list[str]
 ) -> None:
     """LAY-07, RCL-05: the daemon reclaims a lock that its own thread abandoned, then deletes its own marker."""
-    disk = Counting()
+    disk = CountingDisk()
     home = world.process(disk)
     me = world.record(home)
     world.hold(me)
@@ -870,7 +870,7 @@ def test_turn_when_another_thread_is_inside_then_the_wait_for_it_is_bounded(worl
     """FLD-09: a thread that times out behind another reports that the lock `was not tried`."""
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
-    disk = Counting()
+    disk = CountingDisk()
     for wait, bound in (
         (RegistryLockTimeout.HEARTBEAT, 0.0),
         (RegistryLockTimeout.TOUCH, 1.0),
@@ -961,7 +961,7 @@ def test_self_when_locks_are_taken_then_the_mount_is_looked_at_once_a_second(wor
     disk = Mounted()
     home, other = world.process(disk), world.process(disk)
     for passed, looks in ((0.0, 2), (0.5, 2), (0.499, 2), (0.001, 4), (0.9, 4)):
-        world.clock.pass_(passed)
+        world.clock.advance(passed)
         for one in (home, other):
             release_registry_lock(one, taken(acquire_registry_lock(one, RegistryLockTimeout.RULED)))
         assert disk.looks == looks
@@ -1038,7 +1038,7 @@ def test_clear_when_the_chain_is_long_then_no_deadline_ends_it(world: World) -> 
     world.hold(chain[0])
     for one, other in itertools.pairwise(chain):
         world.hold(other, world.marker(one))
-    slow = Acting("open", world.marker(chain[1]), lambda: world.clock.pass_(600))
+    slow = Acting("open", world.marker(chain[1]), lambda: world.clock.advance(600))
     assert isinstance(clear_stale_lock(world.process(slow)), StaleLockCleared)
 
 
@@ -1128,7 +1128,7 @@ def test_clear_when_another_thread_is_inside_then_waits_and_then_says_so(world: 
 
 
 def test_look_when_anything_lies_there_then_nothing_is_written_or_taken(world: World) -> None:
-    home = world.process(disk := Counting())
+    home = world.process(disk := CountingDisk())
     looks = [inspect_lock(home)]
     for content in (world.dead(), ELSEWHERE, world.record(home), b"what is this\n"):
         world.hold(content)

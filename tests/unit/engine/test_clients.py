@@ -46,8 +46,8 @@ from sot_tui.engine.client import (
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
-from tests.control_client import burst
-from tests.screens.real_engine import DEADLINE_SECS, entry, hold_lock, kill, put
+from tests.control_client import request_like_script
+from tests.screens.real_engine import DEADLINE_SECS, entry, hold_lock, kill, put_entries
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -122,12 +122,12 @@ def kind(request: pytest.FixtureRequest) -> str:
 async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home, anna={"state": "working", "summary": ODD})
+    home = put_entries(comm_home, anna={"state": "working", "summary": ODD})
     async with client_of(kind, home, pool) as at:
         told: list[int] = []
         unheard = at.client.subscribe_to_changes(lambda: told.append(at.client.fleet.revision))
         assert at.client.fleet.registry.reading is RegistryReadStatus.PRESENT
-        put(comm_home, bob=DONE, anna=None)
+        put_entries(comm_home, bob=DONE, anna=None)
         await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
         await until(
             lambda: (
@@ -141,7 +141,7 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
         assert told == sorted(told) != []
         unheard()
         count = len(told)
-        put(comm_home, carl=DONE)
+        put_entries(comm_home, carl=DONE)
         await until(lambda: "carl" in at.client.fleet.agents, "another one")
         assert len(told) == count
 
@@ -149,7 +149,7 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
 async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_types(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home, anna=DONE, gone=STALE)
+    home = put_entries(comm_home, anna=DONE, gone=STALE)
     async with client_of(kind, home, pool) as at:
         do = at.client.run_command
         assert await do(SendMessage("anna", ODD)) == CommandOutcome(good=True, sentence="filed -> @anna")
@@ -182,7 +182,7 @@ async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_t
 async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_moves(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with client_of(kind, home, pool) as at:
         line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
@@ -197,7 +197,7 @@ async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_m
 async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     text = 'ä"\\' * 1300
     line = frames.encode_frame("bob", "anna", "r", text, format_timestamp(home.clock.now()))
     (comm_home / "inbox" / "anna.jsonl").write_bytes(line * 450)
@@ -209,7 +209,7 @@ async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(
 async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with client_of(kind, home, pool) as at:
         draft = SavedDraft("to:anna", "anna", "two\nlines", left=("a", "b"), to_all=True)
         assert (await at.client.run_command(SaveDraft(draft))).good
@@ -222,7 +222,7 @@ async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
 
 
 async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with client_of(kind, home, pool) as at:
         holder = hold_lock(home)
         kill(holder)
@@ -235,7 +235,7 @@ async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind
 async def test_fleet_when_nothing_changes_then_when_it_was_last_looked_at_is_known_all_the_same(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     async with client_of(kind, home, pool) as at:
         first = at.client.fleet.registry.read_at
         assert first is not None
@@ -248,7 +248,7 @@ async def test_fleet_when_nothing_changes_then_when_it_was_last_looked_at_is_kno
 async def test_socket_when_commands_are_asked_at_once_then_each_has_its_own_answer(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     async with client_of("socket", home, pool) as at:
         handles = [f"nobody-{number}" for number in range(100)]
         done = await asyncio.gather(*(at.client.run_command(SendMessage(handle, "x")) for handle in handles))
@@ -259,7 +259,7 @@ async def test_socket_when_commands_are_asked_at_once_then_each_has_its_own_answ
 async def test_socket_when_a_command_is_longer_than_a_frame_then_it_never_leaves(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     async with client_of("socket", home, pool) as at:
         said = await at.client.run_command(SendMessage("anna", "x" * (1 << 20)))
         assert not said.good
@@ -271,7 +271,7 @@ async def test_socket_when_a_command_is_longer_than_a_frame_then_it_never_leaves
 async def test_socket_when_the_engine_ends_then_its_fleet_says_so_and_nothing_is_asked_twice(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     engine = engine_at(home)
     async with engine:
         client = await served(home, engine, pool)
@@ -290,7 +290,7 @@ async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_w
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
     """The person is live while a dashboard is open, wherever the engine runs."""
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with engine_at(home, window=False) as engine:
         client = await served(home, engine, pool)
         await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
@@ -305,7 +305,7 @@ async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_w
 
 async def test_window_when_the_engine_is_silent_then_warns_until_it_answers(comm_home, pool, monkeypatch):
     monkeypatch.setattr(socket_client, "LATE_SECS", 1)
-    async with client_of("socket", put(comm_home), pool) as at:
+    async with client_of("socket", put_entries(comm_home), pool) as at:
         at.client._writer.transport.pause_reading()
         await until(lambda: "what is shown may be old" in at.client.fleet.stance_why, "the warning")
         at.client._writer.transport.resume_reading()
@@ -315,7 +315,7 @@ async def test_window_when_the_engine_is_silent_then_warns_until_it_answers(comm
 async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with Engine(home, environ(), why_not_user=lambda _home, _pid: "it runs below claude, an agent") as engine:
         async with asyncio.timeout(DEADLINE_SECS):
             await engine.serving.wait()
@@ -341,7 +341,7 @@ async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(
 async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     path = f"{os.environ['XDG_RUNTIME_DIR']}/foreign.sock"
     says: list[bytes] = []
 
@@ -375,9 +375,11 @@ async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_
         return CommandOutcome(good=True)
 
     monkeypatch.setitem(commands.HANDLERS, DeleteDraft, commands.CommandHandler(record, None, rescan=False))
-    async with client_of(kind, put(comm_home), pool) as at:
+    async with client_of(kind, put_entries(comm_home), pool) as at:
         await at.client.run_command(DeleteDraft("slot"))
-        await burst(at.engine.server.config.path, "tui.do", {"command": "drop_draft", "fields": {"slot": "slot"}})
+        await request_like_script(
+            at.engine.server.config.path, "tui.do", {"command": "drop_draft", "fields": {"slot": "slot"}}
+        )
     window = (
         CommandOrigin(CommandOriginChannel.HOST)
         if kind == "local"
@@ -390,10 +392,12 @@ async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_
 
 
 async def test_caller_when_it_is_turned_away_then_the_log_names_it_and_nothing_is_done(comm_home):
-    async with Engine(put(comm_home), environ(), tick_s=0.1, why_not_user=lambda *_: "it runs below claude") as engine:
+    async with Engine(
+        put_entries(comm_home), environ(), tick_s=0.1, why_not_user=lambda *_: "it runs below claude"
+    ) as engine:
         await until(engine.serving.is_set, "the socket")
         request = {"command": SetAwayMode.spec.name, "fields": {"away": True}}
-        assert (await burst(engine.server.config.path, "tui.do", request))["code"] == "not_a_person"
+        assert (await request_like_script(engine.server.config.path, "tui.do", request))["code"] == "not_a_person"
         (line,) = (
             line
             for line in (await engine.run_command(ReadEventLog())).lines

@@ -16,7 +16,7 @@ from sot_tui.engine.client import ClearStaleRegistryLock, MarkTurnSeen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from tests.e2e import forks
-from tests.screens.real_engine import hold_lock, kill, put
+from tests.screens.real_engine import hold_lock, kill, put_entries
 from tests.unit.engine.test_clients import DONE, environ, served, until
 
 
@@ -33,7 +33,7 @@ class Ahead(SystemClock):
 @asynccontextmanager
 async def watching(comm_home, *, remote=False):
     """Yield an engine and its window, once that shows a dead lock and a row's stamp is due."""
-    home = put(comm_home, anna=DONE)._replace(clock=Ahead())
+    home = put_entries(comm_home, anna=DONE)._replace(clock=Ahead())
     kill(hold_lock(home))
     dead = Path(home.registry_lock_path).rename(comm_home.parent / "dead")
     async with AsyncExitStack() as stack:
@@ -107,7 +107,7 @@ async def test_dead_lock_when_the_setting_is_auto_then_a_stamp_clears_it(comm_ho
 
 
 async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_home):
-    home = put(comm_home)
+    home = put_entries(comm_home)
     kill(hold_lock(home))
     dead = Path(home.registry_lock_path).rename(comm_home.parent / "dead")
     async with Engine(home, environ(), stamp_s=0.05) as engine:

@@ -15,7 +15,7 @@ from sot_tui.engine import window_state_store
 from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.engine.window_state_store import WindowStateStore
 from tests.fake_system import EPOCH, JumpingClock
-from tests.faults.disks import Crash, Dying, Failing, steps_of
+from tests.faults.disks import Crash, CrashingDisk, FailingDisk, record_steps
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -192,15 +192,15 @@ def test_draft_when_any_step_of_the_disk_fails_or_the_process_dies_then_the_old_
 
     (tmp_path / "count").mkdir()
     store(tmp_path / "count").save_draft(DRAFT)
-    steps = steps_of(lambda disk: change(tmp_path / "count", disk))
+    steps = record_steps(lambda disk: change(tmp_path / "count", disk))
     assert any(step.name == "rename" for step in steps)
     texts = set()
     for at in range(1, len(steps) + 1):
-        said, text = kept_after(Failing(at, errno.ENOSPC), f"fails{at}")
+        said, text = kept_after(FailingDisk(at, errno.ENOSPC), f"fails{at}")
         # Whatever is told, the truth: a change that was not kept is said, an old draft is never torn.
         assert text == ("changed" if not said else DRAFT.text), steps[at - 1]
-        texts.add(kept_after(Dying(at), f"dies{at}")[1])
-        texts.add(kept_after(Dying(at, part=9), f"torn{at}")[1])
+        texts.add(kept_after(CrashingDisk(at), f"dies{at}")[1])
+        texts.add(kept_after(CrashingDisk(at, part=9), f"torn{at}")[1])
     assert texts == {DRAFT.text, "changed"}
 
 

@@ -17,7 +17,7 @@ from sot_tui.comm import inbox_lock
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
-from tests.faults.disks import Counting, Step
+from tests.faults.disks import CountingDisk, Step
 from tests.mailbox import mail_home
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 
-class Flushes(Counting):
+class Flushes(CountingDisk):
     """A disk that counts the flushes of an inbox, and fails those whose numbers it is told."""
 
     def __init__(self) -> None:

@@ -27,7 +27,7 @@ from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
 from sot_tui.fleet.values import EngineRole, Fleet, RowSnapshot
 from sot_tui.session import ancestry
 from sot_tui.wire import daemon_lock
-from tests.screens.real_engine import DEADLINE_SECS, entry, put
+from tests.screens.real_engine import DEADLINE_SECS, entry, put_entries
 from tests.unit.engine.test_clients import DONE, engine_at, environ, until
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ def connect(home: CommHome) -> EngineConnection:
 
 
 async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_client_in_full(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     async with connect(home) as first, connect(home) as second:
         assert (first.fleet.stance, second.fleet.stance) == (EngineRole.HOST, EngineRole.HOST)
         await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
@@ -60,7 +60,7 @@ async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_
         assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
         told: list[None] = []
         second.subscribe_to_changes(lambda: told.append(None))()
-        put(comm_home, bob=DONE)
+        put_entries(comm_home, bob=DONE)
         await until(lambda: "bob" in second.fleet.agents, "it is live")
         assert (await second.run_command(SnoozeWaitingAgent("bob"))).good
         await until(lambda: "bob" in first.fleet.aside, "one engine")
@@ -85,7 +85,7 @@ async def test_connection_when_the_engine_cannot_start_then_commands_fail_and_cl
 
 
 async def test_command_when_sent_before_the_start_then_waits_for_the_engine(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     connection = connect(home)
     sent = asyncio.create_task(connection.run_command(MarkTurnSeen("anna")))
     await asyncio.sleep(0)
@@ -98,14 +98,14 @@ async def test_command_when_sent_before_the_start_then_waits_for_the_engine(comm
 
 
 async def test_engine_when_the_ui_loop_is_blocked_then_it_works_on_and_notifies_once(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     async with connect(home) as connection:
         await until(lambda: "anna" in connection.fleet.agents, "the list")
         shown, notified = connection.fleet, []
         connection.subscribe_to_changes(lambda: notified.append(connection.fleet))
         deadline = time.monotonic() + DEADLINE_SECS
         for name in ("bob", "cleo", "dan"):
-            put(comm_home, **{name: DONE})
+            put_entries(comm_home, **{name: DONE})
             while name not in connection._transport.fleet.agents:
                 assert time.monotonic() < deadline
                 time.sleep(0.01)  # noqa: ASYNC251  (this is the blocked UI loop)
@@ -119,7 +119,7 @@ async def test_engine_when_the_ui_loop_is_blocked_then_it_works_on_and_notifies_
 async def test_connection_when_its_host_leaves_then_takes_over_and_what_was_asked_meanwhile_is_done(
     comm_home: Path,
 ) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     async with AsyncExitStack() as stack:
         first = await stack.enter_async_context(connect(home))
         async with connect(home) as second, connect(home) as third:
@@ -135,8 +135,8 @@ async def test_connection_when_its_host_leaves_then_takes_over_and_what_was_aske
 
 
 async def test_connection_when_the_other_engine_is_not_for_it_then_looks_and_says_why(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
-    other = put(comm_home.parent / "other", bob=DONE)
+    home = put_entries(comm_home, anna=DONE)
+    other = put_entries(comm_home.parent / "other", bob=DONE)
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(connect(home))
         async with connect(other) as second:
@@ -156,7 +156,7 @@ async def test_connection_when_the_other_engine_is_not_for_it_then_looks_and_say
 async def test_connection_when_the_lock_is_held_and_nobody_serves_then_looks_and_is_served_once_somebody_does(
     comm_home: Path,
 ) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     held = daemon_lock.try_acquire_daemon_lock(home, environ(), "daemon")
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     async with connect(home) as one:
@@ -169,7 +169,7 @@ async def test_connection_when_the_lock_is_held_and_nobody_serves_then_looks_and
 
 
 async def test_connection_when_it_may_only_look_then_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     async with EngineConnection(home, environ(), readonly=True) as one:
         assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, READ_ONLY)
         assert not os.path.exists(paths.daemon_lock_path(environ()))
@@ -212,7 +212,7 @@ async def left(home: CommHome, on_leave: str, rows: int) -> tuple[str, str]:
 
 @pytest.mark.usefixtures("_daemons_end")
 async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_said(comm_home: Path) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     sentence, what = await left(home, "rows", 2)
     pid = daemon_lock.read_last_lock_holder(home, environ()).pid
     assert (sentence, what) == ("Your 2 agents keep running. Run sot-tui to come back", "daemon")
@@ -226,7 +226,7 @@ async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_s
 async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_no_daemon_comes(
     comm_home: Path, monkeypatch
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     settings = Path(paths.settings_file(os.environ))
     settings.parent.mkdir()
     settings.write_text('on_leave = "always"\n')
@@ -252,14 +252,14 @@ async def _nothing(*_: object) -> None:
 async def test_leaving_when_no_daemon_is_wanted_then_none_is_started(
     comm_home: Path, on_leave: str, rows: int, said: str
 ) -> None:
-    sentence, what = await left(put(comm_home), on_leave, rows)
+    sentence, what = await left(put_entries(comm_home), on_leave, rows)
     assert sentence.startswith(said)
     assert bool(sentence) is bool(said)
     assert what == "dashboard"
 
 
 async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(comm_home: Path) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     pool = GrowingThreadPool("test", 2)
     os.makedirs(paths.daemon_lock_path(environ()))
     leaving = DaemonHandover(home, environ(), pool.run)
@@ -274,7 +274,7 @@ async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(co
 
 
 async def test_daemon_when_it_was_started_for_the_rows_then_ends_a_while_after_the_last(comm_home: Path) -> None:
-    async with engine_at(put(comm_home), window=False) as engine:
+    async with engine_at(put_entries(comm_home), window=False) as engine:
         await until(lambda: engine.rows is not None, "its own rows: none")
         engine.core.fleet = engine.fleet._replace(rows={"a": ROW})
         told = asyncio.Event()

@@ -45,7 +45,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, MailCountStatus, RegistryReadStatus
 from tests.fake_system import MountedDisk
-from tests.screens.real_engine import DEADLINE_SECS, hold_lock, kill, put
+from tests.screens.real_engine import DEADLINE_SECS, hold_lock, kill, put_entries
 from tests.scripted_daemon import ScriptedDaemon
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ async def test_engine_when_it_is_the_first_then_hosts_and_its_lock_lies_under_th
 
 async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when_that_ends(comm_home: Path) -> None:
     """A second dashboard opens as a live viewer and can take over the duties within three seconds."""
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     why = f"the dashboard of pid {os.getpid()} hosts; this one is read-only until it ends"
     async with AsyncExitStack() as stack:
         first = await stack.enter_async_context(engine(home))
@@ -110,7 +110,7 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
         async with engine(home) as second:
             assert (second.fleet.stance, second.fleet.stance_why) == (EngineRole.VIEWER, why)
             assert second.fleet.operator == "operator-box"
-            put(comm_home, bob={"state": "working"})
+            put_entries(comm_home, bob={"state": "working"})
             await until(lambda: "bob" in second.fleet.agents, "it is live")
             refused = await second.run_command(MarkTurnSeen("anna"))
             assert refused == CommandOutcome(good=False, sentence=f"{why}; nothing was written")
@@ -125,7 +125,7 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
 
 
 async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     words = (
         "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
         "print(type(daemon_lock.try_acquire_daemon_lock(get_current_comm_home(), os.environ)).__name__, flush=True); "
@@ -145,7 +145,7 @@ async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) 
 
 
 async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_polls_it(comm_home: Path) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     cursor = comm_home / "read" / "operator-box.cursor"
     async with engine(home) as first, engine(home) as second:
         await until(joined(first), "the join")
@@ -163,7 +163,7 @@ async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_
 
 async def test_engine_when_read_only_then_changes_no_byte_anywhere(comm_home: Path) -> None:
     """`sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
-    home = put(comm_home, anna=DONE, gone=STALE)
+    home = put_entries(comm_home, anna=DONE, gone=STALE)
     line = frames.encode_frame("anna", "gone", "r", "hello", format_timestamp(home.clock.now()))
     (comm_home / "inbox" / "gone.jsonl").write_bytes(line)
     root = comm_home.parent
@@ -201,7 +201,7 @@ async def test_engine_when_read_only_and_there_is_no_comm_home_then_says_so_and_
 async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_says_what_to_change(
     comm_home: Path,
 ) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     (comm_home.parent / "state" / "sot").write_text("in the way")
     async with engine(home) as one:
         assert one.fleet.stance is EngineRole.READ_ONLY
@@ -274,7 +274,7 @@ def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
 
 
 async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_file(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE, gone=STALE)
+    home = put_entries(comm_home, anna=DONE, gone=STALE)
     path = comm_home.parent / "state" / "sot" / "tui" / "events.log"
     async with engine(home) as one:
         await until(joined(one), "the join")
@@ -307,7 +307,7 @@ async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_f
 
 
 async def test_stamp_when_the_lock_is_held_then_that_it_was_missed_is_told(comm_home: Path) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with Engine(home, environ(), tick_s=0.1, stamp_s=0.1) as one:
         await until(joined(one), "the join")
         holder = hold_lock(home)
@@ -328,7 +328,7 @@ async def test_stamp_when_the_lock_is_held_then_that_it_was_missed_is_told(comm_
 
 
 async def test_watch_when_a_folder_is_another_one_then_that_it_began_anew_is_told(comm_home: Path) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     async with engine(home) as one:
         await until(joined(one), "the join")
         (comm_home / "inbox").rename(comm_home / "aside")
@@ -342,7 +342,7 @@ async def test_watch_when_a_folder_is_another_one_then_that_it_began_anew_is_tol
 
 
 async def test_log_when_its_file_cannot_be_written_then_the_lines_wait_and_are_written_later(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     own = comm_home.parent / "state" / "sot" / "tui"
     own.parent.mkdir(mode=0o700)
     own.write_text("in the way")
@@ -360,7 +360,7 @@ async def test_log_when_its_file_cannot_be_written_then_the_lines_wait_and_are_w
 
 
 async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_changes(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE, bob=DONE)
+    home = put_entries(comm_home, anna=DONE, bob=DONE)
     async with engine(home) as one:
         await looked(one)
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
@@ -377,7 +377,7 @@ async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_
     async with engine(home) as one:
         assert list(one.fleet.aside) == ["anna"]
         await looked(one)
-        put(comm_home, anna={"state": "blocked", "dialog": "Bash?"})
+        put_entries(comm_home, anna={"state": "blocked", "dialog": "Bash?"})
         await until(lambda: one.fleet.agents["anna"].fact == "dialog", "the change")
         # A mark of what is no longer so goes with the next one that is set.
         await one.run_command(SnoozeWaitingAgent("bob"))
@@ -389,7 +389,7 @@ async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_
 
 
 async def test_need_when_its_file_cannot_be_written_then_is_not_set_aside_and_says_why(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     path = comm_home.parent / "state" / "sot" / "tui" / "aside.json"
     path.parent.mkdir(mode=0o700, parents=True)
     path.write_text("{")
@@ -412,14 +412,14 @@ async def test_send_when_the_list_shows_the_join_before_it_is_over_then_it_waits
                 sent.wait(DEADLINE_SECS)
             return super().replace(draft, path, *more, **how)
 
-    async with engine(put(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
+    async with engine(put_entries(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
         await until(lambda: "operator-box" in one.fleet.agents, "the entry")
         asyncio.get_running_loop().call_later(0.2, sent.set)
         assert (await one.run_command(SendMessage("anna", "hello"))).sentence == "filed -> @anna"
 
 
 async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_stays(comm_home: Path) -> None:
-    home = put(comm_home, gone=STALE, anna=DONE, row={"workspace_id": "ws-1", "host": "desk", **STALE})
+    home = put_entries(comm_home, gone=STALE, anna=DONE, row={"workspace_id": "ws-1", "host": "desk", **STALE})
     (comm_home / "inbox" / "gone.jsonl").write_text("x\n")
     (comm_home / "read" / "gone.cursor").write_text("0")
     async with engine(home) as one:
@@ -444,7 +444,7 @@ async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_s
 
 
 async def test_count_when_the_engine_only_looks_then_makes_no_lock_file(comm_home: Path) -> None:
-    home = put(comm_home, anna=DONE)
+    home = put_entries(comm_home, anna=DONE)
     line = frames.encode_frame("bob", "anna", "r", "hello", format_timestamp(home.clock.now()))
     (comm_home / "inbox" / "anna.jsonl").write_bytes(line)
     async with engine(home):  # the hub's record, without which nobody locks an inbox here
@@ -465,7 +465,7 @@ async def test_count_when_the_engine_only_looks_then_makes_no_lock_file(comm_hom
 async def test_engine_when_another_daemon_serves_the_socket_then_nothing_is_hosted_until_it_ends(
     comm_home: Path,
 ) -> None:
-    home = put(comm_home)
+    home = put_entries(comm_home)
     path = Path(os.environ["XDG_RUNTIME_DIR"], "sot", "sessions", "sot.sock")
     path.parent.mkdir(mode=0o700, parents=True)
     path.parent.parent.chmod(0o700)
@@ -489,8 +489,8 @@ async def test_engine_when_another_daemon_serves_the_socket_then_nothing_is_host
 async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told_how_to_part_them(
     comm_home: Path, tmp_path: Path
 ) -> None:
-    home = put(comm_home)
-    other = put(tmp_path / "other")
+    home = put_entries(comm_home)
+    other = put_entries(tmp_path / "other")
     async with engine(other) as first:
         await until(first.serving.is_set, "it is asked at the socket")
         apart = {**environ(), "XDG_STATE_HOME": str(tmp_path)}

@@ -22,10 +22,10 @@ from sot_tui.engine.mail import links
 from sot_tui.engine.mail.links import HubLink
 from sot_tui.wire.links import LinkStatus
 from tests.contract.test_daemon_sentences import boxes, home_at, live
-from tests.control_client import burst
+from tests.control_client import request_like_script
 from tests.fake_system import STALE_MOUNT, MountedDisk
 from tests.in_process_daemon import daemon
-from tests.mailbox import Machine
+from tests.mailbox import MachineWithId
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -502,7 +502,7 @@ async def test_offer_when_another_box_of_the_folder_has_the_handle_then_only_a_g
         await hub.meet()
         assert await hub.offer(to="far") == NOT_HERE
     async with daemon(home) as served:
-        assert await burst(served.path, "comm.file", {**MAIL, "to": "far"}) == {"ok": True}
+        assert await request_like_script(served.path, "comm.file", {**MAIL, "to": "far"}) == {"ok": True}
 
 
 async def test_offer_when_its_folder_refuses_then_in_the_words_of_route_1(comm_home: Path, hub: Hub) -> None:
@@ -523,7 +523,7 @@ async def test_offer_when_this_daemon_may_not_append_then_refused_and_never_forw
     comm_home: Path, hub: Hub
 ) -> None:
     """RT2-06: an offer is never passed on to another box."""
-    home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=Machine("m9"), h=live())
+    home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
     async with kept(home):
         await hub.meet()

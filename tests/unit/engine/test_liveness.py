@@ -82,14 +82,14 @@ def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
     assert not passes.is_due(())
     assert passes.is_due(("a",))
     passes.record_heartbeat_round(("a",))
-    clock.pass_(59.9)
+    clock.advance(59.9)
     assert not passes.is_due(("a",))
     assert passes.is_due(("a", "b"))
     assert passes.is_due(())
-    clock.pass_(0.1)
+    clock.advance(0.1)
     assert passes.is_due(("a",))
     passes.record_heartbeat_round(())
-    clock.pass_(500.0)
+    clock.advance(500.0)
     assert not passes.is_due(())
 
 

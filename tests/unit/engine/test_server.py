@@ -19,9 +19,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.control import connection, file_changes, listener, replay, server
 from sot_tui.engine.rows.row import TerminalPhase
-from tests.control_client import DEADLINE_S, Caller, burst, hello, request
+from tests.control_client import DEADLINE_S, ControlClient, hello, request, request_like_script
 from tests.fake_system import MountedDisk
-from tests.in_process_daemon import Daemon, daemon
+from tests.in_process_daemon import InProcessDaemon, daemon
 from tests.mailbox import mail_home
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ def home(comm_home: Path) -> CommHome:
 
 
 @pytest.fixture
-async def one(home: CommHome) -> AsyncIterator[Daemon]:
+async def one(home: CommHome) -> AsyncIterator[InProcessDaemon]:
     async with daemon(home) as found:
         yield found
 
@@ -53,10 +53,10 @@ async def until(fact: Callable[[], object]) -> None:
 
 
 async def test_burst_when_hello_and_request_have_one_id_then_both_are_answered_compact_and_in_order(
-    one: Daemon,
+    one: InProcessDaemon,
 ) -> None:
-    async with Caller(one.path) as caller:
-        caller.say(hello() + request("ping", {}))
+    async with ControlClient(one.path) as caller:
+        caller.send(hello() + request("ping", {}))
         first, second = await caller.line(), await caller.line()
     assert first.startswith(b'{"v":1,"id":1,"kind":"res","op":"hello","rev":0,"payload":{"session_id":"')
     assert second == b'{"v":1,"id":1,"kind":"res","op":"ping","payload":{"ok":true}}\n'
@@ -75,45 +75,47 @@ async def test_burst_when_hello_and_request_have_one_id_then_both_are_answered_c
     }
 
 
-async def test_frames_when_they_come_byte_by_byte_then_each_is_answered(one: Daemon) -> None:
-    async with Caller(one.path) as caller:
+async def test_frames_when_they_come_byte_by_byte_then_each_is_answered(one: InProcessDaemon) -> None:
+    async with ControlClient(one.path) as caller:
         for byte in hello() + request("ping", {}, 3):
-            caller.say(bytes([byte]))
+            caller.send(bytes([byte]))
             await caller.writer.drain()
         assert (await caller.frame("ping"))["id"] == 3
 
 
-async def test_ids_when_the_widest_number_then_it_is_echoed(one: Daemon) -> None:
-    async with Caller(one.path) as caller:
-        await caller.greet()
+async def test_ids_when_the_widest_number_then_it_is_echoed(one: InProcessDaemon) -> None:
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
         assert await caller.ask("ping", {}, (1 << 64) - 1) == {"ok": True}
 
 
-async def test_answers_when_one_is_slow_then_the_others_do_not_wait(one: Daemon) -> None:
+async def test_answers_when_one_is_slow_then_the_others_do_not_wait(one: InProcessDaemon) -> None:
     row = one.rows.add("web")
     one.rows.hold = asyncio.Event()
-    async with Caller(one.path) as caller:
-        await caller.greet()
-        caller.say(request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2))
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
+        caller.send(request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2))
         assert await caller.ask("ping", {}, 3) == {"ok": True}
         one.rows.hold.set()
         assert (await caller.frame("pty.input"))["id"] == 2
 
 
-async def test_blob_when_a_frame_has_one_then_its_bytes_are_skipped(one: Daemon) -> None:
-    async with Caller(one.path) as caller:
-        await caller.greet()
-        caller.say(request("ping", {"blob": {"len": 300_000}}, 2) + b"\n{" * 150_000 + request("ping", {}, 3))
+async def test_blob_when_a_frame_has_one_then_its_bytes_are_skipped(one: InProcessDaemon) -> None:
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
+        caller.send(request("ping", {"blob": {"len": 300_000}}, 2) + b"\n{" * 150_000 + request("ping", {}, 3))
         assert [(await caller.frame("ping"))["id"] for _ in range(2)] == [2, 3]
 
 
-async def test_line_when_it_is_a_mebibyte_then_served_and_one_byte_more_ends_the_connection(one: Daemon) -> None:
+async def test_line_when_it_is_a_mebibyte_then_served_and_one_byte_more_ends_the_connection(
+    one: InProcessDaemon,
+) -> None:
     room = MIB - len(request("ping", {"text": ""}, 2)) + 1
-    async with Caller(one.path) as caller:
-        await caller.greet()
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
         assert await caller.ask("ping", {"text": "x" * room}, 2) == {"ok": True}
-        caller.say(request("ping", {"text": "x" * (room + 1)}, 2))
-        assert await caller.ends() == b""
+        caller.send(request("ping", {"text": "x" * (room + 1)}, 2))
+        assert await caller.read_to_eof() == b""
 
 
 @pytest.mark.parametrize(
@@ -136,19 +138,19 @@ async def test_line_when_it_is_a_mebibyte_then_served_and_one_byte_more_ends_the
     ],
 )
 async def test_line_when_it_is_no_envelope_then_the_connection_ends_and_the_daemon_does_not(
-    one: Daemon, line: bytes
+    one: InProcessDaemon, line: bytes
 ) -> None:
-    async with Caller(one.path) as caller:
-        await caller.greet()
-        caller.say(line + b"\n" + request("ping", {}))
-        assert await caller.ends() == b""
-    assert await burst(one.path, "ping", {}) == {"ok": True}
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
+        caller.send(line + b"\n" + request("ping", {}))
+        assert await caller.read_to_eof() == b""
+    assert await request_like_script(one.path, "ping", {}) == {"ok": True}
 
 
-async def test_answer_when_it_is_too_large_then_a_refusal_in_its_place(one: Daemon) -> None:
+async def test_answer_when_it_is_too_large_then_a_refusal_in_its_place(one: InProcessDaemon) -> None:
     for number in range(6):
         one.rows.add(f"row{number}", task="x" * 200_000)
-    answer = await burst(one.path, "workspace.list", {})
+    answer = await request_like_script(one.path, "workspace.list", {})
     size = int(answer["error"].split()[3])
     assert answer == {"error": f"frame envelope is {size} bytes; cap is 1048576", "code": "envelope_too_large"}
     assert size > MIB
@@ -164,43 +166,43 @@ async def test_answer_when_it_is_too_large_then_a_refusal_in_its_place(one: Daem
     ],
 )
 async def test_payload_when_it_does_not_parse_then_a_handler_error_and_the_connection_stays(
-    one: Daemon, payload: object, words: str
+    one: InProcessDaemon, payload: object, words: str
 ) -> None:
-    async with Caller(one.path) as caller:
-        await caller.greet()
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
         answer = await caller.ask("workspace.create", payload)
         assert answer == {"error": f"workspace.create payload: {words}", "code": "handler_error"}
         assert await caller.ask("ping", {}) == {"ok": True}
 
 
-async def test_op_when_unknown_then_its_name_and_no_code(one: Daemon) -> None:
-    assert await burst(one.path, "workspace.reauth", {}) == {"error": "unknown op: workspace.reauth"}
+async def test_op_when_unknown_then_its_name_and_no_code(one: InProcessDaemon) -> None:
+    assert await request_like_script(one.path, "workspace.reauth", {}) == {"error": "unknown op: workspace.reauth"}
 
 
-async def test_frames_when_they_are_no_requests_then_they_are_passed_over(one: Daemon) -> None:
-    async with Caller(one.path) as caller:
-        await caller.greet()
+async def test_frames_when_they_are_no_requests_then_they_are_passed_over(one: InProcessDaemon) -> None:
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
         for kind in ("evt", "res"):
-            caller.say(request("ping", {}, 2).replace(b'"kind":"req"', f'"kind":"{kind}"'.encode()))
+            caller.send(request("ping", {}, 2).replace(b'"kind":"req"', f'"kind":"{kind}"'.encode()))
         assert await caller.ask("ping", {}, 3) == {"ok": True}
         assert len(caller.lines) == 2
 
 
-async def test_requests_when_many_at_once_then_every_one_is_answered_once(one: Daemon) -> None:
+async def test_requests_when_many_at_once_then_every_one_is_answered_once(one: InProcessDaemon) -> None:
     many = 10 * connection.PENDING_LIMIT
-    async with Caller(one.path) as caller:
-        caller.say(hello() + b"".join(request("ping", {}, number) for number in range(many)))
+    async with ControlClient(one.path) as caller:
+        caller.send(hello() + b"".join(request("ping", {}, number) for number in range(many)))
         found = [(await caller.frame("ping"))["id"] for _ in range(many)]
     assert sorted(found) == list(range(many))
 
 
-async def test_requests_when_too_many_are_under_way_then_the_next_one_waits_for_an_answer(one: Daemon) -> None:
+async def test_requests_when_too_many_are_under_way_then_the_next_one_waits_for_an_answer(one: InProcessDaemon) -> None:
     one.rows.hold = asyncio.Event()
     rows = [one.rows.add(f"r{number}") for number in range(connection.PENDING_LIMIT + 5)]
-    async with Caller(one.path) as many, Caller(one.path) as other:
-        await other.greet()
+    async with ControlClient(one.path) as many, ControlClient(one.path) as other:
+        await other.send_hello()
         asked = [request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2) for row in rows]
-        many.say(hello() + b"".join(asked))
+        many.send(hello() + b"".join(asked))
         await until(lambda: len(one.rows.typed) == connection.PENDING_LIMIT)
         assert await other.ask("ping", {}) == {"ok": True}
         assert len(one.rows.typed) == connection.PENDING_LIMIT
@@ -213,9 +215,9 @@ async def test_requests_when_too_many_are_under_way_then_the_next_one_waits_for_
 async def test_requests_when_one_process_spreads_them_over_connections_then_it_gets_only_its_share(one, monkeypatch):
     monkeypatch.setattr(server, "REQUESTS_PER_PROCESS", 1)
     one.rows.hold = asyncio.Event()
-    async with Caller(one.path) as first, Caller(one.path) as second:
+    async with ControlClient(one.path) as first, ControlClient(one.path) as second:
         for name, caller in (("a", first), ("b", second)):
-            caller.say(hello() + request("pty.input", {"workspace_id": one.rows.add(name).id, "data_b64": "aGk="}, 2))
+            caller.send(hello() + request("pty.input", {"workspace_id": one.rows.add(name).id, "data_b64": "aGk="}, 2))
             await caller.frame("hello")
         await until(lambda: one.rows.typed)
         await asyncio.sleep(0.3)  # that the second does not begin can only be waited for
@@ -224,39 +226,39 @@ async def test_requests_when_one_process_spreads_them_over_connections_then_it_g
         await until(lambda: len(one.rows.typed) == 2)
 
 
-async def test_client_when_it_has_said_all_it_has_to_say_then_its_answer_still_comes(one: Daemon) -> None:
-    async with Caller(one.path) as caller:
-        caller.say(hello() + request("version.query", {}))
+async def test_client_when_it_has_said_all_it_has_to_say_then_its_answer_still_comes(one: InProcessDaemon) -> None:
+    async with ControlClient(one.path) as caller:
+        caller.send(hello() + request("version.query", {}))
         caller.writer.write_eof()
         assert (await caller.frame("version.query"))["payload"]["daemon"]["host"] == "atlas"
-        assert await caller.ends() == b""
+        assert await caller.read_to_eof() == b""
 
 
 # -- connections ------------------------------------------------------------------------------------------------------
 
 
-async def test_clients_when_two_hundred_ask_at_once_then_each_has_its_answer(one: Daemon) -> None:
-    answers = await asyncio.gather(*(burst(one.path, "ping", {}) for _ in range(200)))
+async def test_clients_when_two_hundred_ask_at_once_then_each_has_its_answer(one: InProcessDaemon) -> None:
+    answers = await asyncio.gather(*(request_like_script(one.path, "ping", {}) for _ in range(200)))
     assert answers == [{"ok": True}] * 200
     await until(lambda: not one.server.list_clients())
 
 
 async def test_clients_when_there_are_too_many_then_one_more_is_closed_at_once(
-    one: Daemon, monkeypatch: pytest.MonkeyPatch
+    one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "CONNECTIONS_LIMIT", 2)
-    async with Caller(one.path) as first, Caller(one.path) as second, Caller(one.path) as third:
-        await first.greet()
-        await second.greet()
-        assert await third.ends() == b""
-        async with Caller(one.path) as fourth:
-            assert await fourth.ends() == b""
+    async with ControlClient(one.path) as first, ControlClient(one.path) as second, ControlClient(one.path) as third:
+        await first.send_hello()
+        await second.send_hello()
+        assert await third.read_to_eof() == b""
+        async with ControlClient(one.path) as fourth:
+            assert await fourth.read_to_eof() == b""
         assert await first.ask("ping", {}) == {"ok": True}
     assert one.log == [("there are 2 connections; one more was turned away", False)], "told once a minute"
 
 
 async def test_clients_when_too_many_come_in_one_burst_then_no_more_are_let_in(
-    one: Daemon, monkeypatch: pytest.MonkeyPatch
+    one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Up to 512 connections (docs/reference/socket.md) wait in the listener's queue and are accepted in turn."""
     monkeypatch.setattr(server, "CONNECTIONS_LIMIT", 2)
@@ -270,11 +272,11 @@ async def test_clients_when_too_many_come_in_one_burst_then_no_more_are_let_in(
 
         await until(lambda: shut() >= 4)
         assert shut() == 4
-        async with Caller(one.path) as late:
-            assert await late.ends() == b""
+        async with ControlClient(one.path) as late:
+            assert await late.read_to_eof() == b""
     await until(lambda: not one.server._connection_tasks)
-    async with Caller(one.path) as late:
-        await late.greet()
+    async with ControlClient(one.path) as late:
+        await late.send_hello()
 
 
 def _is_shut(one: socket.socket) -> bool:
@@ -284,12 +286,12 @@ def _is_shut(one: socket.socket) -> bool:
         return False
 
 
-async def test_reader_when_it_takes_no_event_then_it_is_dropped_and_nobody_else_waits(one: Daemon) -> None:
+async def test_reader_when_it_takes_no_event_then_it_is_dropped_and_nobody_else_waits(one: InProcessDaemon) -> None:
     text = "x" * 500_000
-    async with Caller(one.path) as slow, Caller(one.path) as other:
-        await slow.greet(role="fe", name="fe@desk")
+    async with ControlClient(one.path) as slow, ControlClient(one.path) as other:
+        await slow.send_hello(role="fe", name="fe@desk")
         slow.reader._transport.pause_reading()  # type: ignore[attr-defined]  # its kernel buffer fills, and stays full
-        await other.greet()
+        await other.send_hello()
         for _ in range(2 * connection.EVENTS_BYTES // len(text)):
             assert (await other.ask("agent.send", {"from": "a", "to": "", "text": text}))["ok"] is True
         await until(lambda: len(one.server.list_clients()) == 1)
@@ -298,88 +300,88 @@ async def test_reader_when_it_takes_no_event_then_it_is_dropped_and_nobody_else_
 
 
 async def test_reader_when_it_takes_no_answer_in_its_time_then_it_is_dropped(
-    one: Daemon, monkeypatch: pytest.MonkeyPatch
+    one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connection, "WRITE_SECS", 0.1)
     one.rows.add("web", task="x" * 900_000)
-    async with Caller(one.path) as slow:
-        await slow.greet(role="fe", name="fe@desk")
+    async with ControlClient(one.path) as slow:
+        await slow.send_hello(role="fe", name="fe@desk")
         slow.reader._transport.pause_reading()  # type: ignore[attr-defined]  # as above
         for number in range(4):
-            slow.say(request("workspace.list", {}, number))
+            slow.send(request("workspace.list", {}, number))
         await until(lambda: not one.server.list_clients())
     assert one.log == [("the connection of fe@desk was dropped: it did not take a frame within 0.1 s", False)]
 
 
 async def test_frontend_when_it_pings_and_falls_silent_then_it_is_gone_and_one_that_never_pinged_stays(
-    one: Daemon, monkeypatch: pytest.MonkeyPatch
+    one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "SILENCE_SECS", 0.05)
-    async with Caller(one.path) as pings, Caller(one.path) as quiet, Caller(one.path) as script:
-        await quiet.greet(role="fe", name="fe@quiet")
-        await script.greet()
+    async with ControlClient(one.path) as pings, ControlClient(one.path) as quiet, ControlClient(one.path) as script:
+        await quiet.send_hello(role="fe", name="fe@quiet")
+        await script.send_hello()
         await script.ask("ping", {})
-        await pings.greet(role="fe", name="fe@pings")
+        await pings.send_hello(role="fe", name="fe@pings")
         await pings.ask("ping", {})
-        assert await pings.ends() == b""
+        assert await pings.read_to_eof() == b""
         said = await script.ask("version.query", {})
         assert [client["name"] for client in said["clients"]] == ["fe@quiet", ""]
         assert [gone["identity"] for gone in said["disconnected"]] == ["fe@pings"]
 
 
 async def test_connection_when_it_ends_then_a_frontend_is_remembered_with_the_reason_and_a_script_is_not(
-    one: Daemon,
+    one: InProcessDaemon,
 ) -> None:
-    async with Caller(one.path) as front, Caller(one.path) as script:
-        await front.greet(role="fe", name="fe@desk")
-        await script.greet(name="web")
+    async with ControlClient(one.path) as front, ControlClient(one.path) as script:
+        await front.send_hello(role="fe", name="fe@desk")
+        await script.send_hello(name="web")
         for caller in (front, script):
-            caller.say(request("ping", {})[:-5])
+            caller.send(request("ping", {})[:-5])
             caller.writer.write_eof()
-            assert await caller.ends() == b""
-    said = await burst(one.path, "version.query", {})
+            assert await caller.read_to_eof() == b""
+    said = await request_like_script(one.path, "version.query", {})
     assert [gone["identity"] for gone in said["disconnected"]] == ["fe@desk"]
     assert one.log == [("the connection of fe@desk was dropped: it ended within a frame", False)]
 
 
-async def test_hello_when_said_twice_then_the_connection_ends_unanswered(one: Daemon) -> None:
-    async with Caller(one.path) as caller:
-        await caller.greet()
-        caller.say(hello())
-        assert await caller.ends() == b""
+async def test_hello_when_said_twice_then_the_connection_ends_unanswered(one: InProcessDaemon) -> None:
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
+        caller.send(hello())
+        assert await caller.read_to_eof() == b""
 
 
 async def test_first_frame_when_it_does_not_come_then_closed_with_nothing_sent(
-    one: Daemon, monkeypatch: pytest.MonkeyPatch
+    one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "HELLO_SECS", 0.05)
-    async with Caller(one.path) as caller:
-        caller.say(hello()[:-1])
-        assert await caller.ends() == b""
+    async with ControlClient(one.path) as caller:
+        caller.send(hello()[:-1])
+        assert await caller.read_to_eof() == b""
 
 
-async def test_handoff_when_it_asks_for_what_is_not_served_then_answered_and_closed(one: Daemon) -> None:
+async def test_handoff_when_it_asks_for_what_is_not_served_then_answered_and_closed(one: InProcessDaemon) -> None:
     for op, answer in (
         ("lane.connect", {"error": "unknown op: lane.connect"}),
         ("ping", {"error": "a handoff connection cannot ask for ping", "code": "bad_request"}),
     ):
-        async with Caller(one.path) as caller:
-            await caller.greet(role="handoff")
+        async with ControlClient(one.path) as caller:
+            await caller.send_hello(role="handoff")
             assert await caller.ask(op, {}) == answer
-            assert await caller.ends() == b""
+            assert await caller.read_to_eof() == b""
 
 
 # -- events -----------------------------------------------------------------------------------------------------------
 
 
-async def test_events_when_a_row_changes_then_every_connection_is_told(one: Daemon) -> None:
-    async with Caller(one.path) as first, Caller(one.path) as second:
-        await first.greet()
-        await second.greet(role="agent")
+async def test_events_when_a_row_changes_then_every_connection_is_told(one: InProcessDaemon) -> None:
+    async with ControlClient(one.path) as first, ControlClient(one.path) as second:
+        await first.send_hello()
+        await second.send_hello(role="agent")
         row = one.rows.add("web")
-        one.rows.say("created", row)
-        one.rows.say("run_changed", row)
-        one.rows.say("destroyed", row)
+        one.rows.notify_listeners("created", row)
+        one.rows.notify_listeners("run_changed", row)
+        one.rows.notify_listeners("destroyed", row)
         for caller in (first, second):
             for action in ("created", "destroyed"):
                 assert await caller.event("workspace.changed") == {
@@ -390,13 +392,15 @@ async def test_events_when_a_row_changes_then_every_connection_is_told(one: Daem
         assert first.lines[1].startswith(b'{"v":1,"id":0,"kind":"evt","op":"workspace.changed","rev":1,"payload":{')
 
 
-async def test_resume_when_the_ring_holds_what_was_missed_then_told_again_and_nothing_twice(one: Daemon) -> None:
-    async with Caller(one.path) as first:
-        session = (await first.greet())["payload"]["session_id"]
+async def test_resume_when_the_ring_holds_what_was_missed_then_told_again_and_nothing_twice(
+    one: InProcessDaemon,
+) -> None:
+    async with ControlClient(one.path) as first:
+        session = (await first.send_hello())["payload"]["session_id"]
     for slug in "abc":
-        one.rows.say("created", one.rows.add(slug))
-    async with Caller(one.path) as again:
-        answer = await again.greet(session_id=session, last_seen_revision=1)
+        one.rows.notify_listeners("created", one.rows.add(slug))
+    async with ControlClient(one.path) as again:
+        answer = await again.send_hello(session_id=session, last_seen_revision=1)
         assert (answer["rev"], answer["payload"]["snapshot_pending"]) == (3, False)
         assert [(await again.event("workspace.changed"))["slug"] for _ in range(2)] == ["b", "c"]
         assert await again.ask("ping", {}) == {"ok": True}
@@ -404,15 +408,15 @@ async def test_resume_when_the_ring_holds_what_was_missed_then_told_again_and_no
 
 @pytest.mark.parametrize(("session", "seen"), [("another", 0), ("", 9), (None, 0)])
 async def test_resume_when_it_cannot_be_told_again_then_a_snapshot_is_due(
-    one: Daemon, session: str | None, seen: int
+    one: InProcessDaemon, session: str | None, seen: int
 ) -> None:
-    async with Caller(one.path) as first:
-        known = (await first.greet())["payload"]["session_id"]
+    async with ControlClient(one.path) as first:
+        known = (await first.send_hello())["payload"]["session_id"]
     for _ in range(replay.REPLAY_EVENTS + 1):
-        one.rows.say("created", one.rows.add("a"))
-    async with Caller(one.path) as again:
+        one.rows.notify_listeners("created", one.rows.add("a"))
+    async with ControlClient(one.path) as again:
         session = known if session is None else session
-        answer = await again.greet(session_id=session or None, last_seen_revision=seen)
+        answer = await again.send_hello(session_id=session or None, last_seen_revision=seen)
         assert answer["payload"]["snapshot_pending"] is bool(session)
         assert await again.ask("ping", {}) == {"ok": True}
         assert len(again.lines) == 2
@@ -449,8 +453,8 @@ async def test_registry_when_what_others_show_changes_then_one_event_and_a_stamp
         return json.dumps({"agents": {"h": {"host": "atlas", **said}}})
 
     file.write_text(entry(state="idle", last_seen="a"))
-    async with daemon(home) as one, Caller(one.path) as caller:
-        await caller.greet()
+    async with daemon(home) as one, ControlClient(one.path) as caller:
+        await caller.send_hello()
         for text, told in (
             (entry(state="idle", last_seen="b"), 0),
             ("no registry", 0),
@@ -478,8 +482,8 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
     file = Path(home.registry_path)
     file.write_text('{"agents": {"h": {"host": "atlas", "state": "idle"}}}')
     async with daemon(home) as one:
-        async with Caller(one.path) as caller:
-            await caller.greet()
+        async with ControlClient(one.path) as caller:
+            await caller.send_hello()
             seen = disk.looks
             await until(lambda: disk.looks >= seen + 2)
         await until(lambda: not one.server.list_clients())
@@ -489,8 +493,8 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
         file.write_text('{"agents": {"h": {"host": "atlas", "state": "working"}}}')
         await asyncio.sleep(0.3)
         assert disk.looks == seen
-        async with Caller(one.path) as caller:
-            await caller.greet()
+        async with ControlClient(one.path) as caller:
+            await caller.send_hello()
             assert (await caller.event("workspace.changed"))["action"] == "agent_state"
             seen = disk.looks
             await until(lambda: disk.looks >= seen + 2)
@@ -500,7 +504,7 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
 # -- the socket -------------------------------------------------------------------------------------------------------
 
 
-async def test_socket_when_served_then_it_and_its_folders_are_this_account_s_alone(one: Daemon) -> None:
+async def test_socket_when_served_then_it_and_its_folders_are_this_account_s_alone(one: InProcessDaemon) -> None:
     path = Path(one.path)
     assert [stat.S_IMODE(each.stat().st_mode) for each in (path, path.parent, path.parent.parent)] == [
         0o600,
@@ -529,7 +533,7 @@ def test_socket_when_the_umask_hides_nothing_then_closed_from_its_first_moment(t
     listener.close_control_socket(CommHome(str(tmp_path)), made)
 
 
-async def test_socket_when_a_daemon_lives_on_it_then_never_taken(one: Daemon, home: CommHome) -> None:
+async def test_socket_when_a_daemon_lives_on_it_then_never_taken(one: InProcessDaemon, home: CommHome) -> None:
     with pytest.raises(RefusedError) as refused:
         async with daemon(home):
             raise AssertionError
@@ -537,7 +541,7 @@ async def test_socket_when_a_daemon_lives_on_it_then_never_taken(one: Daemon, ho
         f"another daemon is already listening on {one.path}; refusing to start on its socket (stop that daemon first, "
         "or pass a different --socket)"
     )
-    assert await burst(one.path, "ping", {}) == {"ok": True}
+    assert await request_like_script(one.path, "ping", {}) == {"ok": True}
 
 
 async def test_socket_when_its_daemon_s_queue_is_full_then_it_counts_as_live(home: CommHome, tmp_path: Path) -> None:
@@ -559,7 +563,7 @@ async def test_socket_when_its_daemon_is_dead_then_it_is_made_anew(home: CommHom
     with socket.socket(socket.AF_UNIX) as dead:
         dead.bind(str(folder / "sot.sock"))
     async with daemon(home) as one:
-        assert await burst(one.path, "ping", {}) == {"ok": True}
+        assert await request_like_script(one.path, "ping", {}) == {"ok": True}
     assert not (folder / "sot.sock").exists()
 
 
@@ -607,29 +611,31 @@ async def test_daemon_when_it_ends_just_as_somebody_connects_then_no_connection_
             assert caller.recv(1, socket.MSG_DONTWAIT) == b""
 
 
-async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_other_one_begins(one: Daemon) -> None:
+async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_other_one_begins(
+    one: InProcessDaemon,
+) -> None:
     row = one.rows.add("web", phase=TerminalPhase.READY)
     one.rows.hold = asyncio.Event()
-    async with Caller(one.path) as caller:
-        await caller.greet()
-        caller.say(request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2))
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
+        caller.send(request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2))
         await until(lambda: one.rows.typed)
         draining = asyncio.create_task(one.server.drain())
         await until(lambda: not os.path.exists(one.path))
-        caller.say(request("ping", {}, 3))
+        caller.send(request("ping", {}, 3))
         one.rows.hold.set()
         await draining
-        came = await caller.ends()
+        came = await caller.read_to_eof()
     assert b'"id":2,"kind":"res","op":"pty.input","payload":{"ok":true' in came
     assert b'"id":3' not in came
 
 
-async def test_drain_when_a_request_never_ends_then_it_is_not_waited_for(one: Daemon) -> None:
+async def test_drain_when_a_request_never_ends_then_it_is_not_waited_for(one: InProcessDaemon) -> None:
     row = one.rows.add("web", phase=TerminalPhase.READY)
     one.rows.hold = asyncio.Event()
-    async with Caller(one.path) as caller:
-        await caller.greet()
-        caller.say(request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2))
+    async with ControlClient(one.path) as caller:
+        await caller.send_hello()
+        caller.send(request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2))
         await until(lambda: one.rows.typed)
         await one.server.drain(0.05)
-        assert await caller.ends() == b""
+        assert await caller.read_to_eof() == b""

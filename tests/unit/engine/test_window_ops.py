@@ -43,8 +43,8 @@ from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
 from sot_tui.fleet.values import Agent, EngineRole
 from sot_tui.session import ancestry
-from tests.control_client import DEADLINE_S, Caller, burst, hello, request
-from tests.in_process_daemon import Daemon, daemon
+from tests.control_client import DEADLINE_S, ControlClient, hello, request, request_like_script
+from tests.in_process_daemon import InProcessDaemon, daemon
 from tests.mailbox import mail_home
 from tests.screens.real_engine import hold_lock, kill
 
@@ -64,38 +64,40 @@ def home(comm_home: Path) -> CommHome:
 
 
 @pytest.fixture
-async def one(home: CommHome) -> AsyncIterator[Daemon]:
+async def one(home: CommHome) -> AsyncIterator[InProcessDaemon]:
     # The test itself may run below an agent; who is a person is tested by processes of its own.
-    async with daemon(home, no_person=lambda _home, _pid: "") as found:
+    async with daemon(home, why_not_user=lambda _home, _pid: "") as found:
         yield found
 
 
-async def do(one: Daemon, command: str, **fields: object) -> Any:
-    return await burst(one.path, "tui.do", {"command": command, "fields": fields})
+async def do(one: InProcessDaemon, command: str, **fields: object) -> Any:
+    return await request_like_script(one.path, "tui.do", {"command": command, "fields": fields})
 
 
 # -- the fleet --------------------------------------------------------------------------------------------------------
 
 
-async def test_fleet_when_asked_then_as_list_json_has_it_with_its_revision(one: Daemon) -> None:
+async def test_fleet_when_asked_then_as_list_json_has_it_with_its_revision(one: InProcessDaemon) -> None:
     agents = {"web": Agent("web", host="atlas")}
-    one.desk.fleet = one.desk.fleet._replace(agents=agents, revision=41)
-    said = await burst(one.path, "tui.fleet", {})
+    one.engine.fleet = one.engine.fleet._replace(agents=agents, revision=41)
+    said = await request_like_script(one.path, "tui.fleet", {})
     assert said["revision"] == 41
-    expected = as_json.serialize_fleet(one.desk.fleet, one.desk.now())
+    expected = as_json.serialize_fleet(one.engine.fleet, one.engine.now())
     assert {**said, "at": ""} == {"revision": 41, **expected, "at": ""}
     assert said["agents"][0]["handle"] == "web"
 
 
-async def test_changed_when_the_fleet_changes_often_then_one_notice_until_it_is_asked_for_again(one: Daemon) -> None:
-    async with Caller(one.path) as looks, Caller(one.path) as other:
-        await looks.greet(role="fe")
-        await other.greet()
-        one.desk.change()
+async def test_changed_when_the_fleet_changes_often_then_one_notice_until_it_is_asked_for_again(
+    one: InProcessDaemon,
+) -> None:
+    async with ControlClient(one.path) as looks, ControlClient(one.path) as other:
+        await looks.send_hello(role="fe")
+        await other.send_hello()
+        one.engine.change()
         for _ in range(2):
             await looks.ask("tui.fleet", {})
             for _ in range(50):
-                one.desk.change()
+                one.engine.change()
             assert await looks.event("tui.changed") == {}
             assert await looks.ask("ping", {}) == {"ok": True}
         assert sum(b"tui.changed" in line for line in looks.lines) == 2
@@ -104,10 +106,12 @@ async def test_changed_when_the_fleet_changes_often_then_one_notice_until_it_is_
         assert len(other.lines) == 2
 
 
-async def test_changed_when_the_fleet_changes_while_it_is_answered_then_told_behind_the_answer(one: Daemon) -> None:
-    one.desk.at_now = one.desk.change
-    async with Caller(one.path) as looks:
-        await looks.greet()
+async def test_changed_when_the_fleet_changes_while_it_is_answered_then_told_behind_the_answer(
+    one: InProcessDaemon,
+) -> None:
+    one.engine.on_next_now = one.engine.change
+    async with ControlClient(one.path) as looks:
+        await looks.send_hello()
         assert (await looks.ask("tui.fleet", {}))["revision"] == 0
         assert await looks.event("tui.changed") == {}
     assert [b"tui.changed" in line for line in looks.lines] == [False, False, True]
@@ -116,19 +120,19 @@ async def test_changed_when_the_fleet_changes_while_it_is_answered_then_told_beh
 # -- commands ---------------------------------------------------------------------------------------------------------
 
 
-async def test_do_when_a_person_asks_then_done_and_its_outcome_is_the_answer(one: Daemon) -> None:
-    one.desk.outcome = CommandOutcome(good=True, sentence="filed -> @h")
+async def test_do_when_a_person_asks_then_done_and_its_outcome_is_the_answer(one: InProcessDaemon) -> None:
+    one.engine.outcome = CommandOutcome(good=True, sentence="filed -> @h")
     assert await do(one, "send", to="h", text="hi") == {
         "ok": True,
         "outcome": {"good": True, "sentence": "filed -> @h"},
     }
-    one.desk.outcome = LockRecoveryResult(LockRecoveryStatus.ANOTHER, "it is free")
+    one.engine.outcome = LockRecoveryResult(LockRecoveryStatus.ANOTHER, "it is free")
     said = await do(one, "recover", record="a:b:c:d:1:2")
     assert said["outcome"] == {"what": "another", "sentence": "it is free"}
-    one.desk.outcome = MessagePage("h", (LETTER,), total=3)
+    one.engine.outcome = MessagePage("h", (LETTER,), total=3)
     said = await do(one, "open_mail", handle="h", newest=10)
     assert said["outcome"]["letters"][0]["kind"] == "directed"
-    assert one.desk.done == [SendMessage("h", "hi"), ClearStaleRegistryLock("a:b:c:d:1:2"), ReadInbox("h", 10)]
+    assert one.engine.commands == [SendMessage("h", "hi"), ClearStaleRegistryLock("a:b:c:d:1:2"), ReadInbox("h", 10)]
 
 
 @pytest.mark.parametrize(
@@ -151,18 +155,18 @@ async def test_do_when_a_person_asks_then_done_and_its_outcome_is_the_answer(one
     ],
 )
 async def test_do_when_the_command_makes_no_sense_then_refused_and_nothing_is_done(
-    one: Daemon, command: str, fields: object, words: str
+    one: InProcessDaemon, command: str, fields: object, words: str
 ) -> None:
-    said = await burst(one.path, "tui.do", {"command": command, "fields": fields})
+    said = await request_like_script(one.path, "tui.do", {"command": command, "fields": fields})
     assert said == {"error": f"{command}: {words}", "code": "bad_command"}
-    assert not one.desk.done
+    assert not one.engine.commands
 
 
-async def test_do_when_there_is_no_such_command_then_refused(one: Daemon) -> None:
+async def test_do_when_there_is_no_such_command_then_refused(one: InProcessDaemon) -> None:
     for name in ("Send", "command", "", "__init__"):
         said = await do(one, name)
         assert said == {"error": f"there is no command {name!r}", "code": "unknown_command"}
-    assert (await burst(one.path, "tui.do", {}))["code"] == "handler_error"
+    assert (await request_like_script(one.path, "tui.do", {}))["code"] == "handler_error"
 
 
 def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
@@ -183,20 +187,20 @@ def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
         assert json_values.decode_value(kind, said) == command
 
 
-async def test_rest_when_its_window_is_gone_then_the_engine_s_own_writes_go_on(one: Daemon) -> None:
+async def test_rest_when_its_window_is_gone_then_the_engine_s_own_writes_go_on(one: InProcessDaemon) -> None:
     """A recover dialog lets them rest; a window that dies with one open must not stop them for good."""
-    one.desk.outcome = CommandOutcome(good=True)
-    async with Caller(one.path) as window:
-        await window.greet(role="fe")
+    one.engine.outcome = CommandOutcome(good=True)
+    async with ControlClient(one.path) as window:
+        await window.send_hello(role="fe")
         for rest in (True, True, False):
             await window.ask("tui.do", {"command": "rest_writes", "fields": {"rest": rest}})
         rests = [PauseRegistryWrites(rest=True), PauseRegistryWrites(rest=True), PauseRegistryWrites(rest=False)]
-        assert one.desk.done == rests
+        assert one.engine.commands == rests
         window.writer.transport.abort()
         async with asyncio.timeout(DEADLINE_S):
-            while len(one.desk.done) == len(rests):  # noqa: ASYNC110  (nobody tells)
+            while len(one.engine.commands) == len(rests):  # noqa: ASYNC110  (nobody tells)
                 await asyncio.sleep(0.005)
-        assert one.desk.done == [*rests, PauseRegistryWrites(rest=False)]
+        assert one.engine.commands == [*rests, PauseRegistryWrites(rest=False)]
 
 
 @dataclass(frozen=True)
@@ -249,7 +253,7 @@ def above_us(home: CommHome) -> str:
 async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_is_served(home: CommHome) -> None:
     """SUB-06, SUB-07: launchers do not count as agents, and a caller with unreadable ancestors is refused."""
     async with daemon(home) as one:
-        one.desk.outcome = CommandOutcome(good=True)
+        one.engine.outcome = CommandOutcome(good=True)
         folder = os.path.dirname(sys.executable)
         for above, why in (
             ("claude", "it runs below claude, an agent"),
@@ -260,13 +264,13 @@ async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_
             assert said["code"] == "not_a_person"
             assert said["error"].startswith("send is not done for process ")
             assert said["error"].endswith(f": {why}; only a person's own process may ask for it")
-        assert not one.desk.done
+        assert not one.engine.commands
         if not above_us(home):
             assert await asyncio.to_thread(asking, one.path, "") == {
                 "ok": True,
                 "outcome": {"good": True, "sentence": ""},
             }
-            assert one.desk.done == [SendMessage("h", "x")]
+            assert one.engine.commands == [SendMessage("h", "x")]
 
 
 def test_person_when_a_process_is_itself_an_agent_or_cannot_be_read_then_it_is_none(home: CommHome) -> None:
@@ -306,8 +310,8 @@ async def test_engine_when_it_hosts_then_it_is_asked_for_its_fleet_and_tells_of_
         async with asyncio.timeout(DEADLINE_S):
             await engine.serving.wait()
         assert engine.server is not None
-        async with Caller(engine.server.config.path) as caller:
-            await caller.greet(host="box")
+        async with ControlClient(engine.server.config.path) as caller:
+            await caller.send_hello(host="box")
             said: Any = {}
             async with asyncio.timeout(DEADLINE_S):
                 while "operator-box" not in [agent["handle"] for agent in said.get("agents", [])]:
@@ -327,7 +331,7 @@ async def test_engine_when_it_has_no_window_then_it_serves_and_nobody_is_the_ope
         async with asyncio.timeout(DEADLINE_S):
             await engine.serving.wait()
         assert engine.server is not None
-        said = await burst(engine.server.config.path, "version.query", {}, host="box")
+        said = await request_like_script(engine.server.config.path, "version.query", {}, host="box")
         assert said["daemon"]["program"] == "sot-tui"
         assert engine.fleet.operator == "operator-box"
     assert json.loads(Path(home.registry_path).read_text())["agents"] == {}
@@ -349,13 +353,13 @@ async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_d
         for name in ("docs", "web"):
             (comm_home.parent / name).mkdir()
             wanted = {"label": name, "project_root": str(comm_home.parent / name), "agent_name": name}
-            made = await burst(path, "workspace.create", wanted, host="box")
+            made = await request_like_script(path, "workspace.create", wanted, host="box")
             rows.append(made["workspace_id"])
         holder = hold_lock(home)
         try:
-            async with Caller(path) as caller:
-                await caller.greet(host="box")
-                caller.say(request("workspace.activate", {"workspace_id": "docs", "read": True}, 2))
+            async with ControlClient(path) as caller:
+                await caller.send_hello(host="box")
+                caller.send(request("workspace.activate", {"workspace_id": "docs", "read": True}, 2))
                 for row, handle in zip(rows, ("a", "b"), strict=True):
                     assert await caller.ask("agent.join", {"workspace_id": row, "handle": handle}) == {"ok": True}
                 assert not any(b"workspace.activate" in line for line in caller.lines)
@@ -366,4 +370,6 @@ async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_d
                 home.registry_lock_path
             )  # its holder is of another machine than this test's, and would be waited for
         for row in rows:
-            assert "error" not in await burst(path, "workspace.destroy", {"workspace_id": row}, host="box")
+            assert "error" not in await request_like_script(
+                path, "workspace.destroy", {"workspace_id": row}, host="box"
+            )

@@ -16,7 +16,7 @@ from sot_tui.base.lock_table import KernelLockEntry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
-from tests.fake_system import FRESH_MOUNT, JumpingClock, Machine, MountedDisk
+from tests.fake_system import FRESH_MOUNT, FakeMachine, JumpingClock, MountedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -229,7 +229,7 @@ def test_look_when_some_holders_cannot_be_seen_then_says_whose(
     home: CommHome, mountinfo: bytes, namespace: str, words: str
 ) -> None:
     """Unknown is said: an empty list is no proof that nobody holds a lock."""
-    procs = Machine(namespace=namespace).start()
+    procs = FakeMachine(namespace=namespace).start()
     seen = proc_locks.scan_inbox_locks(home._replace(disk=Told(b"", mountinfo), procs=procs))
     assert (seen.held, seen.unknown, seen.unseen) == ((), "", words)
 
@@ -253,7 +253,7 @@ def test_look_when_the_mount_names_another_device_than_stat_then_both_are_looked
         f"1: FLOCK  ADVISORY  WRITE 4121 00:63:{inode} 0 EOF\n2: POSIX ADVISORY READ 9 00:63:{inode} 0 9\n".encode()
     )
     mountinfo = b"27 1 0:99 / / rw,relatime - btrfs /dev/vda rw\n"
-    machine = Machine()
+    machine = FakeMachine()
     machine.start(4121)
     (hold,) = proc_locks.scan_inbox_locks(home._replace(disk=Told(listing, mountinfo), procs=machine.start())).held
     assert [one.pid for one in hold.holders] == [4121]
@@ -266,7 +266,7 @@ def test_hold_when_the_same_is_seen_again_then_its_age_grows_and_a_new_holder_st
     first = InboxLockScan(
         (InboxLockHolders("a", (one,), (), 1000.0), InboxLockHolders("b", (one,), (), 1000.0)), mono=1000.0
     )
-    clock.pass_(7)
+    clock.advance(7)
     again = InboxLockScan(
         (InboxLockHolders("a", (one,), (other,), 1007.0), InboxLockHolders("b", (other,), (), 1007.0)),
         mono=clock.monotonic(),
@@ -294,7 +294,7 @@ def test_look_when_the_kernel_names_no_pid_then_no_process_is_asked_about_and_no
     os.close(os.open(path, os.O_CREAT | os.O_WRONLY))
     status = os.stat(path)
     place = f"{os.major(status.st_dev):02x}:{os.minor(status.st_dev):02x}:{status.st_ino}"
-    machine = Machine()
+    machine = FakeMachine()
     machine.start(4121)
     machine.running[0] = "77"
     for pid, known in (

@@ -46,9 +46,9 @@ def test_reasons_when_nobody_keeps_them_any_more_then_they_say_nothing(home: Com
     clock = home.clock
     assert isinstance(clock, JumpingClock)
     wake_reasons.write_mail_notice_failures(home, os.environ, {"h": WHY})
-    clock.pass_(wake_reasons.FRESH_SECS)
+    clock.advance(wake_reasons.FRESH_SECS)
     assert wake_reasons.read_mail_notice_failures(home, os.environ) == {"h": WHY}
-    clock.pass_(0.001)
+    clock.advance(0.001)
     assert wake_reasons.read_mail_notice_failures(home, os.environ) == {}
 
 

@@ -87,7 +87,7 @@ class _Late(JumpingClock):
     """A clock on which each look takes a second."""
 
     def monotonic(self) -> float:
-        self.pass_(1)
+        self.advance(1)
         return super().monotonic()
 
 

@@ -15,12 +15,12 @@ from sot_tui.base.errors import RefusedError, SotError, UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import settings as hook_settings
 from sot_tui.hooks.settings import SettingsFileRewritten, SettingsFileUnchanged
-from tests.fake_system import JumpingClock, Machine
-from tests.faults.disks import Dying, Failing, dies, steps_of
+from tests.fake_system import FakeMachine, JumpingClock
+from tests.faults.disks import CrashingDisk, FailingDisk, crashes, record_steps
 
 
 def home(disk: Disk | None = None) -> CommHome:
-    return CommHome("/nowhere", disk or Disk(), JumpingClock(), Machine().start())
+    return CommHome("/nowhere", disk or Disk(), JumpingClock(), FakeMachine().start())
 
 
 def add(settings: dict[str, Any]) -> dict[str, Any]:
@@ -142,14 +142,14 @@ def test_file_when_another_program_never_stops_changing_it_then_it_is_left_alone
 
 def test_file_when_any_step_on_the_disk_fails_then_it_stands_whole_and_nothing_is_left(file: Path) -> None:
     before = file.read_bytes()
-    steps = steps_of(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
+    steps = record_steps(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
     after = file.read_bytes()
     for at, step in enumerate(steps, 1):
         for path in file.parent.iterdir():
             path.unlink()
         file.write_bytes(before)
         file.chmod(0o640)
-        disk = Failing(at, errno.ENOSPC)
+        disk = FailingDisk(at, errno.ENOSPC)
         try:
             hook_settings.edit_settings(home(disk), str(file), add)
         except SotError:
@@ -158,19 +158,19 @@ def test_file_when_any_step_on_the_disk_fails_then_it_stands_whole_and_nothing_i
         else:
             assert file.read_bytes() == after, str(step)
         assert file.stat().st_mode & 0o777 == 0o640, str(step)
-        disk.bury()
+        disk.close_descriptors()
 
 
 def test_file_when_a_rename_was_made_and_answered_with_an_error_then_it_counts_and_the_old_text_is_kept(
     file: Path,
 ) -> None:
     before = file.read_bytes()
-    steps = steps_of(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
+    steps = record_steps(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
     rename = [step.name for step in steps].index("rename") + 1
     for path in file.parent.glob("*.bak"):
         path.unlink()
     file.write_bytes(before)
-    done = hook_settings.edit_settings(home(Failing(rename, errno.EIO, lie=True)), str(file), add)
+    done = hook_settings.edit_settings(home(FailingDisk(rename, errno.EIO, lie=True)), str(file), add)
     assert isinstance(done, SettingsFileRewritten)
     assert Path(done.backup).read_bytes() == before
     assert json.loads(file.read_text())["added"] is True
@@ -178,13 +178,13 @@ def test_file_when_a_rename_was_made_and_answered_with_an_error_then_it_counts_a
 
 def test_file_when_the_process_dies_at_any_step_then_it_stands_whole(file: Path) -> None:
     before = file.read_bytes()
-    steps = steps_of(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
+    steps = record_steps(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
     after = file.read_bytes()
     for at in range(1, len(steps) + 1):
         for path in file.parent.iterdir():
             path.unlink()
         file.write_bytes(before)
-        assert dies(lambda at=at: hook_settings.edit_settings(home(Dying(at)), str(file), add))  # type: ignore[misc]
+        assert crashes(lambda at=at: hook_settings.edit_settings(home(CrashingDisk(at)), str(file), add))  # type: ignore[misc]
         assert file.read_bytes() in {before, after}
 
 
@@ -204,6 +204,6 @@ def test_place_when_asked_then_it_is_the_agents_own(agent: str, environ: dict[st
 def test_file_when_changed_then_old_and_new_text_are_flushed_before_it_is_replaced_and_the_folder_after(
     file: Path,
 ) -> None:
-    steps = steps_of(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
+    steps = record_steps(lambda disk: hook_settings.edit_settings(home(disk), str(file), add))
     told = [step.name for step in steps if step.name in {"write", "flush", "flush_folder", "rename"}]
     assert told == ["write", "flush", "write", "flush", "rename", "flush_folder"]

@@ -13,7 +13,7 @@ from sot_tui.comm import facts
 from sot_tui.hooks import heartbeat, hook_events
 from sot_tui.session import greeting, joining, scratch, turns
 from sot_tui.session.joining import JoinRequest
-from tests.fake_session import NOW, Session
+from tests.fake_session import NOW, FakeSession
 from tests.joined_session import KEY, MAIL, JoinedSession
 
 
@@ -38,19 +38,23 @@ def session(comm_home: Path) -> JoinedSession:
     ],
 )
 def test_prompt_when_no_person_typed_it_then_the_turn_is_a_machines(session: JoinedSession, prompt: str) -> None:
-    session.facts(question="q?", done=True)
+    session.register(question="q?", done=True)
     assert session.prompt(prompt) == ""
-    assert (session.h["floor"], session.h["question"], session.h["done"]) == ("machine", "q?", True)
+    assert (session.own_entry["floor"], session.own_entry["question"], session.own_entry["done"]) == (
+        "machine",
+        "q?",
+        True,
+    )
 
 
 @pytest.mark.parametrize(
     "prompt", ["", "go", "[note] hello", "you have mail: run comm-poll.sh", " [sot-comm] x", "a Stop hook feedback: b"]
 )
 def test_prompt_when_it_may_be_a_persons_then_the_turn_is_theirs(session: JoinedSession, prompt: str) -> None:
-    session.facts(question="q?", done=True)
+    session.register(question="q?", done=True)
     assert session.prompt(prompt) == ""
-    assert session.h["floor"] == "user"
-    assert not {"question", "done"} & set(session.h)
+    assert session.own_entry["floor"] == "user"
+    assert not {"question", "done"} & set(session.own_entry)
 
 
 @pytest.mark.parametrize("notice", [f"Stop hook feedback:\n- {MAIL}", MAIL])
@@ -58,13 +62,13 @@ def test_prompt_when_it_is_the_notice_of_a_hold_then_the_turn_that_runs_goes_on(
     session: JoinedSession, notice: str
 ) -> None:
     """WAK-15: the turn continues across the notice that holds it."""
-    session.facts(floor="user", note="n")
-    session.says()
+    session.register(floor="user", note="n")
+    session.write_transcript()
     session.mail("peer")
-    session.held()
-    before = session.h
+    session.assert_turn_continues()
+    before = session.own_entry
     assert session.prompt(notice) == ""
-    assert session.h == before
+    assert session.own_entry == before
     assert session.scratch(f"stop-feedback-{KEY}.jsonl")
 
 
@@ -73,10 +77,10 @@ def test_prompt_when_the_session_is_no_agent_yet_then_its_join_finds_the_turn_ru
 ) -> None:
     """LAY-16: `turn-<self slot>` lasts for the turn, even when its prompt arrives before the session has joined."""
     del comm_home
-    session.slot.unlink()
+    session.self_file.unlink()
     assert session.prompt("/sot-session-start") == ""
     session.environ[scratch.SESSION_ID_VARIABLE] = KEY
-    joined = session.joined()
+    joined = session.assert_joins()
     entry = session.agents()[joined.handle]
     assert (entry["floor"], entry["state"]) == ("user", "working")
 
@@ -85,10 +89,10 @@ def test_prompt_when_the_session_is_no_agent_yet_then_its_join_finds_the_turn_ru
 def test_join_when_the_turn_that_runs_is_another_sessions_then_it_says_nothing(
     session: JoinedSession, key: str
 ) -> None:
-    session.slot.unlink()
+    session.self_file.unlink()
     session.prompt("go")
     session.environ[scratch.SESSION_ID_VARIABLE] = key
-    handle = session.joined().handle
+    handle = session.assert_joins().handle
     assert "floor" not in session.agents()[handle]
 
 
@@ -118,29 +122,29 @@ def ask(session: JoinedSession, tool_input: object, **more: object) -> str:
 def test_question_when_asked_then_it_stands_and_the_turn_rests(
     session: JoinedSession, tool_input: object, question: str
 ) -> None:
-    session.facts(floor="user")
+    session.register(floor="user")
     assert ask(session, tool_input, tool_use_id="toolu_1") == ""
-    assert (session.h["state"], session.h["summary"]) == ("blocked", question)
-    assert not {"floor", "done"} & set(session.h)
+    assert (session.own_entry["state"], session.own_entry["summary"]) == ("blocked", question)
+    assert not {"floor", "done"} & set(session.own_entry)
 
 
 def test_answer_when_it_is_to_the_question_then_the_turn_goes_on_as_the_users(session: JoinedSession) -> None:
-    session.facts(floor="machine")
+    session.register(floor="machine")
     ask(session, {"questions": [{"question": "q?"}]}, tool_use_id="toolu/1 x")
     assert session.scratch("askq-toolu_1_x.marker") == ""
-    before = session.h
+    before = session.own_entry
     assert (
         hook_events.record_question_answered(session.home, session.who_am_i(), session.event(tool_use_id="toolu_2"))
         == ""
     )
     assert hook_events.record_question_answered(session.home, session.who_am_i(), session.event()) == ""
-    assert session.h == before
+    assert session.own_entry == before
     assert (
         hook_events.record_question_answered(session.home, session.who_am_i(), session.event(tool_use_id="toolu/1 x"))
         == ""
     )
-    assert (session.h["floor"], session.h["state"]) == ("user", "working")
-    assert "question" not in session.h
+    assert (session.own_entry["floor"], session.own_entry["state"]) == ("user", "working")
+    assert "question" not in session.own_entry
     assert session.scratch("askq-toolu_1_x.marker") is None
 
 
@@ -160,15 +164,15 @@ def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
 
 def test_dialog_when_codex_asks_for_a_permission_then_it_reads_red_until_a_tool_ran(session: JoinedSession) -> None:
     """WRK-10: in Codex, a permission request sets `dialog` and the next heartbeat clears it."""
-    session.facts(floor="user", note="n")
+    session.register(floor="user", note="n")
     here = session.who_am_i()
     assert hook_events.record_permission_dialog(session.home, here, session.event(tool_name="Bash"), "s") == ""
-    assert (session.h["state"], session.h["summary"]) == ("blocked", "Allow Bash?")
+    assert (session.own_entry["state"], session.own_entry["summary"]) == ("blocked", "Allow Bash?")
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=False)
-    assert session.h["dialog"] == "Allow Bash?"
+    assert session.own_entry["dialog"] == "Allow Bash?"
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=True)
-    assert (session.h["state"], session.h["summary"]) == ("working", "n")
-    assert "dialog" not in session.h
+    assert (session.own_entry["state"], session.own_entry["summary"]) == ("working", "n")
+    assert "dialog" not in session.own_entry
 
 
 # -- a heartbeat ------------------------------------------------------------------------------------------------------
@@ -192,11 +196,11 @@ def test_heartbeat_when_a_turn_runs_then_its_stamp_is_renewed_after_a_minute(
 ) -> None:
     age = entry.pop("age", None)
     old = entry.pop("status_at", None) if age is None else session.ago(age)
-    session.book({"h": session.entry(last_seen=session.ago(3600), note="n", **entry) | {"status_at": old}})
-    before = session.h
+    session.write_registry({"h": session.entry(last_seen=session.ago(3600), note="n", **entry) | {"status_at": old}})
+    before = session.own_entry
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=False)
     now = {"last_seen": session.ago(0), "status_at": session.ago(0), "state": "working", "summary": "n"}
-    assert session.h == ({**before, **now} if stamped else before)
+    assert session.own_entry == ({**before, **now} if stamped else before)
 
 
 def test_heartbeat_when_it_looked_just_then_then_it_is_not_due(session: JoinedSession) -> None:
@@ -219,11 +223,11 @@ def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSessi
 
 def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(session: JoinedSession) -> None:
     """WRI-06, BND-05: the heartbeat tries the registry lock once, without waiting or complaining."""
-    session.facts(floor="user")
+    session.register(floor="user")
     Path(session.home.registry_lock_path).write_text("box-b:m:b:1:1:1\n")
-    before = session.h
+    before = session.own_entry
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=True)
-    assert session.h == before
+    assert session.own_entry == before
 
 
 # -- who is no agent --------------------------------------------------------------------------------------------------
@@ -232,7 +236,7 @@ def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(ses
 def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_nothing(
     session: JoinedSession,
 ) -> None:
-    session.slot.unlink()
+    session.self_file.unlink()
     here, before = session.who_am_i(), session.agents()
     hook_events.record_question(session.home, here, session.event(tool_use_id="t"))
     hook_events.record_question_answered(session.home, here, session.event(tool_use_id="t"))
@@ -245,7 +249,7 @@ def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_no
 # -- a start ----------------------------------------------------------------------------------------------------------
 
 
-def greet(session: Session, source: str) -> str:
+def greet(session: FakeSession, source: str) -> str:
     return greeting.join_and_build_instructions(
         session.home, session.who_am_i(), session.environ, str(session.cwd), source
     )
@@ -255,15 +259,15 @@ def greet(session: Session, source: str) -> str:
 def test_start_when_joined_outside_a_row_then_the_session_is_told_who_it_is(
     session: JoinedSession, source: str
 ) -> None:
-    session.facts(dialog="d", stop_at=session.ago(0), note="n")
+    session.register(dialog="d", stop_at=session.ago(0), note="n")
     assert greet(session, source).startswith("You are @h on sot-comm")
     gone = source not in {"clear", "compact"}
-    assert ({"dialog", "stop_at"} & set(session.h) == set()) is gone
-    assert session.h["note"] == "n"
+    assert ({"dialog", "stop_at"} & set(session.own_entry) == set()) is gone
+    assert session.own_entry["note"] == "n"
 
 
 def test_start_when_outside_a_row_and_no_agent_then_nothing_is_said_or_joined(session: JoinedSession) -> None:
-    session.slot.unlink()
+    session.self_file.unlink()
     before = session.agents()
     assert greet(session, "startup") == ""
     assert session.agents() == before
@@ -271,14 +275,14 @@ def test_start_when_outside_a_row_and_no_agent_then_nothing_is_said_or_joined(se
 
 @pytest.mark.parametrize("source", ["startup", "compact"])
 def test_start_when_in_a_row_then_it_joins(comm_home: Path, source: str) -> None:
-    session = Session(comm_home.parent).in_row("ws-1")
+    session = FakeSession(comm_home.parent).in_row("ws-1")
     text = greet(session, source)
     assert "BOOTSTRAP-ARM handle=alpha-Box-A identity=ok WAKE: daemon\nYou are @alpha-Box-A on sot-comm" in text
     assert session.agents()["alpha-Box-A"]["workspace_id"] == "ws-1"
 
 
 def test_start_when_a_row_may_not_join_then_it_is_told_why(comm_home: Path) -> None:
-    session = Session(comm_home.parent).in_row("ws-1").claims("x\nrepo=other\nroot=/elsewhere\n")
+    session = FakeSession(comm_home.parent).in_row("ws-1").write_self_file("x\nrepo=other\nroot=/elsewhere\n")
     text = greet(session, "startup")
     assert text.startswith("BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a\n")
     assert "REFUSED: " in text
@@ -292,7 +296,7 @@ def test_start_when_a_process_before_it_died_in_a_turn_then_no_turn_runs(session
     assert "floor" not in joined_anew(session)
 
 
-def joined_anew(session: Session) -> dict[str, Any]:
+def joined_anew(session: FakeSession) -> dict[str, Any]:
     outcome = joining.register_session(session.home, session.environ, str(session.cwd), JoinRequest())
     assert isinstance(outcome, joining.JoinSuccess)
     entry: dict[str, Any] = session.agents()[outcome.handle]

@@ -24,59 +24,59 @@ def session(comm_home: Path) -> JoinedSession:
 
 def test_turn_when_a_batch_waits_then_it_is_held_once_and_a_new_batch_holds_it_again(session: JoinedSession) -> None:
     session.mail("peer", "peer")
-    assert session.held() == MAIL
+    assert session.assert_turn_continues() == MAIL
     assert session.scratch(f"mail-{KEY}.tick") == "2"
-    assert session.ended(held_before=True) == ()
+    assert session.assert_turn_ends(held_before=True) == ()
     session.mail("peer", "peer", "peer")
-    assert session.held() == MAIL
-    assert session.ended() == ()
+    assert session.assert_turn_continues() == MAIL
+    assert session.assert_turn_ends() == ()
 
 
 def test_turn_when_the_inbox_is_shorter_than_it_was_then_what_waits_is_new(session: JoinedSession) -> None:
     session.mail("peer", "peer", "peer")
-    session.held()
+    session.assert_turn_continues()
     session.mail("peer")
-    assert session.held() == MAIL
+    assert session.assert_turn_continues() == MAIL
 
 
 def test_turn_when_nothing_remembers_then_a_torn_memory_counts_as_none(session: JoinedSession) -> None:
     session.mail("peer")
     scratch.write_file(session.home, f"mail-{KEY}.tick", "")
-    assert session.held() == MAIL
+    assert session.assert_turn_continues() == MAIL
 
 
 def test_turn_when_another_session_of_the_handle_ends_one_then_it_is_held_for_itself(session: JoinedSession) -> None:
     session.mail("peer")
-    session.held()
-    assert session.held(session="other") == MAIL
+    session.assert_turn_continues()
+    assert session.assert_turn_continues(session="other") == MAIL
 
 
 def test_turn_when_the_agent_gives_no_id_then_it_is_held_but_not_twice_in_a_row(session: JoinedSession) -> None:
     session.mail("peer")
-    assert session.held(session="") == MAIL
-    assert session.ended(session="", held_before=True) == ()
+    assert session.assert_turn_continues(session="") == MAIL
+    assert session.assert_turn_ends(session="", held_before=True) == ()
     assert not Path(session.home.state_folder).exists()
 
 
 @pytest.mark.parametrize("cap", [1, 3, 8])
 def test_turn_when_held_as_often_as_the_agent_allows_then_it_ends_stamped(session: JoinedSession, cap: int) -> None:
     """One hold more, and the agent would end the turn by itself: without a stop, so that the row stayed working."""
-    session.facts(floor="user")
-    session.says("SITREP: all done")
+    session.register(floor="user")
+    session.write_transcript("SITREP: all done")
     for count in range(1, cap + 1):
         session.mail(*["peer"] * count)
-        session.held(held_before=count > 1, hold_limit=cap)
+        session.assert_turn_continues(held_before=count > 1, hold_limit=cap)
     session.mail(*["peer"] * (cap + 1))
-    assert session.ended(held_before=True, hold_limit=cap) == ()
-    assert (session.h["state"], session.h["summary"]) == ("done", "all done")
+    assert session.assert_turn_ends(held_before=True, hold_limit=cap) == ()
+    assert (session.own_entry["state"], session.own_entry["summary"]) == ("done", "all done")
 
 
 @pytest.mark.parametrize("cap", [0, -1])
 def test_turn_when_the_agent_knows_no_bound_then_every_new_batch_holds_it(session: JoinedSession, cap: int) -> None:
-    session.says()
+    session.write_transcript()
     for count in range(1, 12):
         session.mail(*["peer"] * count)
-        session.held(held_before=True, hold_limit=cap)
+        session.assert_turn_continues(held_before=True, hold_limit=cap)
 
 
 @pytest.mark.parametrize(
@@ -88,14 +88,14 @@ def test_cap_when_said_then_it_is_read_as_the_agent_reads_it(said: str, cap: int
 
 
 def test_count_of_holds_when_an_earlier_turn_was_broken_off_then_it_starts_anew(session: JoinedSession) -> None:
-    session.says()
+    session.write_transcript()
     session.mail("peer")
-    session.held(hold_limit=1)
+    session.assert_turn_continues(hold_limit=1)
     session.mail("peer", "peer")
-    assert session.held(held_before=False, hold_limit=1) == MAIL
+    assert session.assert_turn_continues(held_before=False, hold_limit=1) == MAIL
     session.prompt("go on")
     session.mail("peer", "peer", "peer")
-    assert session.held(held_before=True, hold_limit=1) == MAIL
+    assert session.assert_turn_continues(held_before=True, hold_limit=1) == MAIL
 
 
 class _Full(Disk):
@@ -109,12 +109,12 @@ class _Full(Disk):
 
 def test_turn_when_nothing_can_be_remembered_then_it_is_held_once_and_not_for_ever(session: JoinedSession) -> None:
     """With a full disk the turn goes on: an agent without a bound of its own would be held without end."""
-    session.facts(floor="user")
+    session.register(floor="user")
     session.mail("peer")
     session.home = session.home._replace(disk=_Full())
-    assert session.held() == MAIL
-    assert session.ended(held_before=True) == ()
-    assert session.h["state"] == "done"
+    assert session.assert_turn_continues() == MAIL
+    assert session.assert_turn_ends(held_before=True) == ()
+    assert session.own_entry["state"] == "done"
 
 
 class _FullForMail(Disk):
@@ -131,10 +131,10 @@ def test_turn_when_only_a_part_can_be_remembered_then_nothing_of_it_stays_and_th
 ) -> None:
     Path(session.home.inbox_lock_path("h")).mkdir()
     session.share_locks()
-    session.facts()
+    session.register()
     session.mail("peer")
     session.home = session.home._replace(disk=_FullForMail())
-    assert session.ended(held_before=True) == ()
+    assert session.assert_turn_ends(held_before=True) == ()
     assert not [name for name in os.listdir(session.home.state_folder) if "tick" in name]
 
 
@@ -143,7 +143,7 @@ def test_turn_when_an_earlier_one_was_held_and_never_ended_then_its_notices_are_
 ) -> None:
     stop_feedback.record_stop_hook_notice(session.home, KEY, "of an earlier turn")
     session.mail("peer")
-    assert session.held() == MAIL
+    assert session.assert_turn_continues() == MAIL
     assert stop_feedback.read_stop_hook_notices(session.home, KEY) == [MAIL]
 
 
@@ -167,7 +167,7 @@ def test_hold_when_it_could_not_be_told_then_nothing_is_remembered_of_it(session
     assert session.scratch(f"mail-{KEY}.tick") is None
     turn_end.discard_unsent_notice_files(session.home, hold)
     assert list(Path(session.home.state_folder).iterdir()) == []
-    assert session.held() == MAIL
+    assert session.assert_turn_continues() == MAIL
 
 
 # -- faults of the inbox ----------------------------------------------------------------------------------------------
@@ -188,30 +188,30 @@ def faulty(session: JoinedSession) -> JoinedSession:
 
 def test_fault_when_it_lasts_then_it_holds_one_turn_and_is_named_in_every_block(faulty: JoinedSession) -> None:
     """RDR-09: whenever the hook holds a turn, its message mentions the lock fault."""
-    assert faulty.held() == LOCK
-    assert faulty.ended() == ()
+    assert faulty.assert_turn_continues() == LOCK
+    assert faulty.assert_turn_ends() == ()
     faulty.mail("peer")
-    assert faulty.held() == f"{LOCK}\n{MAIL}"
-    assert faulty.ended() == ()
+    assert faulty.assert_turn_continues() == f"{LOCK}\n{MAIL}"
+    assert faulty.assert_turn_ends() == ()
 
 
 def test_fault_when_it_is_over_then_the_next_one_is_told_anew(faulty: JoinedSession) -> None:
-    faulty.held()
+    faulty.assert_turn_continues()
     lock = Path(faulty.home.inbox_lock_path("h"))
     lock.rmdir()
-    assert faulty.ended() == ()
+    assert faulty.assert_turn_ends() == ()
     assert faulty.scratch(f"lock-fault-h.{KEY}.tick") is None
     lock.unlink()
     lock.mkdir()
-    assert faulty.held() == LOCK
+    assert faulty.assert_turn_continues() == LOCK
 
 
 def test_count_when_it_fails_then_it_is_named_and_never_read_as_none(session: JoinedSession) -> None:
     """RDR-07: a failure to count unread mail produces a warning and is not mistaken for an empty inbox."""
     Path(session.home.inbox_path("h")).mkdir()
     warning = "WARNING: the unread count for @h failed (Is a directory) — run comm-poll.sh to read your mail"
-    assert session.held() == warning
-    assert session.ended() == ()
+    assert session.assert_turn_continues() == warning
+    assert session.assert_turn_ends() == ()
 
 
 # -- what is stamped --------------------------------------------------------------------------------------------------
@@ -233,53 +233,53 @@ def test_count_when_it_fails_then_it_is_named_and_never_read_as_none(session: Jo
 def test_turn_when_it_passes_then_its_marker_and_its_stop_are_one_stamp(
     session: JoinedSession, facts: dict[str, str], texts: list[str], state: tuple[str, str]
 ) -> None:
-    session.facts(**facts)
-    session.says(*texts)
-    assert session.ended() == ()
-    assert (session.h["state"], session.h["summary"]) == state
-    assert not {"floor", "dialog", "stop_at"} & set(session.h)
-    assert ("done" in session.h) is (state[0] == "done")
-    assert session.h["last_seen"] == session.h["status_at"] == session.ago(0)
+    session.register(**facts)
+    session.write_transcript(*texts)
+    assert session.assert_turn_ends() == ()
+    assert (session.own_entry["state"], session.own_entry["summary"]) == state
+    assert not {"floor", "dialog", "stop_at"} & set(session.own_entry)
+    assert ("done" in session.own_entry) is (state[0] == "done")
+    assert session.own_entry["last_seen"] == session.own_entry["status_at"] == session.ago(0)
 
 
 def test_turn_when_it_is_held_then_only_the_mark_is_stamped(session: JoinedSession) -> None:
     """WAK-15: a report marker does not get past unread mail; it takes effect once the turn may end."""
-    session.facts(floor="user", note="n")
-    session.says("SITREP: done")
+    session.register(floor="user", note="n")
+    session.write_transcript("SITREP: done")
     session.mail("peer")
-    before = session.h
-    session.held()
-    assert session.h == {**before, "stop_at": session.ago(0)}
-    session.ended(held_before=True)
-    assert (session.h["state"], session.h["summary"]) == ("done", "done")
+    before = session.own_entry
+    session.assert_turn_continues()
+    assert session.own_entry == {**before, "stop_at": session.ago(0)}
+    session.assert_turn_ends(held_before=True)
+    assert (session.own_entry["state"], session.own_entry["summary"]) == ("done", "done")
 
 
 def test_turn_when_it_began_after_a_marker_then_the_note_of_its_start_tells(session: JoinedSession) -> None:
-    session.facts()
+    session.register()
     session.prompt("go")
     said = '"message":{"role":"assistant","content":"SITREP: x"}'
     session.transcript.write_text('{"type":"assistant","timestamp":"2026-01-02T03:00:00.000Z",' + said + "}\n")
-    assert session.ended() == ()
-    assert session.h["summary"] == ""
+    assert session.assert_turn_ends() == ()
+    assert session.own_entry["summary"] == ""
 
 
 def test_turn_when_it_passes_then_what_was_kept_for_it_is_gone(session: JoinedSession) -> None:
-    session.facts()
-    session.says()
+    session.register()
+    session.write_transcript()
     session.prompt("go")
     slot = session.who_am_i().self_file
     assert turns.get_running_turn(session.home, slot, KEY)
     session.mail("peer")
-    session.held()
+    session.assert_turn_continues()
     assert session.scratch(f"stop-feedback-{KEY}.jsonl")
-    session.ended(held_before=True)
+    session.assert_turn_ends(held_before=True)
     assert session.scratch(f"stop-feedback-{KEY}.jsonl") is None
     assert turns.get_running_turn(session.home, slot, KEY) is None
 
 
 def test_turn_when_another_row_took_the_handle_meanwhile_then_nothing_is_stamped(session: JoinedSession) -> None:
     here = session.who_am_i()
-    session.book({"h": session.entry(workspace_id="ws-9", floor="user")})
+    session.write_registry({"h": session.entry(workspace_id="ws-9", floor="user")})
     before = session.agents()
     outcome = turn_end.decide_whether_turn_may_end(session.home, here, turn_end.TurnEndEvent(KEY, False, "", ""))
     assert outcome == turn_end.AllowTurnEndDecision()

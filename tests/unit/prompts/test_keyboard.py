@@ -15,7 +15,7 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
 from sot_tui.wake.prompt import read_screen_lines
-from tests.rows.real_rows import DEADLINE_S, scripted, supervised, until
+from tests.rows.real_rows import DEADLINE_S, install_scripted_agents, supervised, until
 
 __all__ = ["supervised"]
 
@@ -43,16 +43,16 @@ class Terminal:
     async def start(self, *command, shows="❯"):
         self.id = (await self.rows.create_terminal(NewTerminalSpec("api", str(self.folder), command=command))).id
         await until(lambda: self.rows.find_terminal(self.id).phase is TerminalPhase.READY)
-        await self.shows(shows)
+        await self.wait_for_text(shows)
 
     async def start_agent(self):
         os.mkfifo(self.folder / "orders")
-        await self.start(str(scripted(self.folder / "bin") / "claude"))
+        await self.start(str(install_scripted_agents(self.folder / "bin") / "claude"))
 
     async def start_puppet(self, *outputs, shows="❯"):
         await self.start(sys.executable, "-c", PUPPET, *outputs, shows=shows)
 
-    async def shows(self, words):
+    async def wait_for_text(self, words):
         async with asyncio.timeout(DEADLINE_S):
             while words not in "\n".join(read_screen_lines((await self.rows.read_screen(self.id)).screen)):  # noqa: ASYNC110
                 await asyncio.sleep(0.02)
@@ -98,7 +98,7 @@ async def test_prompt_is_submitted_once_and_its_control_characters_press_no_keys
 async def test_nothing_is_typed_into_a_dialog_or_a_turn(terminal, order, shown, reason):
     await terminal.start_agent()
     (terminal.folder / "orders").write_text(f"{order}\n")
-    await terminal.shows(shown)
+    await terminal.wait_for_text(shown)
     assert await terminal.prompt("1") == DeliveryResult(DeliveryStatus.NOT_NOW, reason)
     assert not terminal.logged("got")
 
@@ -106,7 +106,7 @@ async def test_nothing_is_typed_into_a_dialog_or_a_turn(terminal, order, shown, 
 async def test_nothing_is_typed_into_a_draft(terminal):
     await terminal.start_agent()
     await terminal.press(b"half a thought\x01")
-    await terminal.shows("half a thought")
+    await terminal.wait_for_text("half a thought")
     assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.DRAFT)
     assert "".join(terminal.logged("got")) == "half a thought\x01"
 
@@ -209,5 +209,5 @@ async def test_other_dialog_is_not_closed(terminal):
     await terminal.start_puppet(LIMIT.replace("Stop and wait for limit to reset", "Yes"), BOX)
     await keyboard.close_usage_limit_dialog(terminal.rows, terminal.id)
     await terminal.press(b"x")
-    await terminal.shows("❯\u00a0")
+    await terminal.wait_for_text("❯\u00a0")
     assert terminal.logged("got") == ["x"]

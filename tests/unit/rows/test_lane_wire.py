@@ -12,7 +12,7 @@ from sot_tui.engine.rows.capsule_protocol import MalformedCapsuleMessage
 from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput
 from sot_tui.wake.cells import Cell
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.properties.examples import drawn
+from tests.properties.examples import given_few_or_many
 
 pytestmark = pytest.mark.bytes
 
@@ -47,7 +47,7 @@ def _through(rows: list[tuple[int, tuple[Cell, ...]]], columns: int) -> dict[int
     return found
 
 
-@drawn(
+@given_few_or_many(
     st.integers(1, 12).flatmap(lambda n: st.lists(st.lists(CELLS, min_size=n, max_size=n), max_size=6)),
     few=30,
     many=500,

@@ -14,7 +14,7 @@ from hypothesis import given, strategies as st
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import store
 from sot_tui.engine.rows.row import Row, TerminalPhase
-from tests.faults.disks import Counting, Crash, Dying, Failing
+from tests.faults.disks import CountingDisk, Crash, CrashingDisk, FailingDisk
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -140,12 +140,12 @@ def test_save_when_any_step_fails_or_is_the_last_then_the_old_row_or_the_new_sta
     """A row's file is never in part, whatever the step that fails or at which the daemon dies."""
     after = replace(ROW, task="another")
     store.TerminalRecordStore(CommHome(str(comm_home)), os.environ, "box").save(ROW)
-    disk = Counting()
+    disk = CountingDisk()
     store.TerminalRecordStore(CommHome(str(comm_home), disk), os.environ, "box").save(after)
     steps = len(disk.steps)
     assert steps > 5
     for step in range(1, steps + 1):
-        for disk in (Failing(step, errno.ENOSPC), Dying(step), Dying(step, after=False)):
+        for disk in (FailingDisk(step, errno.ENOSPC), CrashingDisk(step), CrashingDisk(step, after=False)):
             store.TerminalRecordStore(CommHome(str(comm_home)), os.environ, "box").save(ROW)
             failed = False
             try:

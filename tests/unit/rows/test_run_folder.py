@@ -15,7 +15,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import run_folder
 from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter, TerminalAlreadyRunning
 from tests.fake_system import JumpingClock
-from tests.faults.disks import Failing, steps_of
+from tests.faults.disks import FailingDisk, record_steps
 
 RUNS = [f"0190aaaa-0000-7000-8000-{number:012x}" for number in range(10)]
 SAID = AgentRunRecord(RUNS[0], ("claude", "--continue"), "/srv/MyRepo", 100.5)
@@ -118,11 +118,11 @@ def test_end_when_any_step_fails_then_the_record_is_the_old_or_the_new_one(tmp_p
         one.write_record(ended)
         return row, ended
 
-    count = len(steps_of(lambda disk: written(disk, "counted")))
+    count = len(record_steps(lambda disk: written(disk, "counted")))
     for step in range(1, count + 1):
         row = str(tmp_path / f"ws-{step}")
         try:
-            written(Failing(step, error), f"ws-{step}")
+            written(FailingDisk(step, error), f"ws-{step}")
         except OSError:
             found = run_folder.read_run_record(Disk(), row, RUNS[0])
             assert found is not None
@@ -138,7 +138,7 @@ def test_recording_when_read_then_it_is_what_was_written_with_its_times_and_size
     one = made(row, RUNS[0]).create_recorder(clock, 80, 24)
     one.record_output("pr\x1b[2mompt ❯ ".encode(), later=True)
     assert not Path(run_folder.run_folder_path(row, RUNS[0]), "run.cast").exists()
-    clock.pass_(1.25)
+    clock.advance(1.25)
     one.record_output("é".encode()[:1])
     one.record_output("é".encode()[1:] + b"\xff")
     one.record_resize(120, 40)
@@ -186,7 +186,7 @@ def test_recording_when_the_disk_is_full_for_a_while_then_it_says_what_is_missin
     disk.full = False
     one.record_output(b"too soon")
     assert one.lost == 12
-    clock.pass_(run_folder.PAUSE_SECS)
+    clock.advance(run_folder.PAUSE_SECS)
     one.record_output(b"after")
     assert one.lost == 0
     said = [event[1:] for event in events(Path(run_folder.run_folder_path(row, RUNS[0]), "run.cast"))]
@@ -200,7 +200,7 @@ def test_recording_when_no_file_can_be_made_at_first_then_it_begins_with_a_heade
     (folder / "run.cast").mkdir()
     one.record_output(b"lost")
     (folder / "run.cast").rmdir()
-    clock.pass_(run_folder.PAUSE_SECS)
+    clock.advance(run_folder.PAUSE_SECS)
     one.record_output(b"kept")
     assert [event[1] for event in events(folder / "run.cast")] == ["m", "o"]
 

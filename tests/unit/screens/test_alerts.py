@@ -13,7 +13,7 @@ from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import alerts
 from sot_tui.screens.event_reader import EventLogReader
-from tests.screens.fleets import NOW, agents, counted, entry, fleet
+from tests.screens.fleets import NOW, agents, entry, fleet, unread_summary
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import EngineClient, ReadEventLog
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 def of(**states: str) -> Fleet:
     """Return a fleet of these states, its mail counted."""
     there = agents({name: entry(state=state, summary=f"{name} says") for name, state in states.items()})
-    return fleet(agents=there, mail=MappingProxyType(dict.fromkeys(there, counted(0))), operator="")
+    return fleet(agents=there, mail=MappingProxyType(dict.fromkeys(there, unread_summary(0))), operator="")
 
 
 def names(found: tuple[AttentionItem, ...]) -> list[str]:

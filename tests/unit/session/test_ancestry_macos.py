@@ -13,7 +13,7 @@ from sot_tui.base.processes import UNKNOWN
 from sot_tui.comm.home import CommHome
 from sot_tui.session import ancestry, identity, joining, start as session_start
 from sot_tui.session.ancestry import AncestorAgentsReport, TerminalAncestryCheckResult
-from tests.fake_session import Machine, Session
+from tests.fake_session import FakeSession, MachineWithAncestors
 from tests.golden.tables import rows
 
 LISTING = Path(__file__).parents[2].joinpath("data", "macos", "ps.txt").read_text(encoding="utf-8")
@@ -29,7 +29,7 @@ def parse_listing(listing):
 TABLE = parse_listing(LISTING)
 
 
-class Mac(Machine):
+class Mac(MachineWithAncestors):
     """A Mac with a table of each pid's parent and arguments. The session is one of these processes."""
 
     def __init__(self, pid: int, table=TABLE) -> None:
@@ -178,8 +178,8 @@ def test_table_when_it_is_incomplete_or_makes_no_sense_then_refused(table) -> No
 # -- the verbs --------------------------------------------------------------------------------------------------------
 
 
-def on_mac(folder: Path, pid: int, row: str = "") -> Session:
-    session = Session(folder)
+def on_mac(folder: Path, pid: int, row: str = "") -> FakeSession:
+    session = FakeSession(folder)
     session.home = session.home._replace(procs=Mac(pid))
     if row:
         session.environ["SOT_WORKSPACE_ID"] = row
@@ -201,7 +201,7 @@ def test_verbs_when_the_listing_refuses_a_process_then_nothing_is_made(
 ) -> None:
     session = on_mac(comm_home.parent, pid, row)
     assert said in (session.who_am_i().refusal or "")
-    assert said in session.refused().notes[-1]
+    assert said in session.assert_join_refused().notes[-1]
     started = session_start.start_session(session.home, session.environ, str(session.cwd))
     assert (started.handle, said in started.notes[-1]) == ("", True)
     assert not comm_home.exists()
@@ -209,11 +209,11 @@ def test_verbs_when_the_listing_refuses_a_process_then_nothing_is_made(
 
 def test_verbs_when_the_listing_proves_a_row_then_it_joins_reads_and_leaves_as_its_handle(comm_home: Path) -> None:
     session = on_mac(comm_home.parent, 913, ALPHA)
-    assert session.joined().handle == "alpha-Box-A"
+    assert session.assert_joins().handle == "alpha-Box-A"
     assert session.agents()["alpha-Box-A"]["workspace_id"] == ALPHA
     assert session.who_am_i().name == "alpha-Box-A"
     stray = on_mac(comm_home.parent, 732)
-    stray.claims("alpha-Box-A\nrepo=alpha\nroot={root}\n")
+    stray.write_self_file("alpha-Box-A\nrepo=alpha\nroot={root}\n")
     assert identity.explain_why_cannot_send(stray.who_am_i()) is not None
     assert isinstance(joining.unregister_session(session.home, session.who_am_i()), joining.LeaveSuccess)
 

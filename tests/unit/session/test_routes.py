@@ -12,7 +12,7 @@ from sot_tui.base.errors import UsageError
 from sot_tui.session import routes
 from sot_tui.session.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
 from tests.golden.tables import rows
-from tests.mailbox import Machine, mail_home
+from tests.mailbox import MachineWithId, mail_home
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -30,7 +30,7 @@ class StillClock(SystemClock):
 
 
 def home_with(path: Path, **agents: object) -> CommHome:
-    home = mail_home(path, clock=StillClock(), procs=Machine())
+    home = mail_home(path, clock=StillClock(), procs=MachineWithId())
     (path / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
     return home
 

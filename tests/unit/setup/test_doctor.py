@@ -32,14 +32,14 @@ from sot_tui.setup.checks.terminal_checks import TerminalCapabilities
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
 from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
-from tests.fake_system import Machine
+from tests.fake_system import FakeMachine
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 OK, WARN, FAULT = FindingLevel.OK, FindingLevel.WARN, FindingLevel.FAULT
 NOW = 1_780_000_000.0
-HOME = CommHome("/c", procs=Machine(machine="m1").start())
+HOME = CommHome("/c", procs=FakeMachine(machine="m1").start())
 EXT4 = Mount("27", "1", "/", "ext4", "/dev/vda", frozenset({"rw"}))
 OVERLAY = EXT4._replace(fs_type="overlay", source="overlay")
 ME = ProcessRecord("box", "m1", "b1", "4026531836", "10", "100")

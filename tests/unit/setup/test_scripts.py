@@ -25,7 +25,7 @@ from sot_tui.setup.scripts import (
     inspect_scripts,
     install_scripts,
 )
-from tests.faults.disks import Dying, Failing, dies, steps_of
+from tests.faults.disks import CrashingDisk, FailingDisk, crashes, record_steps
 
 pytestmark = pytest.mark.disk
 
@@ -178,11 +178,11 @@ def test_install_when_a_release_ships_a_name_no_longer_then_it_is_removed_by_its
 def test_install_when_it_dies_after_any_step_then_what_stands_is_whole_and_recorded_and_the_next_one_ends_it(
     tmp_path: Path,
 ) -> None:
-    steps = len(steps_of(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3")))
+    steps = len(record_steps(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3")))
     for number in range(1, steps + 1):
         home = CommHome(str(tmp_path / f"comm{number}"))
-        disk = Dying(number)
-        assert dies(lambda home=home, disk=disk: install_scripts(home._replace(disk=disk), "1.2.3"))  # type: ignore[misc]
+        disk = CrashingDisk(number)
+        assert crashes(lambda home=home, disk=disk: install_scripts(home._replace(disk=disk), "1.2.3"))  # type: ignore[misc]
         written = {path.name: path.read_bytes() for path in bin_of(home).glob("comm-*")}
         assert all(text == scripts.render_script(name) for name, text in written.items())
         assert set(written) <= set(record(home) if written else [])
@@ -193,11 +193,11 @@ def test_install_when_it_dies_after_any_step_then_what_stands_is_whole_and_recor
 
 @pytest.mark.usefixtures("_some_scripts")
 def test_install_when_the_disk_fails_at_any_step_then_one_sentence_and_no_torn_script(tmp_path: Path) -> None:
-    steps = len(steps_of(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3")))
+    steps = len(record_steps(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3")))
     for number in range(1, steps + 1):
         home = CommHome(str(tmp_path / f"comm{number}"))
         with suppress(UnreadableError):
-            install_scripts(home._replace(disk=Failing(number, errno.ENOSPC)), "1.2.3")
+            install_scripts(home._replace(disk=FailingDisk(number, errno.ENOSPC)), "1.2.3")
         assert all(path.read_bytes() == scripts.render_script(path.name) for path in bin_of(home).glob("comm-*"))
         install_scripts(home, "1.2.3")
         assert record(home) == sorted(scripts.SCRIPTS)
@@ -266,12 +266,12 @@ def test_steward_when_it_is_ours_and_not_recorded_then_it_stays(home: CommHome) 
 @pytest.mark.usefixtures("_some_scripts")
 def test_steward_when_an_install_dies_after_any_step_then_it_is_whole_and_recorded_or_not_there(tmp_path: Path) -> None:
     steps = len(
-        steps_of(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3", steward=True))
+        record_steps(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3", steward=True))
     )
     for number in range(1, steps + 1):
         home = CommHome(str(tmp_path / f"comm{number}"))
-        disk = Dying(number)
-        assert dies(lambda home=home, disk=disk: install_scripts(home._replace(disk=disk), "1.2.3", steward=True))  # type: ignore[misc]
+        disk = CrashingDisk(number)
+        assert crashes(lambda home=home, disk=disk: install_scripts(home._replace(disk=disk), "1.2.3", steward=True))  # type: ignore[misc]
         if bin_of(home).joinpath(STEWARD).exists():
             assert bin_of(home).joinpath(STEWARD).read_bytes() == scripts.render_script(STEWARD)
             assert STEWARD in record(home)

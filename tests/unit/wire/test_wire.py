@@ -54,7 +54,7 @@ def test_ask_when_answered_then_hello_and_request_left_in_one_burst_both_with_id
         '{"v":1,"id":1,"kind":"req","op":"comm.file","payload":{"from":"web-desk","to":"api-atlas",'
         '"text":"grün \x7f\\n","broadcast":false}}\n'
     )
-    assert peer.burst == [(hello + request).encode()]
+    assert peer.received_bytes == [(hello + request).encode()]
 
 
 def test_encode_when_the_text_is_no_text_then_it_is_replaced() -> None:
@@ -146,12 +146,12 @@ def test_ask_when_nothing_comes_then_the_window_ends_it(peer: ScriptedDaemon) ->
 
 
 def test_ask_when_half_an_answer_comes_then_there_is_none(peer: ScriptedDaemon) -> None:
-    peer.keeps = 30
+    peer.reply_byte_limit = 30
     assert ask(peer) == NoResponse(f"the daemon did not answer at {peer.endpoint}")
 
 
 def test_ask_when_a_line_has_no_end_within_the_limit_then_nothing_is_read_any_more(peer: ScriptedDaemon) -> None:
-    peer.between = b"x" * (wire.FRAME_LIMIT + 1) + b"\n"
+    peer.between_replies = b"x" * (wire.FRAME_LIMIT + 1) + b"\n"
     assert ask(peer) == NoResponse(f"the daemon did not answer at {peer.endpoint}")
 
 
@@ -159,13 +159,13 @@ def test_ask_when_the_request_is_longer_than_a_frame_then_it_never_leaves(peer: 
     found = wire.send_request(SystemClock(), peer.endpoint, ME, "comm.file", {"text": "x" * wire.FRAME_LIMIT}, 60.0)
     length = wire.FRAME_LIMIT + len('{"v":1,"id":1,"kind":"req","op":"comm.file","payload":{"text":""}}')
     assert found == NoResponse(f"frame envelope is {length} bytes; cap is 1048576", unsent=True)
-    assert not peer.burst
+    assert not peer.received_bytes
 
 
 def test_ask_when_the_request_is_as_long_as_a_frame_then_it_is_answered(peer: ScriptedDaemon) -> None:
     room = wire.FRAME_LIMIT - len(wire.encode_frame(1, "req", "ping", {"text": ""})) + 1
     assert wire.send_request(SystemClock(), peer.endpoint, ME, "ping", {"text": "x" * room}, 60.0) == DaemonResponse(OK)
-    assert len(peer.burst[0].splitlines()[1]) == wire.FRAME_LIMIT
+    assert len(peer.received_bytes[0].splitlines()[1]) == wire.FRAME_LIMIT
 
 
 def test_ask_when_nobody_listens_then_it_says_where_and_why(comm_home: Path) -> None:
@@ -222,7 +222,7 @@ def test_ask_when_another_account_listens_then_not_a_byte_is_sent(
         "this socket",
         unsent=True,
     )
-    assert not peer.burst
+    assert not peer.received_bytes
 
 
 @pytest.mark.parametrize("endpoint", ["tcp:1.2.3.4:9", "pipe:x", "", "unix:relative", "ssh:-oProxyCommand=x"])
@@ -360,7 +360,7 @@ def test_hello_when_a_comm_home_is_known_then_only_this_box_s_daemon_is_told_of_
     """Another box's daemon has another comm home, by another path or by the same."""
     me = ME._replace(comm_home="/h/comm")
     assert wire.send_request(SystemClock(), peer.endpoint, me, "ping", {}, 60.0) == DaemonResponse(OK)
-    assert b'"comm_home":"/h/comm"' in peer.burst[0]
+    assert b'"comm_home":"/h/comm"' in peer.received_bytes[0]
     assert b"comm_home" not in wire.encode_hello(ME)
     assert b"comm_home" not in wire._encode_hello_for_endpoint(me, "ssh:hub")
 
