@@ -76,7 +76,7 @@ class ControlClient:
             if f'"op":"{op}"'.encode() in line and f'"kind":"{kind}"'.encode() in line:
                 frame: dict[str, Any] = json.loads(line)
                 return frame
-        raise AssertionError(f"it ended before a {kind} of {op}; there came {self.lines}")
+        raise AssertionError(f"the connection closed before a {kind} of {op}; received {self.lines}")
 
     async def event(self, op: str) -> Any:
         return (await self.frame(op, "evt"))["payload"]

@@ -1,4 +1,4 @@
-"""An in-memory replacement for the row supervisor, for testing its callers without processes."""
+"""An in-memory replacement for `RowManager`, for testing its callers without starting terminals."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class TypingResult:
 
 @dataclass
 class FakeRowSupervisor:
-    """A fake row supervisor. A new row is ready immediately."""
+    """A fake `RowManager`, whose new terminals are ready immediately."""
 
     rows: dict[str, Row] = field(default_factory=dict)
     typed: list[tuple[str, bytes, bool]] = field(default_factory=list)
@@ -39,7 +39,7 @@ class FakeRowSupervisor:
 
     def add(self, slug: str, **more: object) -> Row:
         row = Row(f"ws-{slug}-1", slug, slug, f"/src/{slug}", 1, phase=TerminalPhase.READY)
-        row = replace(row, **more)  # type: ignore[arg-type]  # the names are those of a row
+        row = replace(row, **more)  # type: ignore[arg-type]  # the keys are fields of Row
         self.rows[row.id] = row
         return row
 

@@ -1,8 +1,8 @@
 """Child processes that take, hold and reclaim the registry lock on command, and can pause at a named point.
 
-This file is both the `Actor` class and the program that the child runs. After `tells(do="take", wait="HEARTBEAT",
-stop="lock.settled")`, `hears()` returns `{"at": "lock.settled"}`, and the child stays paused until it gets another line
-or is killed. Tests wait for the child's replies with a deadline, and never sleep.
+This file is both the `LockProcess` class and the program that the child runs. After `send(do="take", wait="HEARTBEAT",
+stop="lock.settled")`, `receive()` returns `{"at": "lock.settled"}`, and the child stays paused until it gets another
+line or is killed. Tests wait for the child's replies with a deadline, and never sleep.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ class LockProcess:
     def receive(self) -> dict[str, Any]:
         assert self.process.stdout is not None
         if not select.select([self.process.stdout], [], [], DEADLINE_S)[0]:
-            raise AssertionError(f"process {self.pid} said nothing for {DEADLINE_S} s")
+            raise AssertionError(f"process {self.pid} did not reply within {DEADLINE_S} s")
         line = self.process.stdout.readline()
         if not line:
             assert self.process.stderr is not None
@@ -97,9 +97,9 @@ def make_reclaimable_home(folder: Path) -> CommHome:
             ensure_comm_home(home)
             if comm_home_guarantees_fresh_reads(home):
                 return home
-    import pytest  # imported late, because every actor process loads this module
+    import pytest  # imported late, because every child process loads this module
 
-    return pytest.skip("no folder of this machine lies on a mount that proves fresh reads")
+    return pytest.skip("no folder on this machine is on a mount that guarantees fresh reads")
 
 
 def _reply(**fields: object) -> None:

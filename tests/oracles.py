@@ -125,7 +125,7 @@ class Tmux:
         _write_all(file, program + f"\x1b\\\x1b]2;{mark}\x07".encode())
         deadline = time.monotonic() + _DEADLINE_S
         while (title := self.ask(f"display-message -p -t {self.windows[pane]} '#{{pane_title}}'")) != [mark]:
-            assert time.monotonic() < deadline, f"tmux says {title} where {mark} was written"
+            assert time.monotonic() < deadline, f"the pane's title is {title}, expected {mark}"
 
     def resize(self, pane: int, columns: int, lines: int) -> None:
         self.ask(f"resize-window -t {self.windows[pane]} -x {columns} -y {lines}")

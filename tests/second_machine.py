@@ -1,7 +1,7 @@
-"""Other machines for tests, without root: each has its own folders and a real daemon, behind a stand-in for ssh.
+"""Other machines for tests, without root. Each has its own folders and a real daemon, behind a fake `ssh`.
 
-The stand-in runs the remote command on this computer with the other machine's environment. `tests/ssh_hosts` has the
-real thing. Import the fixture `other_machines`, and call `other_machines.add("atlas")`.
+The fake runs the remote command on this computer with the other machine's environment. `tests/ssh_hosts` uses real ssh.
+Import the fixture `other_machines`, and call `other_machines.add("atlas")`.
 """
 
 from __future__ import annotations
@@ -133,7 +133,7 @@ class OtherMachine:
         (self.folder / "down").unlink()
 
     def signal_sessions(self, number):
-        """Signal its ssh sessions. SIGSTOP makes a link that passes nothing and tells neither end."""
+        """Signal its ssh sessions. SIGSTOP simulates a connection that hangs without an error at either end."""
         sessions, own = self.folder / "sessions", self.pids()
         for pid in map(int, sessions.read_text().split() if sessions.exists() else ()):
             if pid in own:
@@ -146,7 +146,7 @@ class OtherMachine:
 
 
 class OtherMachines:
-    """The machines that the stand-in for ssh can reach."""
+    """The machines that the fake `ssh` can reach."""
 
     def __init__(self, folder):
         self.folder, self.made = folder, []
@@ -171,7 +171,7 @@ class OtherMachines:
 def other_machines(comm_home, monkeypatch):
     machines = OtherMachines(Path(comm_home).parent / "far")
     monkeypatch.setenv("PATH", f"{machines.folder}/bin", prepend=":")
-    monkeypatch.setattr(ssh_connection, "SILENCE_SECS", DEADLINE_SECS)  # a busy computer is no dead link
+    monkeypatch.setattr(ssh_connection, "SILENCE_SECS", DEADLINE_SECS)  # so that a slow machine is not seen as offline
     yield machines
     for machine in machines.made:
         (machine.folder / "down").touch()

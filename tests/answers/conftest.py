@@ -12,7 +12,7 @@ __all__ = ["machine"]
 
 @pytest.fixture
 def claude(machine):
-    """Return an idle session outside any row; no daemon runs yet."""
+    """Return an idle scripted Claude Code that runs outside sot-tui's terminals. The daemon is not started yet."""
     agent = ScriptedClaude(machine)
     with subprocess.Popen(agent.command, cwd=machine.project) as process:
         try:

@@ -14,7 +14,7 @@ _LOOP = 'exec 3<>"$0/jobs"; echo $$ >"$0/pid"; while read -r job <&3; do sh "$jo
 
 
 def wait_for_file_text(path):
-    """Return a file's text once its line is whole."""
+    """Wait until a file ends with a newline, and return its text."""
     until(lambda: path.exists() and path.read_text().endswith("\n"), path.__str__)
     return path.read_text()
 
@@ -36,7 +36,7 @@ class Job:
 
 
 class ScriptedProcess:
-    """Whoever starts `command` decides where it runs."""
+    """A process that runs commands on request. The test starts `command` wherever it wants the process to run."""
 
     def __init__(self, machine, name="claude"):
         self.machine, self.id, self._numbers = machine, str(uuid4()), count()
@@ -76,7 +76,7 @@ class ScriptedClaude(ScriptedProcess):
         )
 
     def ask(self, *variables, **fields):
-        """Open a dialog, and return its hook."""
+        """Simulate a permission dialog, and return the running hook that waits for its answer."""
         if self.machine.daemon:
             until(answer_socket_path(self.machine).exists)
         self.set_status("waiting")

@@ -16,7 +16,7 @@ squash() { git merge -q --squash "$1" >/dev/null; git commit -qm "${2:-Squash}";
 
 
 class ScriptedRepository:
-    """A repository `shop` on main, driven by shell scripts. Other checkouts lie beside it."""
+    """A repository `shop` on main, changed by shell scripts. Other checkouts are created next to it."""
 
     def __init__(self, parent):
         self.parent, self.top = parent, parent / "shop"
@@ -31,7 +31,7 @@ class ScriptedRepository:
         return done.stdout.strip()
 
     def add_origin(self):
-        """Publish main, and give a colleague the clone `team`."""
+        """Publish main to a bare `origin`, and clone that as a colleague's checkout `team`."""
         self.sh("git clone -q --bare . ../origin; git remote add origin ../origin; git fetch -q")
         self.sh("git branch -qu origin/main; git clone -q ../origin ../team")
 

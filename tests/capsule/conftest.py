@@ -1,4 +1,4 @@
-"""Rows of real capsules, in folders of the test's own; every process of theirs is gone afterwards."""
+"""Fixtures for tests of real capsule processes, which run in temporary folders and are killed afterwards."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ __all__ = ["forked_subprocesses"]
 
 @pytest.fixture
 def row(comm_home: Path) -> Iterator[CapsuleRow]:
-    """Return a row that has never run."""
+    """Return a terminal's state folder and project, with no process started yet."""
     capsule_row = CapsuleRow(comm_home.parent)
     yield capsule_row
     capsule_row.kill_all_processes()

@@ -1,4 +1,4 @@
-"""A capsule as the engine starts it, and a plain socket to its lane: what the tests of that process stand on."""
+"""Starts a capsule (the process that owns an agent's terminal) as the engine does, and talks to its socket."""
 
 from __future__ import annotations
 
@@ -27,16 +27,16 @@ POLL_INTERVAL_S = 0.02
 
 
 def until(condition: Callable[[], Any], description: str, secs: float = DEADLINE_S) -> Any:
-    """Wait until a fact holds; return it."""
+    """Poll `condition` until it is truthy, and return its value."""
     deadline = time.monotonic() + secs
     while not (value := condition()):
-        assert time.monotonic() < deadline, f"it never came within {secs:g} s: {description}"
+        assert time.monotonic() < deadline, f"timed out after {secs:g} s waiting for: {description}"
         time.sleep(POLL_INTERVAL_S)
     return value
 
 
 def alive(pid: int) -> bool:
-    """Tell whether a process runs; a zombie does not."""
+    """Return whether a process is running. Zombies count as dead."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] not in {"Z", "X"}
     except OSError:
@@ -44,13 +44,13 @@ def alive(pid: int) -> bool:
 
 
 def new_run_id() -> str:
-    """Return a run id that sorts behind all earlier ones, as a UUIDv7 does."""
+    """Return a UUIDv7-style id that sorts after all earlier ones."""
     moment = f"{time.time_ns() // 1000:016x}"
     return str(uuid.UUID(moment[:12] + "7" + moment[12:15] + "8" + uuid.uuid4().hex[:15]))
 
 
 class StartResult(NamedTuple):
-    """What a capsule's start came to."""
+    """The exit code and output of the command that starts a capsule."""
 
     code: int
     line: str
@@ -63,7 +63,7 @@ class StartResult(NamedTuple):
 
 
 class CapsuleRow:
-    """One row's folder and project, and the capsules that were started for it."""
+    """One terminal's state folder and project folder, and the capsule processes started for it."""
 
     def __init__(self, base: Path, name: str = "ws-1") -> None:
         self.folder = base / "state" / "workspaces" / name
@@ -84,7 +84,7 @@ class CapsuleRow:
         run: str = "",
         options: tuple[str, ...] = (),
     ) -> StartResult:
-        """Start a capsule and return what it said."""
+        """Run the command that starts a capsule, and return its result even if it failed."""
         run = run or new_run_id()
         program = f"{os.path.dirname(sys.executable)}/sot-capsule"
         args = [str(self.folder), "--run", run, "--cols", str(size[0]), "--lines", str(size[1]), *options]
@@ -105,13 +105,13 @@ class CapsuleRow:
         return started
 
     def start_and_connect(self, *argv: str, **fields: Any) -> CapsuleConnection:
-        """Start a capsule that comes up, and return a lane to it that has said hello."""
+        """Start a capsule, assert that it started, and return a connection that has completed the handshake."""
         started = self.start(*argv, **fields)
         assert started.code == 0, started
         return self.connect()
 
     def connect(self, *, greet: bool = True) -> CapsuleConnection:
-        """Return another connection to the lane."""
+        """Open a new connection to the capsule's socket. With `greet`, also complete the handshake."""
         connection = CapsuleConnection(self.socket_path)
         self.connections.append(connection)
         if greet:
@@ -119,12 +119,12 @@ class CapsuleRow:
         return connection
 
     def record(self, run: str = "") -> run_folder.AgentRunRecord | None:
-        """Return what is on disk of a run, the current one."""
+        """Read the stored record of one start of the agent; by default, the current one."""
         run = run or run_folder.read_current_run_id(Disk(), str(self.folder))
         return run_folder.read_run_record(Disk(), str(self.folder), run)
 
     def wait_for_end(self) -> run_folder.AgentRunRecord:
-        """Wait until the run's end is on disk and its capsule is gone; return its record."""
+        """Wait until the capsule process has exited, and return the stored record of how the agent ended."""
         until(lambda: not any(map(alive, self.pids)), "the capsule has ended")
         record = self.record()
         assert record is not None
@@ -132,7 +132,7 @@ class CapsuleRow:
         return record
 
     def processes(self) -> list[int]:
-        """Return every process whose command line names the row."""
+        """Return the pids of the processes whose command line contains this terminal's state folder."""
         pids = []
         for entry in Path("/proc").iterdir():
             with suppress(OSError):
@@ -141,7 +141,7 @@ class CapsuleRow:
         return [pid for pid in pids if pid != os.getpid() and alive(pid)]
 
     def kill_all_processes(self) -> None:
-        """End whatever is left: capsules, agents, and what these have left behind in the project."""
+        """Kill the capsules, their agents, and any process that is still running in the project folder."""
         for connection in self.connections:
             connection.close()
         for pid in {*self.pids, *self.processes()}:
@@ -155,7 +155,7 @@ class CapsuleRow:
                     os.kill(pid, signal.SIGKILL)
 
     def pids_in_project(self) -> list[int]:
-        """Return every process that stands in the row's project."""
+        """Return the pids of the processes whose working directory is the project folder."""
         pids = []
         for entry in Path("/proc").iterdir():
             with suppress(OSError):
@@ -171,39 +171,38 @@ def _children(pid: int) -> list[int]:
 
 
 class CapsuleConnection:
-    """A blocking connection to a lane."""
+    """A blocking client connection to a capsule's socket."""
 
     def __init__(self, path: str) -> None:
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        self.socket.connect(path)  # waits for its turn, which one with a deadline does not
+        self.socket.connect(path)  # with a timeout set, a full backlog would fail instead of waiting
         self.socket.settimeout(DEADLINE_S)
         self._lines = self.socket.makefile("rb")
         self._number = 0
         self.events: list[dict[str, Any]] = []
 
     def close(self) -> None:
-        """Let go of the connection."""
         self._lines.close()
         self.socket.close()
 
     def send_request(self, op: str, **fields: Any) -> int:
-        """Ask without waiting."""
+        """Send a request without waiting for the reply, and return its id."""
         self._number += 1
         self.socket.sendall(capsule_protocol.encode_line({"id": self._number, "op": op, **fields}))
         return self._number
 
     def next(self) -> dict[str, Any] | None:
-        """Return the next line, None at the end."""
+        """Read and parse the next message. Return None at EOF."""
         line = self._lines.readline()
         return json.loads(line) if line else None
 
     def ask(self, op: str, **fields: Any) -> dict[str, Any]:
-        """Ask, and return the answer, its parts put together."""
+        """Send a request and return the reply, merging its parts if it has several."""
         number = self.send_request(op, **fields)
         merged: dict[str, Any] = {}
         while True:
             reply = self.next()
-            assert reply is not None, f"the lane closed before the answer to {op}"
+            assert reply is not None, f"the connection closed before the reply to {op}"
             if reply.get("id") != number:
                 self.events.append(reply)
                 continue
@@ -213,22 +212,21 @@ class CapsuleConnection:
                 return merged
 
     def type(self, text: str | bytes) -> dict[str, Any]:
-        """Send bytes as they are."""
+        """Send raw input bytes to the terminal."""
         data = text.encode() if isinstance(text, str) else text
         return self.ask("type", data_b64=base64.b64encode(data).decode())
 
     def rows(self) -> list[str]:
-        """Return the screen's rows as text, blanks at their ends cut."""
+        """Return the screen's lines without trailing spaces."""
         reply = self.ask("snapshot", since=-1)
         rows = capsule_protocol.decode_rows(reply, reply["cols"])
         return ["".join(cell.data for cell in rows[index]).rstrip() for index in range(reply["lines"])]
 
     def text(self) -> str:
-        """Return the screen as text."""
         return "\n".join(self.rows()).rstrip("\n")
 
     def wait_for_text(self, text: str, secs: float = DEADLINE_S) -> str:
-        """Wait until the screen shows some words; return it."""
+        """Wait until the screen contains `text`, and return the whole screen."""
         seen = ""
 
         def is_shown() -> bool:
@@ -243,9 +241,8 @@ class CapsuleConnection:
         return seen
 
     def status(self) -> dict[str, Any]:
-        """Return how the row stands."""
         return self.ask("status")
 
     def agent(self) -> int:
-        """Return the agent's process."""
+        """Return the agent's pid."""
         return int(self.status()["agent"])

@@ -1,4 +1,4 @@
-"""Real repositories, and a stand-in for `gh`."""
+"""Real git repositories for the review tests, and a fake `gh`."""
 
 import os
 import subprocess
@@ -27,7 +27,7 @@ def commit(folder, /, **files):
 
 
 def repository(folder):
-    """Return a repository on the branch `work`, level with `main`."""
+    """Create a repository on the branch `work`, at the same commit as `main`."""
     folder.mkdir()
     git(folder, "init", "-b", "main", "--template=")
     commit(folder, cart=CODE)

@@ -36,7 +36,7 @@ def unpack(home):
                 data = data.replace(OLD_MACHINE.encode(), SystemProcessInfo().machine_id().encode())
                 path.write_bytes(re.sub(rb'(?<="last_seen": ")[^"]+', format_timestamp(time.time()).encode(), data))
             path.chmod(member.mode)
-    # The record names the kind of disk, too.
+    # The lock manager record also names the file system, so it must be rewritten for this one.
     comm = CommHome(f"{home}/.sot-comm")
     Path(comm.lock_manager_file_path).write_text(f"{identify_file_locking_system(comm)}\n{comm.procs.machine_id()}\n")
 
@@ -61,7 +61,7 @@ def archive(commit, folder):
 
 
 def run(line, project="Work", given="", *, both=False, **variables):
-    """Run a command line as the session of a project; return its exit code and output."""
+    """Run a command line as the session in a project folder, and return its exit code and output."""
     home = Path.home()
     self_file = home / "self" / f"{project}.txt"
     env = os.environ | ({"SOT_COMM_SELF_FILE": str(self_file)} if self_file.exists() else {}) | variables

@@ -21,7 +21,7 @@ SURFACE = json.loads((DATA / "59f187a/surface.json").read_text())
 COUPONS, WORKTREE = "shop-wt-coupons-fixbox", "shop-wt-coupons"
 OLD_ROOT = "/mnt/PLACEHOLDER"
 FAKE_PROGRAM = r"""#!/bin/bash
-# Notes how it was started. As claude it also writes a session file.
+# Records its arguments and environment. As claude it also writes a session file.
 if [[ $0 = */gh ]]; then
   echo '[{"number":1,"url":"https://a.invalid/1","state":"OPEN","headRefName":"wt/coupons","statusCheckRollup":[]}]'
   exit
@@ -87,7 +87,7 @@ def unpack(root):
 
 @pytest.fixture
 def stored(machine, monkeypatch):
-    """Return a machine with that home, and stand-ins for its agents. Its pushes go to a local server."""
+    """Return a machine with that release's home folder and fake agents. Its pushes go to a local server."""
     for name in ("SOT_COMM_HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME"):
         monkeypatch.delenv(name)
     for name in ("SOT_SELF_HOST", "SOT_COMM_TEST_HOST"):

@@ -1,4 +1,4 @@
-"""A comm home with two sessions, and the real commands that one of them runs."""
+"""Runs real `sot-tui` commands against a temporary comm home."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 
 
 class CliSandbox:
-    """A comm home with two sessions, alpha and beta, and the commands that alpha's runs."""
+    """Runs commands as the session alpha. `join` registers alpha and a second session, beta."""
 
     def __init__(self, folder: Path) -> None:
         self.comm = folder / "comm"
@@ -36,7 +36,7 @@ class CliSandbox:
     def run(
         self, *args: str | bytes, body: bytes | None = None, real: bool = False, **options: Any
     ) -> tuple[int, bytes, bytes]:
-        """Run a command in a fork of the loaded one; started anew if `real`, or if given what only Popen takes."""
+        """Run a command in a fork of a preloaded process. With `real` or other Popen options, start a new process."""
         if real or options.keys() - {"cwd", "env", "streams"}:
             process = self.start(*args, **({"stdin": subprocess.PIPE} if body is not None else {}), **options)
             out, err = process.communicate(body, timeout=60)
@@ -48,7 +48,7 @@ class CliSandbox:
         return code, out, err
 
     def run_on_terminal(self, *args: str) -> tuple[int, bytes]:
-        """Run with a terminal for stdout and stderr, and return what it was sent."""
+        """Run a command with stdout and stderr on a pseudo-terminal, and return its exit code and output."""
         ours, theirs = pty.openpty()
         process = self.start(*args, stdout=theirs, stderr=theirs)
         os.close(theirs)
@@ -56,7 +56,7 @@ class CliSandbox:
         while select.select([ours], [], [], 60)[0]:
             try:
                 part = os.read(ours, 65536)
-            except OSError:  # the last process on it has ended
+            except OSError:  # the last process on the terminal has exited
                 break
             if not part:
                 break

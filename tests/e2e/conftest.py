@@ -1,4 +1,4 @@
-"""What the end-to-end tests share."""
+"""Fixtures shared by the end-to-end tests."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ __all__ = ["machine"]
 
 @pytest.fixture
 def open_dashboard(comm_home: Path, request: pytest.FixtureRequest) -> Iterator[Callable[..., Terminal]]:
-    """Return what opens the dashboard in a terminal; it is open when its operator has joined."""
+    """Return a function that opens the dashboard in tmux and waits until the user's own entry is listed."""
     opened: list[Terminal] = []
     fork = not request.node.get_closest_marker("live")
 
@@ -37,12 +37,12 @@ def open_dashboard(comm_home: Path, request: pytest.FixtureRequest) -> Iterator[
 
 @pytest.fixture
 def box(comm_home: Path) -> CliSandbox:
-    """Return a box with nothing on it yet."""
+    """Return a sandbox for running `sot-tui`, in which no session has joined yet."""
     return CliSandbox(comm_home.parent)
 
 
 @pytest.fixture
 def joined(box: CliSandbox) -> CliSandbox:
-    """Return a box with alpha and beta on it."""
+    """Return a sandbox in which the sessions alpha and beta have joined."""
     box.join()
     return box

@@ -1,4 +1,4 @@
-"""A real terminal: the dashboard as a person runs it, in a tmux server of the test's own."""
+"""Runs the dashboard in a real terminal: a pane of a private tmux server."""
 
 from __future__ import annotations
 
@@ -30,21 +30,21 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
-"""How long a fact is waited for; it comes in a fraction of that."""
+"""How long to wait for a condition. This only ends a hung test."""
 POLL_INTERVAL_SECS = 0.05
 MAX_POLL_INTERVAL_SECS = 0.4
-"""A look at the terminal starts a process, so the pause between two grows to this."""
+"""Each poll starts a tmux process, so the interval backs off to this value."""
 CLICK_GAP_SECS = 1.0
-"""Between two clicks that are no double click."""
+"""The pause that keeps two clicks from counting as a double click."""
 TORTURE_MARKS = (pytest.mark.torture, pytest.mark.walks)
 KEYS_AND_MOUSE = pytest.mark.parametrize("way", [pytest.param("keys", marks=TORTURE_MARKS), "mouse"])
-"""`tests/screens` does each task both ways; what only a real terminal can tell is whether its clicks arrive."""
+"""`tests/screens` covers both input methods. Only clicks need a real terminal, so the keys case is torture-only."""
 _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
-"""What some shells export, and what is not the terminal's size for long."""
+"""Some shells export these variables, which go stale when the terminal is resized. The dashboard must ignore them."""
 
 
 class Terminal:
-    """A tmux pane with the dashboard in it; what comes after it says how it ended."""
+    """A tmux pane that runs the dashboard, and prints its exit code when it ends."""
 
     _forked_parent = ""
     """The pid of a forked dashboard's parent, which takes the place of the pane's shell."""
@@ -74,7 +74,7 @@ class Terminal:
             self.tmux(*new_session, command)
 
     def tmux(self, *args: str) -> str:
-        """Run one tmux command."""
+        """Run a command on this tmux server and return its output."""
         environ = {**os.environ, "TERM": "xterm-256color", "LC_ALL": "C.UTF-8", "SOT_SELF_HOST": "box", **_WRONG_SIZE}
         result = subprocess.run(
             [self._tmux, "-S", self._socket, *args], capture_output=True, text=True, check=True, env=environ
@@ -82,29 +82,29 @@ class Terminal:
         return result.stdout
 
     def text(self) -> str:
-        """Return what the terminal shows."""
+        """Return the pane's visible text."""
         return self.tmux("capture-pane", "-p")
 
     def sgr_parameters(self) -> set[str]:
-        """Return every SGR parameter that the terminal shows something with."""
+        """Return the parameters of every colour and style sequence (SGR) on the screen."""
         return set(re.findall(r"\x1b\[([\d;:]+)m", self.tmux("capture-pane", "-p", "-e")))
 
     def has_text(self, text: str) -> bool:
-        """Tell whether the terminal shows these words, wherever its lines are broken."""
+        """Return whether the screen contains `text`, ignoring line breaks and borders."""
         flat = self.text().translate(dict.fromkeys(map(ord, "│┃█╭╮╰╯"), " "))
         return " ".join(text.split()) in " ".join(flat.split())
 
     def press(self, *keys: str) -> None:
-        """Press keys, by the names that tmux has for them."""
+        """Press keys, given by their tmux names."""
         self.tmux("send-keys", *keys)
 
     def click(self, text: str, *, beside: str = "", times: int = 1) -> None:
-        """Click where these words stand, as a terminal reports it: SGR bytes for the press and for the release.
+        """Click the middle of `text`, by sending the SGR mouse reports for press and release.
 
-        With `beside` they are those in whose row that stands too.
+        With `beside`, only a line that also contains that string matches.
         """
         assert (self.tmux_variable("mouse_any_flag"), self.tmux_variable("mouse_sgr_flag")) == ("1", "1"), (
-            "it was not asked for clicks"
+            "mouse reporting is off"
         )
         matches: list[tuple[int, str]] = []
 
@@ -121,7 +121,7 @@ class Terminal:
         self.send(report * times)
 
     def click_line(self, text: str, then: str = "") -> None:
-        """Click a line of a list, and again until `then` is shown: one that has just moved takes no click."""
+        """Click a list entry repeatedly until `then` appears, because an entry that has just moved ignores clicks."""
 
         def click_and_check() -> bool:
             if self.has_text(text):
@@ -134,7 +134,7 @@ class Terminal:
         self.until(click_and_check, then)
 
     def answer(self, text: str, key: str, *, mouse: bool = False, confirm: bool = False) -> None:
-        """Answer the question with these words, after the time that the dashboard allows for reading it."""
+        """Answer the question that contains `text`, after the delay that the dashboard enforces for reading it."""
         self.until(lambda: self.has_text(text) and re.search(r"^ (\d )+answer", self.text(), re.MULTILINE), text)
         time.sleep(READ_SECS)
         self.click(f" {key} ", beside="answer  ") if mouse else self.press(key)
@@ -144,57 +144,53 @@ class Terminal:
             self.press("Enter")
 
     def send(self, data: str) -> None:
-        """Send bytes in one piece, as a slow link does."""
+        """Send raw input in a single write, as it arrives over a slow connection."""
         self.tmux("send-keys", "-H", *(f"{byte:x}" for byte in data.encode()))
 
     def type(self, text: str) -> None:
-        """Type words, letter by letter."""
+        """Type `text` literally, without interpreting key names."""
         self.tmux("send-keys", "-l", text)
 
     def tmux_variable(self, name: str) -> str:
-        """Return a fact that tmux knows of the terminal."""
+        """Return the value of a tmux format variable, such as `pane_tty`."""
         return self.tmux("display-message", "-p", f"#{{{name}}}").strip()
 
     def dashboard_pid(self) -> int:
-        """Return the dashboard's process id."""
         shell = self._forked_parent or self.tmux_variable("pane_pid")
         return int(subprocess.run(["pgrep", "-P", shell], capture_output=True, text=True, check=True).stdout.split()[0])
 
     def is_open(self) -> bool:
-        """Tell whether the dashboard in it still runs."""
+        """Return whether the dashboard is still running."""
         return bool(self._dashboard_pids())
 
     def until(self, condition: Callable[[], object], description: str, secs: float = DEADLINE_SECS) -> None:
-        """Wait until a fact holds; print the terminal when it never does."""
+        """Poll `condition` until it is true. On timeout, fail with the screen's contents."""
         deadline = time.monotonic() + secs
         pause = POLL_INTERVAL_SECS
         while not condition():
             if time.monotonic() > deadline:
-                raise AssertionError(f"it never came within {secs:g} s: {description}\n{self.text()}")
+                raise AssertionError(f"timed out after {secs:g} s waiting for: {description}\n{self.text()}")
             time.sleep(pause)
             pause = min(pause * 1.5, MAX_POLL_INTERVAL_SECS)
 
     def wait_for_text(self, text: str) -> None:
-        """Wait until the terminal shows these words."""
         self.until(lambda: self.has_text(text), text)
 
     def wait_for_text_gone(self, text: str) -> None:
-        """Wait until the terminal no longer shows these words."""
         self.until(lambda: not self.has_text(text), f"the end of {text!r}")
 
     def wait_until_joined(self) -> None:
-        """Wait until the person has their own line in the list."""
-        self.until(lambda: re.search(r"^.\S You ", self.text(), re.MULTILINE), "the person's own line")
+        """Wait until the list shows the user's own entry, "You"."""
+        self.until(lambda: re.search(r"^.\S You ", self.text(), re.MULTILINE), "the user's own entry")
 
     def wait_for_process_exit(self, pid: int, secs: float = DEADLINE_SECS) -> None:
-        """Wait until a process has ended."""
         deadline = time.monotonic() + secs
         while SystemProcessInfo().read_process_start_time(pid) is not None:
-            assert time.monotonic() < deadline, f"pid {pid} goes on"
+            assert time.monotonic() < deadline, f"pid {pid} is still running"
             time.sleep(POLL_INTERVAL_SECS)
 
     def close(self) -> None:
-        """End the server, and everything in it; also a daemon that a dashboard leaves behind while rows run."""
+        """Kill the tmux server and its processes, and stop any daemon that the dashboard left behind for its agents."""
         dashboards = self._dashboard_pids()
         subprocess.run([self._tmux, "-S", self._socket, "kill-server"], capture_output=True, check=False)
         for pid in dashboards:
@@ -208,7 +204,7 @@ class Terminal:
                     os.kill(int(holder.pid), signal.SIGTERM)
 
     def _dashboard_pids(self) -> list[int]:
-        """Return the processes in the terminal that are no shell's; none when it is gone already."""
+        """Return the pids of the Python processes in the pane, or none if the tmux server is gone."""
         list_panes = [self._tmux, "-S", self._socket, "list-panes", "-F", "#{pane_pid}"]
         shell = subprocess.run(list_panes, capture_output=True, text=True, check=False).stdout.strip()
         if not shell:

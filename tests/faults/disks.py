@@ -1,8 +1,8 @@
-"""Disks that count, fail, lie or die at a step: what "after every single step" stands on.
+"""`Disk` subclasses that count operations, or inject an error or a crash at a chosen one.
 
-A run on a `Counting` disk says how many steps there are; then a run each fails, lies or dies at step 1, 2, 3 ... A step
-is one call of the seam, reading or writing. `Crash` is no Exception, so nothing in the product can catch it, and a disk
-that has died does nothing more: not even what a `finally` asks for, as with a real death.
+A test first runs on a `CountingDisk` to learn the number of steps, then once for each step with a fault there. A step
+is one call of a `Disk` method, reading or writing. `Crash` is not an `Exception`, so the product cannot catch it. After
+a crash the disk performs no more operations, not even from a `finally` block, as if the process had died.
 """
 
 from __future__ import annotations
@@ -24,27 +24,27 @@ DISK_OPERATIONS = (
     "mkdir", "rmdir",
     "chmod", "fstat", "lock",
 )  # fmt: skip
-"""Every method of the seam but the whole reads, which are made of these, save that of the mounts."""
+"""The primitive `Disk` methods. Whole-file reads are built from these, except for reading the mount table."""
 
 WRITING_OPERATIONS = frozenset(
     {"write", "flush", "flush_folder", "truncate", "link", "rename", "unlink", "mkdir", "rmdir", "chmod"}
 )
-"""The steps that change something; so does an `open` that makes a file."""
+"""The operations that modify the file system. An `open` with O_CREAT does too."""
 
 
 class Crash(BaseException):
-    """The process died here."""
+    """Simulates the death of the process."""
 
 
 class Step(NamedTuple):
-    """One call of the seam."""
+    """One call of a `Disk` method."""
 
     name: str
     args: tuple[Any, ...]
 
     @property
     def changes(self) -> bool:
-        """Whether the step changes what another process could see."""
+        """Whether the step modifies the file system."""
         return self.name in WRITING_OPERATIONS or (self.name == "open" and bool(self.args[1] & os.O_CREAT))
 
     def __str__(self) -> str:
@@ -52,19 +52,19 @@ class Step(NamedTuple):
 
 
 class CountingDisk(Disk):
-    """The real disk, every step noted. Its descriptors can be closed at once, as a death closes them."""
+    """The real disk, recording each operation and the descriptors that are open."""
 
     def __init__(self) -> None:
         self.steps: list[Step] = []
         self._opened: set[int] = set()
 
     def step(self, step: Step, operation: Callable[[], Any]) -> Any:
-        """Do a step; a subclass decides otherwise."""
+        """Record and perform one operation. Subclasses override this to inject faults."""
         self.steps.append(step)
         return self.track_descriptors(step, operation())
 
     def track_descriptors(self, step: Step, result: Any) -> Any:
-        """Note what a step that was done means for the descriptors."""
+        """Update the set of open descriptors after an operation, and return the operation's result."""
         if step.name == "open":
             self._opened.add(result)
         elif step.name == "close":
@@ -72,12 +72,12 @@ class CountingDisk(Disk):
         return result
 
     def read_mount_table(self) -> bytes:
-        """Say, in one step, that reads are fresh here."""
+        """Return a mount table on which reads count as fresh. This counts as one step."""
         table: bytes = self.step(Step("read_mount_table", ()), lambda: FRESH_MOUNT)
         return table
 
     def close_descriptors(self) -> None:
-        """Close what is open, as the kernel does for the dead."""
+        """Close all open descriptors, as the kernel does when a process dies."""
         for descriptor in self._opened:
             with suppress(OSError):
                 os.close(descriptor)
@@ -85,10 +85,9 @@ class CountingDisk(Disk):
 
 
 class FailingDisk(CountingDisk):
-    """A disk on which steps from `at` to before `until` fail with an errno, counted from 1.
+    """A disk whose steps from `at` up to but excluding `until` fail with an errno. Steps count from 1.
 
-    With `lie` the step is done all the same and then answered with the error, as by a server whose first answer was
-    lost.
+    With `lie`, the operation succeeds but still reports the error, like a file server whose first reply was lost.
     """
 
     def __init__(self, at: int, error: int, *, until: int | None = None, lie: bool = False) -> None:
@@ -101,17 +100,17 @@ class FailingDisk(CountingDisk):
             return self.track_descriptors(step, operation())
         if self._lie:
             result = self.track_descriptors(step, operation())
-            if step.name == "open":  # nobody will close what nobody was given
+            if step.name == "open":  # the caller never gets this descriptor, so it would leak
                 os.close(result)
                 self._opened.discard(result)
-        elif step.name == "close":  # a close that fails has closed
+        elif step.name == "close":  # close() releases the descriptor even when it fails
             self.track_descriptors(step, operation())
         path = next((argument for argument in step.args if isinstance(argument, str)), None)
         raise OSError(self._error, os.strerror(self._error), path)
 
 
 class CrashingDisk(CountingDisk):
-    """A disk whose process dies at a step, counted from 1: after it, before it, or after `part` bytes of a write."""
+    """A disk that raises `Crash` at step `at` (from 1): after it, before it, or after `part` bytes of a write."""
 
     def __init__(self, at: int, *, after: bool = True, part: int | None = None) -> None:
         super().__init__()
@@ -127,7 +126,7 @@ class CrashingDisk(CountingDisk):
         if self._part is not None and step.name == "write":
             os.write(step.args[0], step.args[1][: self._part])
         elif self._after:
-            with suppress(OSError):  # a step that cannot be done is no less the last one
+            with suppress(OSError):  # crash here even if the operation itself fails
                 self.track_descriptors(step, operation())
         self.close_descriptors()
         raise Crash
@@ -147,7 +146,7 @@ for _name in DISK_OPERATIONS:
 
 
 def record_steps(run: Callable[[CountingDisk], object]) -> list[Step]:
-    """Return the steps of a run that meets no fault."""
+    """Call `run` with a disk that never fails, and return the operations that it performed."""
     disk = CountingDisk()
     run(disk)
     disk.close_descriptors()
@@ -155,7 +154,7 @@ def record_steps(run: Callable[[CountingDisk], object]) -> list[Step]:
 
 
 def crashes(run: Callable[[], object]) -> bool:
-    """Run something on a dying disk; tell whether it died."""
+    """Call `run` and return whether it raised `Crash`."""
     try:
         run()
     except Crash:

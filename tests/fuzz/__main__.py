@@ -1,6 +1,6 @@
-"""Run one target of the table in a fuzzer that follows the code's branches: `python -m tests.fuzz TARGET --seconds 60`.
+"""Runs one fuzz target under a coverage-guided fuzzer: `python -m tests.fuzz TARGET --seconds 60`.
 
-What breaks a promise is left in `.hypothesis/fuzz/TARGET`, and belongs among the target's seeds once it is mended.
+A failing input is saved in `.hypothesis/fuzz/TARGET`. Add it to the target's seeds once the bug is fixed.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ with atheris.instrument_imports(include=["sot_tui", "tomllib"]):
 
 
 def main() -> None:
-    """Fuzz until the time is up, or a promise is broken; the exit status says which."""
+    """Fuzz until the time is up or a check fails. The exit status is non-zero after a failure."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("target", choices=TARGETS)
     parser.add_argument("--seconds", type=int, default=60)
     arguments = parser.parse_args()
     target = TARGETS[arguments.target]
-    folder = Path(".hypothesis", "fuzz", arguments.target)  # what was found is where the next run begins
+    folder = Path(".hypothesis", "fuzz", arguments.target)  # kept, so that the next run reuses the corpus
     corpus = folder / "corpus"
     corpus.mkdir(parents=True, exist_ok=True)
     for number, seed in enumerate(target.seeds):

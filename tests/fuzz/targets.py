@@ -1,7 +1,7 @@
-"""The readers of foreign bytes, and what each promises whatever it is given.
+"""Fuzz targets: each parser of untrusted bytes, with the invariants that must hold for any input.
 
-One table for both who use it: Hypothesis (`test_targets.py`) and a fuzzer that follows the code's branches
-(`python -m tests.fuzz`). Seeds are whole inputs as they come in life, and what once broke a promise.
+Both Hypothesis (`test_targets.py`) and the coverage-guided fuzzer (`python -m tests.fuzz`) use `TARGETS`. Seeds are
+complete, realistic inputs, and inputs that once exposed a bug.
 """
 
 from __future__ import annotations
@@ -35,15 +35,15 @@ DATA = Path(__file__).parent.parent / "data"
 
 
 class Target(NamedTuple):
-    """One reader."""
+    """One parser's invariant check and its seed inputs."""
 
     check: Callable[[bytes], None]
-    """Raises for bytes with which it does not."""
+    """Raises if the input violates an invariant."""
     seeds: tuple[bytes, ...]
 
 
 class FixedContentDisk(Disk):
-    """A disk on which every file holds the same bytes."""
+    """A disk on which every file has the same contents."""
 
     def __init__(self, data: bytes) -> None:
         self.data = data
@@ -55,18 +55,18 @@ class FixedContentDisk(Disk):
 
 
 def assert_safe_to_show(*messages: str) -> None:
-    """Hold sentences that quote foreign text against what a person is shown: one line each, inert, and bounded."""
+    """Assert that each message is one non-empty line of bounded length without control characters."""
     for message in messages:
         assert message
         assert len(message) <= MAX_LINE_CHARS
         assert UNSAFE_CODE_POINTS.isdisjoint(map(ord, message)), message
 
 
-# -- sockets and pipes ------------------------------------------------------------------------------------------------
+# -- sockets and pipes -------------------------------------------------------------------------------------------------
 
 
 class ChunkedTransport:
-    """A way by which these parts come, one after another, and then the end."""
+    """A fake connection that delivers the given chunks in order, and then EOF."""
 
     def __init__(self, parts: list[bytes]) -> None:
         self.parts: Iterator[bytes] = iter([part for part in parts if part])
@@ -83,7 +83,7 @@ class ChunkedTransport:
 
 
 def read_frames(*parts: bytes) -> list[wire.DaemonFrame]:
-    """Return the frames of a connection on which these parts come."""
+    """Return the frames that the client parses from a connection that delivers these chunks."""
     return list(wire._read_frames(JumpingClock(), ChunkedTransport(list(parts)), 2000.0))
 
 
@@ -91,7 +91,7 @@ PING = wire.DaemonFrame("res", "ping", {"ok": True}, 1)
 
 
 def check_control_frames(data: bytes) -> None:
-    """The frames are the same however they are cut, each can be said again, and what follows junk is heard."""
+    """Parsing is independent of chunking, frames survive re-encoding, and a frame after garbage is read."""
     data += b"\n" + wire.encode_frame(1, "res", "ping", {"ok": True})
     parsed = read_frames(data)
     assert parsed[-1:] == [PING] or any(frame.blob_size for frame in parsed)
@@ -105,7 +105,7 @@ def check_control_frames(data: bytes) -> None:
 
 
 def check_notify_request(data: bytes) -> None:
-    """A line is one whole request, which can be said again, or is refused."""
+    """A line is either rejected, or decodes to a request that survives re-encoding."""
     try:
         parsed = requests.decode_request_frame(data)
     except requests.InvalidNotifyRequest:
@@ -114,7 +114,7 @@ def check_notify_request(data: bytes) -> None:
 
 
 def check_hook_input(data: bytes) -> None:
-    """An agent's words are refused in a few words, or make an event that every daemon takes."""
+    """A hook's input is either rejected with a short message, or yields an event that can be sent to a daemon."""
     parsed = hook_input.parse_hook_input(data)
     if isinstance(parsed, hook_input.InvalidHookInput):
         assert_safe_to_show(parsed.reason)
@@ -127,11 +127,11 @@ def check_hook_input(data: bytes) -> None:
     check_notify_request(requests.encode_request_frame(requests.NotifyRequestFrame(event, "")))
 
 
-# -- the comm home ----------------------------------------------------------------------------------------------------
+# -- the comm home -----------------------------------------------------------------------------------------------------
 
 
 def check_registry(data: bytes) -> None:
-    """Registries, one after another, are what a strict reader finds, and stay so when they are written."""
+    """Each of a series of registries parses as it does with a strict JSON parser, and survives being written."""
     for text in data.split(b"\xff"):
         parsed, expected = registry_json.parse_registry(text), _parse_strictly(text)
         assert (parsed is None) == (expected is None)
@@ -158,7 +158,7 @@ def _parse_strictly(data: bytes) -> dict[str, object] | None:
 
 
 def check_inbox(data: bytes) -> None:
-    """A line is one entry of text or nothing, and what counts is shown."""
+    """An inbox line is either skipped or shown as valid text, and every line that counts as mail is shown."""
     for text in data.split(b"\n"):
         shown = frames.format_message_for_poll(text)
         assert shown is None or (shown.endswith(b"\n") and shown.decode("utf-8"))
@@ -166,7 +166,7 @@ def check_inbox(data: bytes) -> None:
 
 
 def check_cursor(data: bytes) -> None:
-    """A cursor (the first line) says a number of whole lines of the inbox behind it, and that number can be written."""
+    """A cursor (the first line) selects whole lines of the inbox (the rest), and that position survives saving."""
     cursor_text, _, mail = data.partition(b"\n")
     position = cursor.compute_read_position(cursor_text, mail)
     lines = mail.split(b"\n")[:-1]
@@ -179,17 +179,17 @@ def check_cursor(data: bytes) -> None:
 
 
 def check_self_file(data: bytes) -> None:
-    """A self file claims three lines, and claims the same when they are written."""
+    """A session's identity file parses to three fields, which survive being written and parsed again."""
     claim = self_files.parse_self_file(data)
     assert self_files.parse_self_file("{}\nrepo={}\nroot={}\n".format(*claim).encode()) == claim
     self_files._compare_self_file_name_with_repo("box__ws-api-9f31.txt", data)
 
 
-# -- the person's files -----------------------------------------------------------------------------------------------
+# -- the user's files --------------------------------------------------------------------------------------------------
 
 
 def check_settings(data: bytes) -> None:
-    """Every key has a value that fits it, whatever the file says."""
+    """Every setting has a valid value, whatever the file contains."""
     parsed = config.load_config({"XDG_CONFIG_HOME": "/nowhere"}, FixedContentDisk(data))
     assert_safe_to_show(*parsed.warnings)
     assert len(parsed.warnings) <= 2 * len(config.KEYS)
@@ -198,7 +198,7 @@ def check_settings(data: bytes) -> None:
 
 
 def check_hosts_file(data: bytes) -> None:
-    """The file lists boxes of which each can be told its ways, or says in one sentence why it lists none."""
+    """The file yields hosts whose routes can be printed, or a one-line error."""
     parsed = topology.read_topology({"XDG_CONFIG_HOME": "/nowhere"}, FixedContentDisk(data))
     assert parsed is not None
     if isinstance(parsed, topology.NoRouteToMachine):
@@ -210,7 +210,7 @@ def check_hosts_file(data: bytes) -> None:
 
 
 def check_row_file(data: bytes) -> None:
-    """A row's file describes no row, or one that is still the same when it was written, beside the same tables."""
+    """A terminal's stored file is either rejected, or survives rewriting, including other programs' TOML tables."""
     try:
         text = data.decode()
         row = store.parse_terminal_record(text, "api")
@@ -223,11 +223,11 @@ def check_row_file(data: bytes) -> None:
     assert store.extract_third_party_toml_tables(written) == foreign
 
 
-# -- the screen -------------------------------------------------------------------------------------------------------
+# -- the screen --------------------------------------------------------------------------------------------------------
 
 
 def check_screen(screen: ScreenSnapshot) -> None:
-    """Hold a screen against what every reader relies on."""
+    """Assert that a screen has the right size, a cursor inside it, and no control characters in its cells."""
     assert len(screen.rows) == screen.lines
     assert 0 <= screen.cursor_x < screen.columns
     assert 0 <= screen.cursor_y < screen.lines
@@ -242,7 +242,7 @@ def check_screen(screen: ScreenSnapshot) -> None:
 
 
 def check_terminal(data: bytes) -> None:
-    """The screen is whole, and the same when the bytes come one at a time."""
+    """The emulator's screen is valid, and is the same when the input arrives one byte at a time."""
     at_once, slowly = TerminalEmulator(20, 6), TerminalEmulator(20, 6)
     at_once.feed(data, now=0.0)
     for byte in data:
@@ -255,11 +255,11 @@ def check_terminal(data: bytes) -> None:
     assert slowly.take_replies() == replies
 
 
-# -- the table --------------------------------------------------------------------------------------------------------
+# -- targets and seeds -------------------------------------------------------------------------------------------------
 
 
 def golden_seeds(path: str) -> tuple[bytes, ...]:
-    """Return what lies under a path in the comm homes of the golden cases."""
+    """Return the contents of the golden cases' files whose paths start with `path`."""
     cases = [json.loads(file.read_text("utf-8")) for file in DATA.glob("golden/client/*.json")]
     contents = [
         content for case in cases for name, content in (case.get("home") or {}).items() if name.startswith(path)
@@ -275,7 +275,7 @@ def golden_seeds(path: str) -> tuple[bytes, ...]:
 
 
 def recording_seeds() -> Iterator[bytes]:
-    """Yield how the output of each recorded agent begins."""
+    """Yield the first 500 bytes of each recorded agent's output."""
     for path in sorted(DATA.glob("recordings/*.cast")):
         with path.open(encoding="utf-8") as file:
             yield "".join([content for _, kind, content in list(map(json.loads, file))[1:] if kind == "o"]).encode()[
@@ -303,7 +303,7 @@ TARGETS = {
         (
             b'{"hook_event_name":"Stop","session_id":"s","message":"go","last_assistant_message":"**ok** `x`"}',
             PERMISSION_HOOK % b"[a](b)",
-            PERMISSION_HOOK % (b"**'" * 2700),  # took twenty seconds
+            PERMISSION_HOOK % (b"**'" * 2700),  # once took twenty seconds
             b'{"schema_version":1,"harness":"pi","hook_event_name":"TurnComplete","session_id":"s","completion_id":"c"}',
         ),
     ),
@@ -318,10 +318,10 @@ TARGETS = {
         check_settings,
         (
             b'theme = "nord"\nmouse = false\ndoubt_secs = 12.5\nquiet_hours = "22:00-07:30"\n',
-            b'"' + b'\\"' * 40_000,  # took a minute, and four when twice as long
+            b'"' + b'\\"' * 40_000,  # once took a minute (quadratic time)
             b"".join(
                 b"%s%d = 1\n" % (b"k" * 3000, number) for number in range(30)
-            ),  # was told whole, each by a warning
+            ),  # once produced a warning for each key, quoting it in full
         ),
     ),
     "hosts": Target(
@@ -337,7 +337,7 @@ TARGETS = {
             store.format_terminal_record(
                 ROW, '[kernel]\n  name = "julia"  # mine\n\n[[hooks.list]]\nat = 1\n'
             ).encode(),
-            # Tables by names of ours: they were kept, and with them nobody could read what was written.
+            # Tables named like our own keys were once preserved, which made the rewritten file unreadable.
             b'workspace_id="w"\nslug="api"\nproject_root="/x"\n[label]\na=1\n[\'tui\']\ncommand=["x"]\n',
         ),
     ),
@@ -348,4 +348,4 @@ SPECIAL_TOKENS = (
     b'"""', b"'''", b"\\", b"= ", b".", b"[[", b"]]", b"#", b"**", b"\x1b[", b"\x1b]", b"\x1bP", b"\x1b\\", b"\x9b",
     b"99999999999", b"2026", b"1049", "日".encode(), "\u0301".encode(), "\u200d".encode(), "\u2028".encode(), b"\x1bc",
 )  # fmt: skip
-"""What matters to some reader, put anywhere."""
+"""Byte strings that are significant to some parser, for the fuzzer to insert at random positions."""

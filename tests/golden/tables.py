@@ -1,4 +1,4 @@
-"""The rows of the golden tables, for unit tests: `rows("live")` are the rows of `*-table-live.json`, in their order."""
+"""Loads the golden tables for unit tests. `rows("live")` returns the rows of `*-table-live.json`, in order."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any
 
 CASES = Path(__file__).parents[1] / "data" / "golden" / "client"
-"""Every golden case, one file each."""
+"""The folder of the golden cases, which has one file for each."""
 
 
 def rows(name: str) -> list[dict[str, Any]]:
-    """Return the rows of one table; its `description` in the file names the columns."""
+    """Return one table's rows. The `description` in its file names the columns."""
     (path,) = CASES.glob(f"*-table-{name}.json")
     table_rows: list[dict[str, Any]] = json.loads(path.read_text(encoding="utf-8"))["rows"]
     return table_rows

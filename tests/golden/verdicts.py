@@ -1,8 +1,8 @@
-"""The golden cases that the contract does not bear out, what decides them here, and in what ours then differs.
+"""Reads `verdicts.txt`, which lists the golden cases that the protocol contradicts or does not cover.
 
-`verdicts.txt` has one line for each case whose verdict, or that of a step of it, is `differs` or `silent`, and for one
-that is said to agree and cannot: its id, the clauses or decision records that decide it, and the outputs in which ours
-is not what was observed. So no such case is passed over in silence, and none comes to differ in more than it should.
+It has a line for each case where the case or one of its steps is marked `differs` or `silent`, and for one that is
+marked as agreeing but cannot. A line gives the case's id, the rules or decision records that settle it, and the outputs
+in which we differ from the recording. So no such case is skipped silently, and no new difference goes unnoticed.
 """
 
 from __future__ import annotations
@@ -15,16 +15,16 @@ TABLE = Path(__file__).with_name("verdicts.txt")
 
 
 class Verdict(NamedTuple):
-    """One line of the table."""
+    """One line of `verdicts.txt`."""
 
     decided_by: tuple[str, ...]
-    """Ids of clauses, or numbers of decision records."""
+    """Protocol rule ids, or numbers of decision records."""
     differs_in: tuple[str, ...]
-    """`2:stdout` for an output of a step, `after` for what the comm home is like afterwards."""
+    """`2:stdout` means an output of step 2, and `after` means the comm home's final contents."""
 
 
 def table() -> dict[str, Verdict]:
-    """Return the table by case."""
+    """Return the verdicts by case id."""
     verdicts: dict[str, Verdict] = {}
     for line in TABLE.read_text(encoding="utf-8").splitlines():
         if line and not line.startswith("#"):
@@ -35,13 +35,13 @@ def table() -> dict[str, Verdict]:
 
 
 def is_undecided(case: dict[str, Any]) -> bool:
-    """Tell whether the contract speaks against a case, or a step of it, or says nothing."""
+    """Return whether the protocol contradicts or does not cover a case or one of its steps."""
     parts = [case, *case.get("steps", [])]
     return any(part.get("contract", {}).get("verdict") in {"differs", "silent"} for part in parts)
 
 
 def differences(notes: list[str]) -> tuple[str, ...]:
-    """Return in what a case differed, from the runner's notes on it."""
+    """Return the outputs in which a case differed, parsed from the runner's notes."""
     outputs = dict.fromkeys(_difference(note) for note in notes)
     return tuple(sorted(output for output in outputs if output))
 

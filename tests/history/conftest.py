@@ -1,4 +1,4 @@
-"""A home with conversations, and the commands that read them."""
+"""Fixtures for the conversation history tests: the home folder, and a function that runs `sot-tui` in this process."""
 
 from __future__ import annotations
 

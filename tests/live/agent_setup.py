@@ -1,4 +1,4 @@
-"""Each agent set up as a person has it who has used it before, with the stand-in for its API."""
+"""Configures each real agent as for a returning user, and points it at a fake API."""
 
 from __future__ import annotations
 
@@ -114,7 +114,7 @@ def pi(machine, url, _trusted):
 
 @pytest.fixture
 def set_up(machine, monkeypatch):
-    """Return what sets one agent up, and returns the stand-in for its API."""
+    """Return a function that configures one agent and returns its fake API."""
     for name in [
         name
         for name in os.environ
@@ -125,7 +125,7 @@ def set_up(machine, monkeypatch):
 
         def make(agent, *, trusted=True, hooks=False):
             if shutil.which(agent) is None:
-                pytest.skip(f"{agent} is not installed here, so it was not driven")
+                pytest.skip(f"{agent} is not installed")
             api = stack.enter_context(FakeModelApi(2.0, CALLS[agent]))
             for name, value in globals()[agent](machine, api.url, trusted).items():
                 monkeypatch.setenv(name, value)

@@ -1,4 +1,4 @@
-"""What the tests of living agents stand on."""
+"""Fixtures for the tests that run real agents against a fake API."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ __all__ = ["machine", "open_dashboard", "set_up"]
 
 @pytest.fixture
 def topic(monkeypatch):
-    """Return the topic that pushes go to."""
+    """Start a fake ntfy server and send all pushes to it."""
     with ntfy.serving() as serving:
         monkeypatch.setenv("STEWARD_NTFY_URL", serving.url)
         yield serving
@@ -24,7 +24,10 @@ def topic(monkeypatch):
 
 @pytest.fixture
 def session(machine, set_up):
-    """Return what starts an agent with our hooks beside a daemon, joined and at rest; the stand-in is its `api`."""
+    """Return a function that starts the daemon and an agent with our hooks, and waits until the agent is idle.
+
+    The returned agent's `api` is its fake API.
+    """
 
     def start(agent, place="terminal", *args):
         api = set_up(agent, hooks=True)

@@ -1,7 +1,7 @@
-"""A stand-in for the agents' APIs, on this machine alone: every request gets one short answer, streamed.
+"""A fake model API on localhost, which streams one short reply to every request.
 
-It speaks as much of the Messages, Responses and Gemini APIs as an agent needs for a turn. What a person asks for may
-have a call of a tool for its answer; the tool's result then has the short one. It holds no key and asks for none.
+It implements as much of the Messages, Responses and Gemini APIs as an agent needs for a turn. A prompt can be answered
+with a tool call, whose result then gets the short reply. It needs no API key.
 """
 
 from __future__ import annotations
@@ -25,41 +25,41 @@ REPLY = "Hello from the stand-in."
 
 
 SLOW_PROMPT = "take your time"
-"""What a person says for an answer that comes slowly."""
+"""A prompt that contains this gets a slowly streamed reply."""
 
 FAILING_PROMPT, REFUSAL = "bad request", "the stand-in refuses this"
-"""What a person says for an error of the API, and the error's words."""
+"""A prompt that contains the first string gets an API error, with the second as its message."""
 
 
 class ToolCall(NamedTuple):
-    """A tool that the model calls."""
+    """A tool call that the fake model replies with."""
 
     tool: str
     arguments: dict[str, Any]
     parallel_call: ToolCall | None = None
-    """Another that Claude calls in the same message."""
+    """A further call in the same message. Only for Claude."""
 
 
 class FakeModelApi:
-    """The server, while it is entered; `asked` are the bodies of the turns."""
+    """The HTTP server, as a context manager. `requests` collects the body of each model request."""
 
     def __init__(self, pause_s: float = 0.0, calls: Mapping[str, ToolCall] | None = None) -> None:  # noqa: C901
-        """`pause_s` is how long each piece of a slow answer is waited for.
+        """`pause_s` is the delay between the events of a slow reply.
 
-        `calls` are the answers to what a person asks for with these words.
+        `calls` maps a substring of a prompt to the tool call that answers it.
         """
         self.requests: list[dict[str, Any]] = []
         self.streaming = threading.Event()
-        """Set while a slow answer is under way."""
+        """Set while a slow reply is being streamed."""
         requests, streaming = self.requests, self.streaming
         self.calls = dict(calls or {})
         self.script: list[ToolCall] = []
-        """Calls that answer the next turns, whatever was said."""
+        """Tool calls that answer the next turns, whatever the prompt."""
         self.reply = REPLY
-        """What Codex is told where no tool is called."""
+        """The text sent to Codex when no tool is called."""
         self.request_times: list[float] = []
         self.replies_allowed = threading.Event()
-        """Answers wait while it is not set."""
+        """Clear this to hold back replies."""
         self.replies_allowed.set()
         self.plan = plan = UsagePlan()
 
@@ -129,7 +129,7 @@ class FakeModelApi:
         self._thread = threading.Thread(target=self._server.serve_forever, daemon=True)
 
     def count_in_last_turn(self, text: str) -> int:
-        """Return how often some words stand in the conversation of the last turn."""
+        """Return how often `text` occurs in the conversation sent with the latest turn."""
         last = next((request for request in reversed(self.requests) if request.get("tools")), {})
         return sum(json.dumps(last.get(key)).count(text) for key in _CONVERSATION_KEYS.values())
 
@@ -145,7 +145,7 @@ class FakeModelApi:
 
 
 _CONVERSATION_KEYS = {"messages": "messages", "responses": "input", "streamGenerateContent": "contents"}
-"""The last word of each API's path, and under which key its requests hold the conversation."""
+"""Maps the last segment of each API's path to the request key that holds the conversation."""
 
 
 def _events(
@@ -157,7 +157,7 @@ def _events(
 
 
 def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) -> None:
-    with suppress(ConnectionError):  # who asked was interrupted, and has left
+    with suppress(ConnectionError):  # the agent was interrupted and has disconnected
         for event in events:
             name = f"event: {event['type']}\n" if "type" in event else ""
             file.write(f"{name}data: {json.dumps(event)}\n\n".encode())
@@ -168,14 +168,14 @@ def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) ->
 def _choose_reply(
     pause_s: float, calls: Mapping[str, ToolCall], turns: list[dict[str, Any]]
 ) -> tuple[float, ToolCall | None]:
-    """Return how slowly a turn is answered, and by which call; a request without tools is no turn."""
+    """Return the delay between events and the tool call, if any. Requests without tools get neither."""
     newest = _latest_user_text(turns)
     slow = pause_s if SLOW_PROMPT in newest else 0.0
     return slow, next((call for text, call in calls.items() if text in newest), None)
 
 
 def _latest_user_text(messages: list[dict[str, Any]]) -> str:
-    """Return what a person has said last; empty where a tool has answered since."""
+    """Return the user's latest message, or "" if a tool result came after it."""
     from_user = [message for message in messages if message.get("role") == "user" or "output" in message]
     content = from_user[-1].get("content", from_user[-1].get("parts")) if from_user else None
     if not isinstance(content, list):

@@ -1,6 +1,6 @@
-"""A new user: the built wheel in a fresh environment, a home without any file of ours, and one terminal.
+"""A new user: the built wheel in a fresh environment, an empty home folder, and one terminal.
 
-`NewUser` has a method for each thing that a user does. Each one presses keys and reads the screen, and nothing else.
+`NewUser` has a method for each thing that a user does. The methods only press keys and read the screen.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from tests.macos.installation import add_simulation
 from tests.usability.source_clone import clone, commit
 
 _DEVELOPER_ENVIRONMENT = dict(os.environ)
-"""As it is before a test redirects it. pip finds its index and its cache by it."""
+"""The environment before any test redirects it. pip needs it to find its index and its cache."""
 _READY_TEXT = {"claude": "mode on", "codex": "stand-in"}
 _DEVELOPER_VARIABLE_PREFIXES = (
     "SOT_",
@@ -105,7 +105,7 @@ class AttachedShell(Shell):
 
 
 class NewUser:
-    """Works with one agent, and remembers the prompts that they gave."""
+    """Drives one agent through the dashboard, and records the prompts that were typed."""
 
     def __init__(self, terminal, agent, api):
         self.terminal, self.agent, self.api = terminal, catalog.BUILT_IN[agent], api

@@ -1,4 +1,4 @@
-"""A real agent that is given prompts, and the prompts that its API has received."""
+"""Sends prompts to a real agent, and reads which prompts its fake API has received."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ ESC = "\x1b"
 
 
 class PromptedAgent:
-    """One agent beside a daemon, with no hooks installed, in a terminal of ours or a plain one."""
+    """A daemon and one agent without our hooks, running in a sot-tui terminal or in plain tmux."""
 
     def __init__(self, machine, set_up, agent, place, arguments=""):
         self.machine, self.agent, self.api = machine, agent, set_up(agent)
@@ -25,7 +25,7 @@ class PromptedAgent:
         until(lambda: (self.line() or {}).get("session"), self.terminal.text)
 
     def line(self):
-        """Return the line that has a terminal; a Codex thread that was left stays listed for a minute."""
+        """Return the list entry that has a terminal. A Codex thread that the user left stays listed for a minute."""
         listed = self.machine.ask("tui.fleet")
         lines = [entry for entry in (*listed.get("agents", ()), *listed.get("sessions", ())) if entry["session"]]
         return next((entry for entry in lines if entry["row"] or entry["session"]["pid"]), None)
@@ -42,7 +42,7 @@ class PromptedAgent:
         return until(self.line, self.terminal.text)["queue"]
 
     def received(self):
-        """Return each prompt that began a turn, with the moment of its request."""
+        """Return each prompt that started a turn, with the time of its request."""
         turns = (
             (_latest_user_text(next(body[key] for key in _CONVERSATION_KEYS.values() if key in body)), at)
             for body, at in zip(self.api.requests, self.api.request_times, strict=False)
@@ -51,7 +51,7 @@ class PromptedAgent:
         return [(text, at) for text, at in turns if text]
 
     def texts(self):
-        """Return the prompts; Claude Code repeats a request that was refused."""
+        """Return the prompts, without Claude Code's retries of a rejected request."""
         texts = [text for text, _ in self.received()]
         return [text for text, before in zip(texts, ["", *texts], strict=False) if not text == before == FAILING_PROMPT]
 
@@ -62,17 +62,17 @@ class PromptedAgent:
         until(lambda: re.search(pattern, self.queue()["paused"] or ""), self.describe)
 
     def wait_until_idle(self):
-        """Wait until the queue is empty and no turn runs."""
+        """Wait until the queue is empty and the agent is not working."""
         time.sleep(0.5)  # a turn that has just begun is listed a moment later
         until(
             lambda: (line := self.line()) and not line["queue"]["count"] and line["state"] != "working", self.describe
         )
 
     def interrupt(self):
-        """Press Esc in a slow answer."""
+        """Press Esc while a slow reply is streaming."""
         until(self.api.streaming.is_set, self.describe)
         until(lambda: self.line()["state"] == "working", self.describe)
-        time.sleep(2.5 if self.agent == "claude" else 0.5)  # earlier, Claude Code takes the prompt back into its box
+        time.sleep(2.5 if self.agent == "claude" else 0.5)  # any sooner, Claude Code just un-submits the prompt
         self.terminal.type(ESC)
 
     def kill_engine(self):

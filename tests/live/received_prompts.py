@@ -1,18 +1,18 @@
-"""The user's prompts among the requests that the stand-in API has received."""
+"""Extracts the user's prompts from the requests that the fake API has received."""
 
 from __future__ import annotations
 
 import re
 
 _FRAME = re.compile(r"(?s)\A.*</current_datetime>\n\n")
-"""What Copilot CLI puts before each prompt: the time, and a prompt that was never answered."""
+"""The prefix that Copilot CLI adds to each prompt: the time, and any earlier prompt that was never answered."""
 _CONTEXT = ("<system", "<environment", "<session_context", "<local-command", "<command-name")
 
 
 def prompts_received(api):
-    """Return the text that began each turn, in order.
+    """Return the prompt that started each turn, in order.
 
-    A request without tools (for a title, say) is no turn, and one that brings a tool's result continues a turn.
+    Requests without tools (for a title, say) and requests that carry a tool's result do not start a turn.
     """
     texts = (_newest_text(request) for request in list(api.requests) if request.get("tools"))
     return [_FRAME.sub("", text) for text in texts if text]

@@ -1,10 +1,10 @@
-"""A subscription at the stand-in API: the headers and refusals from which Claude Code and Codex learn what is left."""
+"""A fake subscription plan: the headers and errors that tell Claude Code and Codex how much usage is left."""
 
 import time
 
 
 class UsagePlan:
-    """It says nothing until `resets` is set."""
+    """The percentage used and its reset time. No headers are sent until `resets` is set."""
 
     used, resets = 61, 0
 

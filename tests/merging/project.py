@@ -1,4 +1,4 @@
-"""A real repository whose worktrees have agents, and the ways in which a merge is killed."""
+"""A real repository with one worktree for each agent, and ways to kill a merge at a chosen point."""
 
 import fcntl
 import os
@@ -18,7 +18,7 @@ fi"""
 
 class Project(Repository):
     def agent(self, name, files=None):
-        """Make a worktree with one commit, whose agent has long gone."""
+        """Create a worktree with one commit, registered to an agent that has long been offline."""
         assert not new_worktree.create_worktree(str(self.work), name).errors
         self.report(name, last_seen=LONG_AGO)
         self.save(self.tree(name), files or {name: f"{name}\n"})
@@ -44,11 +44,11 @@ class Project(Repository):
         return self.git("rev-parse", name).strip()
 
     def snapshot(self):
-        """Return all that a merge which did not happen must leave as it is."""
+        """Return the refs, index and files, which a failed or refused merge must leave unchanged."""
         return self.refs(), self.git("ls-files", "--stage"), files_in(self.work.parent)
 
     def write_program(self, name, text):
-        """Write a program, and return a PATH that finds it first."""
+        """Write a shell script, and return a PATH on which it comes first."""
         folder = self.box.comm.parent / "bin"
         self.write(folder, {name: f"#!/bin/sh\n{text}\n"})
         (folder / name).chmod(0o755)
@@ -58,7 +58,10 @@ class Project(Repository):
         return self.write_program("git", f'{text}\nexec {shutil.which("git")} "$@"')
 
     def run_and_kill(self, *args, **environ):
-        """Run a command, kill it as it starts a certain git, wait for that git, and return the exit code."""
+        """Run a command, and kill it when it starts the git call that KILL_AT or KILL_ON selects.
+
+        Waits for that git process to finish, and returns the command's exit code.
+        """
         env, shim = {**self.box.env, "PATH": self.wrap_git(KILL_SCRIPT), **environ}, self.box.comm.parent / "bin/git"
         shim.with_suffix(".count").write_text("0\n")
         code = self.box.run(*args, env=env)[0]
@@ -67,7 +70,7 @@ class Project(Repository):
         return code
 
     def install_git_triggers(self):
-        """Have git run $AT_FILE as it checks out a file z*, and $AT_REF just before main moves."""
+        """Make git run $AT_FILE when it checks out a file named z*, and $AT_REF just before main moves."""
         hook = "hooks/reference-transaction"
         moves = '#!/bin/sh\nif [ "$1" = prepared ] && grep -q " refs/heads/main$"; then eval "$AT_REF"; fi\n'
         self.write(self.work / ".git", {"info/attributes": "z* filter=wire\n", hook: moves})
@@ -77,7 +80,7 @@ class Project(Repository):
         )
 
     def remove_git_locks(self):
-        """Do what git asks of a person after it has crashed."""
+        """Delete stale lock files, as git tells the user to do after a crash."""
         for lock in self.work.glob(".git/**/*.lock"):
             lock.unlink()
 

@@ -1,4 +1,4 @@
-"""A topic for each test that sends."""
+"""Fixtures for the notifier's tests: a fake ntfy server and a temporary folder."""
 
 from __future__ import annotations
 
@@ -21,5 +21,5 @@ def topic() -> Iterator[ntfy.ScriptedNtfy]:
 
 @pytest.fixture
 def room(_away_from_home: Path) -> Path:
-    """Return a folder of this test's own, short enough for a socket; its environment lies in it."""
+    """Return the temporary folder that holds the test's home. Its path is short enough for a Unix socket."""
     return _away_from_home

@@ -1,4 +1,4 @@
-"""The daemon as a process of its own, its narration read as it comes, and hooks that speak to it."""
+"""Runs `sot-tui notifyd` as a real process, checks its log as it is written, and sends it requests."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ LONG_TIMEOUT_COMMAND = (
         f"client.submit_to_notify_daemon.__defaults__ = ({DEADLINE_SECS}, None); cli.main()"
     ),
 )
-"""The command, but it waits for a daemon's answer: after 250 ms on a busy machine it would push by itself (NAK-07)."""
+"""`sot-tui` with a long wait for the daemon. The usual 250 ms make it push directly on a busy machine (NAK-07)."""
 _STRING = rb'"(?:[^"\\]|\\.)*"'
 _EXPECTED_LOG_LINE = re.compile(
     rb'msg="notify frame rejected" reason=(?:invalid_frame|read_deadline)'
@@ -39,17 +39,17 @@ _EXPECTED_LOG_LINE = re.compile(
 
 
 class Notifyd:
-    """A daemon that runs; what it says on stderr is looked at line by line and not kept."""
+    """A running notification daemon. Its stderr is checked line by line, and only suspect lines are kept."""
 
     def __init__(self, url: str, words: tuple[str, ...] = (), **variables: str) -> None:
-        # No program composes, unless a test names one.
+        # No summary command runs unless the test sets one.
         environ = {**os.environ, "STEWARD_NTFY_URL": url, "STEWARD_HELPER_BIN": "", **variables}
         self.path = f"{os.environ['XDG_RUNTIME_DIR']}/steward/notifyd.sock"
         self.lines = 0
         self.unexpected_lines: list[bytes] = []
-        """Lines that are none of the fixed ones."""
+        """Log lines that match none of the documented formats."""
         self.leaked_lines: list[bytes] = []
-        """Lines with a word that stands in no log."""
+        """Log lines that contain the marker SECRET, which must never be logged."""
         self.process = preloaded.popen(
             [COMMAND, "notifyd", *words], env=environ, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
         )
@@ -64,10 +64,10 @@ class Notifyd:
             time.sleep(0.01)
 
     def connect(self) -> socket.socket:
-        """Return a connection; whoever asks for it closes it."""
+        """Return a new connection, which the caller must close."""
         connection = socket.socket(socket.AF_UNIX)
         try:
-            connection.connect(self.path)  # without a time of its own, which would refuse to wait for a full queue
+            connection.connect(self.path)  # with a timeout set, a full backlog would fail instead of waiting
         except OSError:
             connection.close()
             raise
@@ -75,13 +75,13 @@ class Notifyd:
         return connection
 
     def answer(self, data: bytes) -> bytes:
-        """Return all that it says to some bytes, until it hangs up."""
+        """Send `data` on a new connection, and return everything that the daemon sends until it disconnects."""
         with self.connect() as connection:
             send_bytes(connection, data)
             return read_reply(connection)
 
     def resident_kb(self) -> int:
-        """Return how much memory the process holds now."""
+        """Return the process's resident memory in KiB."""
         status = Path(f"/proc/{self.process.pid}/status").read_text()
         return int(re.findall(r"VmRSS:\s+(\d+)", status)[0])
 
@@ -89,7 +89,7 @@ class Notifyd:
         return len(os.listdir(f"/proc/{self.process.pid}/fd"))
 
     def end(self, number: int = signal.SIGTERM) -> int:
-        """Send a signal, wait for the end, and return the exit status."""
+        """Send a signal, wait for the process to exit, and return its exit status."""
         self.process.send_signal(number)
         try:
             return self.process.wait(DEADLINE_SECS)
@@ -113,13 +113,13 @@ class Notifyd:
 
 
 def send_bytes(connection: socket.socket, data: bytes) -> None:
-    """Send bytes to a daemon that may have its line already and be gone: then they are nobody's."""
+    """Send `data`, ignoring a broken connection: the daemon may disconnect as soon as it has one line."""
     with suppress(BrokenPipeError, ConnectionResetError):
         connection.sendall(data)
 
 
 def read_reply(connection: socket.socket, until: bytes = b"") -> bytes:
-    """Return what a daemon said, up to `until` or its end; that it left bytes unread is told by a reset, at the end."""
+    """Read up to `until` or EOF. A reset counts as EOF, because it only means that the daemon left input unread."""
     reply = b""
     with suppress(ConnectionResetError):
         while not (until and until in reply) and (part := connection.recv(4096)):

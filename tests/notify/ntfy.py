@@ -1,4 +1,4 @@
-"""A real HTTP server that plays the topic's, with a script of answers, and remembers what it was sent."""
+"""A fake ntfy server that records each request and replies with scripted status codes."""
 
 from __future__ import annotations
 
@@ -12,15 +12,16 @@ if TYPE_CHECKING:
 
 
 class ReceivedRequest(NamedTuple):
-    """One request as it came."""
-
     path: str
     headers: dict[str, str]
     body: str
 
 
 class ScriptedNtfy:
-    """The topic: answers from its script, then 200; `0` closes the connection without an answer, `-1` stays mute."""
+    """The server's state. It replies with the codes in `script`, then with 200.
+
+    In `script`, 0 closes the connection without a reply, and -1 leaves the request hanging.
+    """
 
     def __init__(self) -> None:
         self.script: list[int] = []
@@ -28,7 +29,7 @@ class ScriptedNtfy:
         self.requests: list[ReceivedRequest] = []
         self.lock = Lock()
         self.replies_allowed = Event()
-        """Cleared, it holds every answer back until it is set."""
+        """Clear this to hold back replies."""
         self.replies_allowed.set()
         self.shutting_down = Event()
         self.url = ""
@@ -40,7 +41,7 @@ class ScriptedNtfy:
 
 @contextmanager
 def serving() -> Iterator[ScriptedNtfy]:
-    """Serve a topic on a port of this machine."""
+    """Run the server on a free loopback port."""
     topic = ScriptedNtfy()
 
     class Handler(BaseHTTPRequestHandler):
@@ -62,12 +63,12 @@ def serving() -> Iterator[ScriptedNtfy]:
             self.send_header("Content-Length", "0")
             self.end_headers()
 
-        def log_message(self, format: str, *args: object) -> None:  # noqa: A002  (the base's own name)
+        def log_message(self, format: str, *args: object) -> None:  # noqa: A002  (the base class's name)
             pass
 
     class Server(ThreadingHTTPServer):
         daemon_threads = True
-        request_queue_size = 256  # fifty at once must not wait for the kernel to try again
+        request_queue_size = 256  # room for fifty simultaneous clients, without TCP retries
 
     server = Server(("127.0.0.1", 0), Handler)
     topic.url = f"http://127.0.0.1:{server.server_address[1]}/topic"

@@ -1,4 +1,4 @@
-"""Events and frames as the tests of the notifier build them."""
+"""Sample events and request frames for the notifier's tests."""
 
 from __future__ import annotations
 
@@ -44,17 +44,17 @@ IDLE = PERMISSION_REQUEST._replace(kind="ignored", notification_type="idle_promp
 
 
 def fields(event: NotifyEvent = PI_TURN, workspace: object = "earth:3", **top: object) -> dict[str, Any]:
-    """Return a request's fields, to be spoiled."""
+    """Return a valid request as a dict, for a test to modify."""
     return {"event": event._asdict(), "workspace": workspace, **top}
 
 
 def line(value: object) -> bytes:
-    """Return a value as one line, lone surrogates as escapes."""
+    """Encode a value as one JSON line, escaping lone surrogates."""
     return json.dumps(value, separators=(",", ":")).encode() + b"\n"
 
 
 def write_summary_program(folder: Path, code: str) -> SummaryCommandConfig:
-    """Return a program that runs `code`, as one that composes."""
+    """Write a Python script that runs `code`, and return settings that use it as the summary command."""
     path = folder / "composer"
     path.write_text(f"#!{sys.executable} -IS\nimport os, sys\n{code}\n")
     path.chmod(0o755)

@@ -1,4 +1,4 @@
-"""A real daemon, and a scripted Claude Code whose plugin is played by the test over the real `prompt-channel`."""
+"""A real daemon, and a scripted Claude Code. The test acts as its plugin, over the real `prompt-channel` command."""
 
 import json
 import queue
@@ -61,7 +61,7 @@ class PluginSession:
         return self._received.empty()
 
     def accept_prompt(self):
-        """Begin a turn with the next prompt, and return its text."""
+        """Start a turn with the next prompt, and return its text."""
         message = self.receive()
         assert message["type"] == "prompt"
         self.set_status("busy")

@@ -1,4 +1,4 @@
-"""Few examples in every run, and many in the torture suite."""
+"""Decorators that run a property test with few examples normally, and with many in the torture suite."""
 
 from __future__ import annotations
 
@@ -9,12 +9,15 @@ from hypothesis import given, settings
 
 
 def few_or_many(few, many):
-    """Run a test with `examples` as `few`, and under the mark `torture` as `many`."""
+    """Parametrize `examples` with `few`, and with `many` under the `torture` mark."""
     return pytest.mark.parametrize("examples", [few, pytest.param(many, marks=pytest.mark.torture)])
 
 
 def given_few_or_many(*strategies, few, many):
-    """Draw a test's last arguments, as `given` does, in both forms; those before them are fixtures."""
+    """Like Hypothesis's `given`, combined with `few_or_many`.
+
+    The strategies fill the test's last arguments. Earlier arguments are fixtures.
+    """
 
     def in_both_forms(check):
         def test(examples, **fixtures):

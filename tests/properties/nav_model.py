@@ -1,7 +1,7 @@
-"""An independent model of what the nav must show; it shares no code with the product.
+"""An independent model of what the agent list must show. It shares no code with the product.
 
-It uses only the standard library. A world is a few plain values: entries, mailboxes, a lock, a clock. Details of
-presentation (the words beside an old sighting, the width of a column) are left out or matched by prefix. Every
+It uses only the standard library. A `World` holds plain values: registry entries, mailboxes, a lock and a clock.
+Details of presentation (the wording for a stale status, column widths) are left out or matched by prefix. Every
 character used here is one cell wide, so width equals length.
 """
 
@@ -37,7 +37,7 @@ DEFAULT_SUMMARIES = {
     "waiting": "Waiting",
     "idle": "Idle",
 }
-"""What a line says that has no words of its own."""
+"""The text shown for an agent that has no summary."""
 NEEDS, WORKING, QUIET = range(3)
 UNLISTED = "FAILED: the registry could not be read; nothing was listed"
 """WRI-17: the message for an unreadable registry."""
@@ -65,12 +65,12 @@ def age(since: float | None, now: float) -> str:
 
 
 def matches_truncated(shown: str, text: str) -> bool:
-    """Tell whether a column shows a text: all of it, or its beginning and that there is more."""
+    """Return whether `shown` is all of `text`, or its beginning followed by an ellipsis."""
     return shown == text.rstrip() or (shown.endswith("…") and len(shown) > 4 and text.startswith(shown[:-1]))
 
 
 def derive_state(entry: dict[str, Any]) -> tuple[str, str]:
-    """Return the state and summary that follow from the facts; the first match wins (WRK-04)."""
+    """Derive the state and summary from an entry's fields. The first matching rule wins (WRK-04)."""
 
     def text(name: str) -> str:
         value = entry.get(name)
@@ -89,7 +89,7 @@ def derive_state(entry: dict[str, Any]) -> tuple[str, str]:
 
 
 def cksum(data: bytes) -> int:
-    """Return the checksum of the POSIX tool of this name: bit by bit, with the length behind the data."""
+    """Return the POSIX `cksum` checksum: a bitwise CRC of the data followed by its length."""
     length = len(data)
     tail = b""
     while length:
@@ -108,28 +108,28 @@ class Mailbox:
     """One inbox and its cursor."""
 
     lines: list[bytes] = field(default_factory=list)
-    """Whole lines, without their newlines."""
+    """The complete lines, without their newlines."""
     torn: bytes = b""
-    """What a dead writer left behind them."""
+    """A partial last line, left by a writer that died."""
     shown: int = 0
-    """Lines that the cursor has passed."""
+    """The number of lines that the cursor has passed."""
     broken: bool = False
-    """Something that is no file lies in its place."""
+    """Whether the inbox's path is something other than a file."""
     unopened: list[str] = field(default_factory=list)
-    """The stamps of the messages that the person was listed and has not opened; a session has none."""
+    """The timestamps of messages that were listed for the user but not opened. Always empty for an agent."""
 
     def list_all(self, handle: str) -> None:
-        """List every line to the person: the cursor passes them, and what is to the handle waits to be opened."""
+        """Move the cursor to the end, as listing the user's inbox does. Messages to `handle` stay unopened."""
         self.unopened += self._unread_timestamps(handle)
         self.shown = len(self.lines)
 
     def unread(self, handle: str) -> tuple[int, str]:
-        """Return how many lines count, and the stamp of the oldest: to the handle, from another, and not seen."""
+        """Return the number of unread or unopened messages from others to `handle`, and the oldest one's timestamp."""
         timestamps = [*self.unopened, *self._unread_timestamps(handle)]
         return len(timestamps), timestamps[0] if timestamps else ""
 
     def _unread_timestamps(self, handle: str) -> list[str]:
-        """Return the stamps of what lies past the cursor, to the handle, from another."""
+        """Return the timestamps of the messages after the cursor that others sent to `handle`."""
         timestamps: list[str] = []
         for line in self.lines[self.shown :]:
             try:
@@ -141,7 +141,7 @@ class Mailbox:
         return timestamps
 
     def cursor(self, form: str) -> bytes:
-        """Return the cursor in one of its forms."""
+        """Return the cursor file's contents: a line count, followed by a checksum unless `form` is `count`."""
         if form == "count" or not self.shown:
             return b"%d\n" % self.shown
         line = self.lines[self.shown - 1].replace(b"\0", b"")
@@ -153,35 +153,35 @@ class Lock(NamedTuple):
 
     record: str
     taken_at: float
-    """By the wall clock of the file."""
+    """The lock file's wall-clock time."""
     taken_mono: float
     dead: bool = False
-    """This box can prove its holder dead."""
+    """Whether this machine can prove that the holder is dead."""
 
 
 class Line(NamedTuple):
-    """What the line of one handle says."""
+    """The expected contents of one list entry."""
 
     state: str
     summary: str | None
-    """None where the words are the screen's own choice."""
+    """None if the model does not predict the wording."""
     since: float | None
 
 
 @dataclass
 class World:
-    """Everything there is to show."""
+    """All the state that determines what the list shows."""
 
     now: float
     mono: float
     host: str
     operator: str
     entries: dict[str, Any] = field(default_factory=dict)
-    """Of the last registry that could be read."""
+    """The entries of the last registry that could be read."""
     readable: bool = True
     boxes: dict[str, Mailbox] = field(default_factory=dict)
     counted: dict[str, tuple[int, str]] = field(default_factory=dict)
-    """The last good counts of those who are listed."""
+    """The last successful unread count for each registered handle."""
     lock: Lock | None = None
     snoozed: dict[str, tuple[object, ...]] = field(default_factory=dict)
     selected: str | None = None
@@ -191,17 +191,17 @@ class World:
         return self.boxes.setdefault(handle, Mailbox())
 
     def count(self) -> None:
-        """Count every inbox that can be read; who is not listed has no count."""
+        """Recount the unread mail of all registered handles. An unreadable inbox keeps its previous count."""
         self.counted = {handle: self._count(handle) for handle in self.entries}
 
     def _count(self, handle: str) -> tuple[int, str]:
         box = self.box(handle)
         return self.counted.get(handle, (0, "")) if box.broken else box.unread(handle)
 
-    # -- one handle --------------------------------------------------------------------------------------------------
+    # -- one handle ----------------------------------------------------------------------------------------------------
 
     def state_and_summary(self, handle: str) -> tuple[str, str]:
-        """Return the state and summary that an entry says; `no signal` for one that says nothing."""
+        """Return a registry entry's state and summary. The state is `no signal` if it reports nothing."""
         entry = self.entries[handle]
         if not isinstance(entry, dict):
             return "no signal", ""
@@ -229,7 +229,7 @@ class World:
         return isinstance(host, str) and host.lower() == self.host.lower()
 
     def is_done(self, handle: str) -> bool:
-        """Tell whether the fact `done` is set: what a view of it here clears."""
+        """Return whether the entry's `done` field is set. Viewing the agent on this machine clears it."""
         return self.value(handle, "done") not in (None, False)
 
     def project(self, handle: str) -> str:
@@ -239,7 +239,7 @@ class World:
         return handle.removesuffix(f"-{host.lower()}" if isinstance(host, str) else "").replace("-wt-", "/")
 
     def name(self, handle: str) -> str:
-        """Return the project, with its machine if that is another and the name would clash."""
+        """Return the project's name, with its machine added if that is remote and the name is ambiguous."""
         project = self.project(handle)
         clashes = any(other != handle and self.project(other) == project for other in self.entries)
         return f"{project}@{self.value(handle, 'host')}" if clashes and not self.is_here(handle) else project
@@ -265,7 +265,7 @@ class World:
         return Line(state, summary or DEFAULT_SUMMARIES[state], since)
 
     def tail(self, handle: str, *, narrow: bool) -> list[str]:
-        """Return what ends a line: its mail and its age. A narrow list keeps only what matters."""
+        """Return the unread count and age at the end of an entry. A narrow list keeps only the important ones."""
         unread, since, section = self.counted[handle][0], self.line(handle).since, self.sort_key(handle)[0]
         parts = []
         if self.box(handle).broken:
@@ -276,21 +276,20 @@ class World:
             parts.append(age(since, self.now))
         return parts
 
-    # -- who needs the person ----------------------------------------------------------------------------------------
+    # -- agents that need the user -------------------------------------------------------------------------------------
 
     def snooze_key(self, handle: str) -> tuple[object, ...]:
-        """Return what a need is set aside by: it is one again when any of it is another."""
+        """Return the values that a snooze is tied to. The snooze ends when any of them changes."""
         state = self.state_and_summary(handle)[0]
         at = self.value(handle, "status_at")
         recorded = "" if state == "no signal" else state
         return (recorded, at if isinstance(at, str) else "", *self.counted.get(handle, (0, "")))
 
     def is_snoozed(self, handle: str) -> bool:
-        """Tell whether the person set aside what a handle says now."""
         return self.snoozed.get(handle) == self.snooze_key(handle)
 
     def need_of(self, handle: str) -> tuple[int, float] | None:
-        """Return the rank of a handle's need and since when it stands, whatever was set aside; else None."""
+        """Return the priority and start time of an agent's need for attention, or None. Ignores snoozing."""
         state, _ = self.state_and_summary(handle)
         unread, oldest = self.counted.get(handle, (0, ""))
         if handle == self.operator:
@@ -300,14 +299,14 @@ class World:
         return (2, self.since(handle, "last_seen") or 0.0) if unread and not self.is_live(handle) else None
 
     def sort_key(self, handle: str) -> tuple:
-        """Return what a line is sorted by: needs by rank and age, all others by project, the person last."""
+        """Sort agents that need attention by priority and age, the others by project, and the user last."""
         project = (self.project(handle).lower().split("/"), handle)
         if (need := self.need_of(handle)) and not self.is_snoozed(handle):
             return NEEDS, need, project
         return WORKING if self.line(handle).state in ("working", "waiting") else QUIET, handle == self.operator, project
 
     def update_sort_keys(self) -> None:
-        """Put each line where it belongs; a need under the cursor stays where it is."""
+        """Sort the entries again. A selected entry that needed attention keeps its position."""
         previous, self.sort_keys = self.sort_keys, {handle: self.sort_key(handle) for handle in self.entries}
         if self.selected in previous.keys() & self.sort_keys.keys() and previous[self.selected][0] == NEEDS:
             self.sort_keys[self.selected] = previous[self.selected]
@@ -318,10 +317,10 @@ class World:
     def needs(self) -> list[str]:
         return [handle for handle in self.entries if self.sort_key(handle)[0] == NEEDS]
 
-    # -- the lock ----------------------------------------------------------------------------------------------------
+    # -- the lock ------------------------------------------------------------------------------------------------------
 
     def lock_held_seconds(self) -> float:
-        """Return for how long the lock is held, by its file or by the clock that never steps."""
+        """Return how long the lock has been held, by its file's time or the monotonic clock, whichever is more."""
         if self.lock is None:
             return 0.0
         return max(0.0, self.now - self.lock.taken_at, self.mono - self.lock.taken_mono)
@@ -330,5 +329,5 @@ class World:
         return self.lock is not None and self.lock_held_seconds() >= STUCK_LOCK_SECS
 
     def top_bar_count(self) -> int:
-        """Return the number of the top bar; the person's own messages are counted apart."""
+        """Return how many agents need attention. The user's own messages are counted separately."""
         return len(set(self.needs()) - {self.operator})

@@ -20,7 +20,7 @@ def server(monkeypatch):
 
 @pytest.fixture
 def phone(server, machine):
-    """Switch answers on; no daemon runs yet."""
+    """Enable answering from the phone, and return a fake phone. The daemon is not started yet."""
     machine.run("notify", "answers", "on")
     return ntfy_server.Phone(server.url)
 

@@ -1,4 +1,4 @@
-"""A server that behaves as ntfy documents it: a cache, streams, `since=`, limits and access; and a phone beside it."""
+"""A fake ntfy server with the documented cache, streams, `since=`, rate limits and access control, and a fake phone."""
 
 import json
 import secrets
@@ -24,7 +24,7 @@ def request(method, url, body="", headers=None):
 
 
 class Phone:
-    """The app: it knows the push topic, and nothing else."""
+    """A fake ntfy app, which knows only the URL of the push topic."""
 
     def __init__(self, url):
         self.url = url
@@ -36,7 +36,7 @@ class Phone:
         ]
 
     def removed(self):
-        """Return the sequence ids of the pushes that were taken back."""
+        """Return the sequence ids of the pushes that were deleted."""
         _, lines = request("GET", f"{self.url}/json?poll=1", headers={"User-Agent": "phone"})
         return [
             event["sequence_id"] for event in map(json.loads, lines.splitlines()) if event["event"] == "message_delete"
@@ -86,7 +86,7 @@ class FakeNtfyServer(ThreadingHTTPServer):
         return 200
 
     def start_index(self, since):
-        """Return where in the cache a subscriber begins; an id that is not there means all of it."""
+        """Return the cache index at which a subscription starts. An unknown id replays the whole cache."""
         if since is None:
             return len(self.cache)
         return next((index for index, event in enumerate(self.cache, 1) if event["id"] == since), 0)

@@ -1,4 +1,7 @@
-"""Joined sessions for tests of questions. As a program (`FOLDER NAME PACE`), one session that delegates work."""
+"""Joined sessions for the tests of `ask`, `answer` and `wait`.
+
+Run as a program with `FOLDER NAME PACE`, this is one session that keeps delegating work to the others.
+"""
 
 import json
 import os
@@ -40,13 +43,13 @@ class QuestionSession:
         return result.returncode, reply["outcome"], reply["text"]
 
     def stop(self):
-        """Try to end a turn; return what holds it."""
+        """Run the Stop hook and return its output, which says why the turn may not end yet."""
         return self.run("hook", "stop", given=json.dumps({"session_id": self.name})).stdout
 
 
 def delegate_work(folder, name, pace):
-    """Pass each question on along the route that it names, and answer most of them."""
-    # No forks here: its commands must die with its process group.
+    """Forward each question along the route in its text, and answer most of the questions."""
+    # Not through the fork server, because the commands must die with this process group.
     session, inbox = QuestionSession(folder, name, subprocess.run), folder / f"comm/inbox/{name}.jsonl"
 
     def note(*args):

@@ -1,4 +1,4 @@
-"""What the tests of rows share; the rows themselves are in `supervised`, which other rooms use too."""
+"""Fixtures for the tests of agents' terminals. They are defined in `real_rows.py`, which other folders also use."""
 
 from __future__ import annotations
 

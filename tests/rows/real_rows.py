@@ -1,4 +1,4 @@
-"""Rows of real capsules and real agents, in folders of the test's own; every process of theirs is gone afterwards."""
+"""Runs the real `RowManager` with real terminal processes in temporary folders, and kills them afterwards."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ AGENT = Path(__file__).with_name("scripted_agent.py")
 
 
 class RowManagerFactory(Protocol):
-    """Makes the rows of a box, as a daemon does when it starts."""
+    """Starts a `RowManager`, as the daemon does at startup."""
 
     def __call__(self, **options: Any) -> AbstractAsyncContextManager[RowManager]: ...
 
 
 @pytest.fixture
 def supervised(comm_home: Path) -> Iterator[RowManagerFactory]:
-    """Return what starts a daemon's rows; what it told is in `rows.said`."""
+    """Return a factory for running `RowManager`s. Each one's log is collected in its `log_lines`."""
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST")}
@@ -66,7 +66,7 @@ def supervised(comm_home: Path) -> Iterator[RowManagerFactory]:
 
 
 def kill_capsules_under(folder: str) -> None:
-    """End the capsules of the rows below a folder, and what was started in their terminals, whatever it ignores."""
+    """SIGKILL the terminal host processes whose state is under `folder`, and all that runs in their terminals."""
     for capsule in find_capsules_under(folder):
         for pid in (capsule, *_agent_session_pids(capsule)):
             with suppress(ProcessLookupError):
@@ -75,7 +75,7 @@ def kill_capsules_under(folder: str) -> None:
 
 
 def _agent_session_pids(capsule: int) -> list[int]:
-    """Return what runs in the session of a capsule's agent."""
+    """Return the pids in the POSIX session of the agent that a terminal host process started."""
     with suppress(OSError):
         agents = {int(argument) for argument in Path(f"/proc/{capsule}/task/{capsule}/children").read_text().split()}
         return [pid for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))) if _session_id(pid) in agents]
@@ -89,7 +89,7 @@ def _session_id(pid: int) -> int:
 
 
 def find_capsules_under(folder: str) -> list[int]:
-    """Return the capsules of the rows below a folder."""
+    """Return the pids of the terminal host processes whose state is under `folder`."""
     pids = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdecimal():
@@ -101,14 +101,14 @@ def find_capsules_under(folder: str) -> list[int]:
 
 
 async def until(condition: Callable[[], object], seconds: float = DEADLINE_S) -> None:
-    """Wait until something is so; fail when it does not come to be."""
+    """Poll `condition` until it is true, or raise TimeoutError."""
     async with asyncio.timeout(seconds):
-        while not condition():  # noqa: ASYNC110  (a fact of another process)
+        while not condition():  # noqa: ASYNC110  (polls another process)
             await asyncio.sleep(0.02)
 
 
 def install_scripted_agents(folder: Path) -> Path:
-    """Make a folder of programs whose `claude` and `codex` are scripted agents."""
+    """Create a folder for the PATH, in which `claude` and `codex` run `scripted_agent.py`."""
     folder.mkdir()
     for name in ("claude", "codex"):
         program = folder / name

@@ -1,8 +1,8 @@
-"""An agent that draws what the recordings of Claude Code show, and obeys its keys; it stands in for a real one.
+"""A fake Claude Code, which draws the screens seen in recordings of the real one and handles the same keys.
 
-It is run as `claude` in a row. What it was sent, and what it took that for, it appends to `$AGENT_LOG` as JSON lines.
-Orders come as lines through the fifo `$AGENT_ORDERS`: `dialog`, `gone`, `work SECONDS`, `slow SECONDS`, which it then
-works before it polls.
+It runs as `claude` in a sot-tui terminal, and appends its input and actions to `$AGENT_LOG` as JSON lines. The test
+controls it with lines on the FIFO `$AGENT_ORDERS`: `dialog` opens a dialog, `gone` closes it, `work SECONDS` starts a
+turn, and `slow SECONDS` makes it work that long before it polls its mail.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ MENU = ("/add-dir", "/autocompact", "/clear")
 
 
 class Agent:
-    """The agent: a state, a box, and a screen that is drawn anew after each change."""
+    """The agent's state and input box. The whole screen is redrawn after each change."""
 
     def __init__(self) -> None:
         self.text = ""
@@ -45,7 +45,7 @@ class Agent:
     def log_event(self, **fields: object) -> None:
         os.write(self.log, (json.dumps({"at": time.monotonic(), "state": self.state, **fields}) + "\n").encode())
 
-    # -- drawing -------------------------------------------------------------------------------------------------
+    # -- drawing -------------------------------------------------------------------------------------------------------
 
     def draw(self) -> None:
         lines, columns = struct.unpack("HHHH", fcntl.ioctl(0, termios.TIOCGWINSZ, b"\0" * 8))[:2]
@@ -85,7 +85,7 @@ class Agent:
         return bottom, (len(menu) + 1 + cursor[0], 2 + cursor[1])
 
     def wrapped(self, width: int) -> tuple[list[str], tuple[int, int]]:
-        """Return the box's rows as they wrap at words, and where the cursor is in them."""
+        """Return the input box's word-wrapped lines, and the cursor's position in them."""
         rows: list[str] = []
         cursor, place = (0, 0), 0
         for paragraph in self.text.split("\n"):
@@ -110,7 +110,7 @@ class Agent:
             " \x1b[38;5;153m❯ 1. Yes\x1b[39m", "   2. No", "", " Esc to cancel · Tab to amend",
         ]  # fmt: skip
 
-    # -- keys ----------------------------------------------------------------------------------------------------
+    # -- keys ----------------------------------------------------------------------------------------------------------
 
     def handle_input(self, data: bytes) -> None:
         text = data.decode(errors="replace")
@@ -160,12 +160,12 @@ class Agent:
             self.state, self.work_until = "work", time.monotonic() + max(WORK_SECS, self.poll_delay)
 
     def poll(self) -> None:
-        """Read the mail, as a session does that runs the poll."""
+        """Read the mail, as an agent does by running the poll command."""
         self.is_asked_to_poll = False
         self.log_event(polled=self.mark_mail_read())
 
     def mark_mail_read(self) -> int:
-        """Move the cursor behind the mail that is there; return how much that is."""
+        """Move the inbox cursor to the end, and return the total number of messages."""
         with open(os.environ["AGENT_INBOX"], "rb") as file:
             lines = file.read().splitlines()
         draft = os.environ["AGENT_CURSOR"] + ".tmp"
@@ -174,7 +174,7 @@ class Agent:
         os.replace(draft, os.environ["AGENT_CURSOR"])
         return len(lines)
 
-    # -- its life ------------------------------------------------------------------------------------------------
+    # -- main loop -----------------------------------------------------------------------------------------------------
 
     def handle_order(self, args: list[str]) -> None:
         match args:
@@ -189,8 +189,8 @@ class Agent:
         self.log_event(ordered=args)
 
     def run(self) -> None:
-        # A session polls as it starts (its first prompt is /sot-session-start): one that is resumed needs no wake for
-        # what the run before it was woken for. The first one leaves all of its mail to the wake, which is tested.
+        # A real session polls at startup (its first prompt is /sot-session-start), so a resumed one needs no second
+        # wake for earlier mail. The first run does not poll, so that all its mail exercises the wake.
         is_resumed = os.fstat(self.log).st_size > 0 and os.path.exists(os.environ["AGENT_INBOX"])
         self.log_event(began=os.getpid(), found=self.mark_mail_read() if is_resumed else 0)
         tty.setraw(0)

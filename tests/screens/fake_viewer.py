@@ -1,4 +1,4 @@
-"""A row's terminal over the model alone: what a capsule's lane says, from bytes that the test laid out."""
+"""A fake terminal viewer, which feeds given bytes to the real emulator and needs no process."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class FakeViewer:
-    """A viewer that nothing happens to but what is done to it."""
+    """Shows fixed terminal output and records the input that is sent to it."""
 
     has_ended = False
     close_reason = ""
@@ -29,14 +29,14 @@ class FakeViewer:
         self.terminal.feed(data, 0.0)
         self.size, self.lag, self.sized_by = size, lag, sized_by
         self._steady = steady
-        """Whether a resize of it does nothing yet, as while the agent has not drawn anew."""
+        """Whether to ignore resizes, like an agent that has not redrawn yet."""
         self.typed: list[object] = []
         self._changed: list[Callable[[], None]] = []
         self.copy: Callable[[str], None] = lambda _: None
 
     async def fetch_terminal_status(self) -> CapsuleStatus:
         fields: dict[str, object] = dict.fromkeys(CapsuleStatus.__slots__, "")
-        return CapsuleStatus(**{**fields, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other part is read
+        return CapsuleStatus(**{**fields, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other field is read
 
     async def fetch_screen_snapshot(self) -> TerminalSnapshot:
         return TerminalSnapshot(self.terminal.snapshot(0.0), "ready", self.lag, False)
@@ -59,7 +59,7 @@ class FakeViewer:
         self.copy = copied
 
     def on_closed(self, closed: Callable[[], None]) -> None:
-        """Nothing closes it."""
+        """Do nothing, because this viewer is never disconnected."""
 
     async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
         self.typed += pressed
@@ -81,7 +81,7 @@ class FakeViewer:
         return ""
 
     async def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing, because there is no connection."""
 
     def change(self) -> None:
         for changed in self._changed:
@@ -89,7 +89,7 @@ class FakeViewer:
 
 
 def read_recording(name: str) -> bytes:
-    """Return all that an agent wrote in a recording."""
+    """Return all the output in a recorded agent session."""
     with (FOLDER / f"{name}.cast").open(encoding="utf-8") as file:
         _, *events = map(json.loads, file)
     return b"".join(text.encode() for _, kind, text in events if kind == "o")

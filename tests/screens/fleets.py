@@ -1,4 +1,4 @@
-"""Fleets made in code, and a client that serves one of them without an engine: the same picture every time."""
+"""Hard-coded dashboard data, and a fake client that serves it without an engine, so that snapshots are reproducible."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 NOW = 1_780_000_000.0
-"""The moment of every picture."""
+"""The current time in every snapshot."""
 FREE_LOCK = RegistryLockState(RegistryLockPhase.FREE)
 DEAD_HOLDER_LOCK = RegistryLockState(
     RegistryLockPhase.HELD,
@@ -113,12 +113,12 @@ def entry(host: str = "box", seen: float = 8, at: float | None = 8, **facts: obj
 
 
 def agents(entries: dict[str, dict[str, object]]) -> MappingProxyType[str, Agent]:
-    """Return the agents of entries."""
+    """Parse registry entries into `Agent`s, sorted by handle."""
     return MappingProxyType({handle: parse_agent(handle, fields) for handle, fields in sorted(entries.items())})
 
 
 def unread_summary(unread: int, oldest: float = 300) -> InboxSummary:
-    """Return a count of unread mail."""
+    """Return an inbox summary whose oldest unread message is `oldest` seconds old."""
     return InboxSummary(MailCountStatus.COUNTED, unread, format_timestamp(NOW - oldest) if unread else "")
 
 
@@ -154,7 +154,7 @@ ENTRIES: dict[str, dict[str, object]] = {
 
 
 def fleet(**changes: object) -> Fleet:
-    """Return the fleet of the pictures, with changes."""
+    """Return the standard dashboard data for snapshots, with the given fields replaced."""
     default = Fleet(
         home="/home/me/.sot-comm",
         host="box",
@@ -173,7 +173,7 @@ def fleet(**changes: object) -> Fleet:
         registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=1),
         lock=FREE_LOCK,
     )
-    return default._replace(**changes)  # type: ignore[arg-type]  # a test names fields
+    return default._replace(**changes)  # type: ignore[arg-type]  # the keys are fields of Fleet
 
 
 ROWS = {
@@ -185,7 +185,7 @@ ROWS = {
         RowSnapshot("ws-fit-63", "fit", "fit", "/home/me/src/fit", "make", "starting"),
     )
 }
-"""A blocked one with a handle, a shell that nobody has joined from, one whose run is over, one that begins."""
+"""Four terminals: a blocked agent, a shell without an address, an agent that has exited, and one that is starting."""
 DIALOG = TerminalDialogContent(
     (
         "Bash command",
@@ -204,12 +204,12 @@ RECENT_FOLDERS = ("/home/me/src/Docs", "/home/me/src/MyRepo", "/home/me/work/ana
 
 
 def fleet_with_rows(**changes: object) -> Fleet:
-    """Return the fleet of the pictures, with rows."""
+    """Return the standard dashboard data, plus the terminals in `ROWS`."""
     return fleet(rows=MappingProxyType(ROWS), **changes)
 
 
 def sample_messages() -> tuple[InboxMessage, ...]:
-    """Return the mail of the pictures."""
+    """Return the user's inbox as the snapshots show it."""
     schema = (
         "schema v3 is on main\n\nPlease look at the migration before noon: it drops the column `legacy_id`,\n"
         "and two readers still use it.\n\n> which readers?\n\n- Analysis\n- Paper"
@@ -233,7 +233,7 @@ def inbox_message(
     read: bool = False,
     opened: bool = False,
 ) -> InboxMessage:
-    """Return a letter that was sent `age` seconds ago."""
+    """Return a message that was sent `age` seconds ago."""
     at = "" if age is None else format_timestamp(NOW - age)
     to = inbox if kind is MessageKind.DIRECTED else ""
     repo = sender.partition("-")[0]
@@ -253,7 +253,7 @@ MARKERS = RegistryLockReclaimMarkers(
     ),
     3,
 )
-"""The reclaim of a dead holder's lock, which died too."""
+"""The marker of a process that died while it was reclaiming a dead holder's lock."""
 INBOXES = InboxLockScan(
     (
         InboxLockHolders(
@@ -268,7 +268,7 @@ INBOXES = InboxLockScan(
     ),
     mono=100.0,
 )
-"""One inbox that is written for three seconds, one that is read while a writer waits."""
+"""One inbox that a writer has locked for three seconds, and one that a reader has locked while a writer waits."""
 EVENTS_FILE = "/home/me/.local/state/sot/tui/events.log"
 EVENTS = (
     EventLogEntry(1, NOW - 90_000, EventTopic.ENGINE, "started, watching /home/me/.sot-comm"),
@@ -304,7 +304,7 @@ _DISK_ONLY_COMMANDS = (
 
 
 class FakeClient:
-    """A client over a value: commands are kept, and answered with what the test laid out."""
+    """An engine client that serves fixed data, records each command, and replies from `answers`."""
 
     def __init__(self, shown: Fleet) -> None:
         self.fleet = shown
@@ -384,7 +384,7 @@ class FakeClient:
         return self.viewers.get(row) or TerminalUnavailable("it has never run")
 
     def show(self, shown: Fleet) -> None:
-        """Serve another fleet, and tell the listeners."""
+        """Replace the served data and notify the listeners."""
         self.fleet = shown._replace(revision=self.fleet.revision + 1)
         for changed in tuple(self._listeners):
             changed()

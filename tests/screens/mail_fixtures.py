@@ -1,4 +1,4 @@
-"""Mail on a real comm home, for the tests of the screens: file it, open it, look at what is listed and what is kept."""
+"""Helpers for the mail screens' tests: deliver real messages, open an inbox, and read the screen and the files."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def mail_to(
 
 
 def mark_all_read(home: CommHome, handle: str) -> None:
-    """Show a handle all its mail, as its session's poll does."""
+    """Advance a handle's inbox cursor to the end, as its agent's poll does."""
     batch = inbox.read_unread_batch(home, handle)
     assert isinstance(batch, inbox.UnreadMessageBatch)
     assert isinstance(inbox.save_read_position(home, handle, batch), inbox.ReadPositionSaved)
@@ -62,7 +62,7 @@ def index(opened: OpenDashboard) -> LineList:
 
 
 def visible_index_lines(opened: OpenDashboard) -> list[str]:
-    """Return the lines of the index that are in sight, as they are painted."""
+    """Return the rendered text of the message list's visible lines."""
     lines = index(opened)
     count = min(len(lines.line_keys), lines.size.height)
     return [lines.render_line(y).text.rstrip() for y in range(count)]

@@ -1,4 +1,4 @@
-"""How a picture of a screen is taken: a fleet made in code, keys, a size, a theme; nothing in it moves by itself."""
+"""Snapshot testing for screens: open the dashboard on fixed data at a size and theme, press keys, and compare."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ SIZES = pytest.mark.parametrize("size", [(80, 24), (120, 40), (50, 20)], ids=["8
 EXTREMES = pytest.mark.parametrize(
     ("size", "theme"), [((120, 40), "sot-dark"), ((50, 20), "sot-mono")], ids=["colour-120x40", "mono-50x20"]
 )
-"""The two extremes, for a further state of a screen whose plain state has every size in both themes."""
+"""The largest and smallest size, for extra states of a screen whose main state covers all sizes and themes."""
 THEMES = pytest.mark.parametrize("theme", ["sot-dark", "sot-mono"], ids=["colour", "mono"])
 
 
@@ -40,7 +40,7 @@ async def open_fleet(
     signs: AsciiFilter | None = None,
     prepare_client: Callable[[FakeClient], None] | None = None,
 ) -> AsyncIterator[Pilot[None]]:
-    """Open the dashboard on a fleet and press keys; `laid_out` prepares what the client answers."""
+    """Open the dashboard on fixed data and press keys. `prepare_client` can set up the fake client's replies."""
     client = FakeClient(shown)
     if prepare_client is not None:
         prepare_client(client)
@@ -49,17 +49,17 @@ async def open_fleet(
         await settle()
         await pilot.press(*keys)
         if client.viewers:
-            await pilot.pause(0.3)  # a terminal is asked for its picture again once it has its size
+            await pilot.pause(0.3)  # a terminal's screen is fetched again after it has been resized
         yield pilot
 
 
 def assert_snapshot(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    """Compare the screen with its picture, as text and as SVG."""
+    """Compare the screen with its stored text and SVG snapshots."""
     for blinking in pilot.app.screen.query("Input, TextArea"):
         assert isinstance(blinking, (Input, TextArea))
         blinking.cursor_blink = False
         if isinstance(blinking, TextArea):
-            blinking._line_cache.clear()  # it takes a line that was painted without the cursor for one that needs none
+            blinking._line_cache.clear()  # a line cached while the cursor blinked off would be reused
     lines = (strip.text.rstrip() for strip in render_screen_lines(pilot.app))
     assert "\n".join(lines) + "\n" == txt
     assert pilot.app.export_screenshot(simplify=True) == svg
@@ -69,7 +69,7 @@ SIZES_AND_THEMES = {"S": ((50, 20), "sot-mono"), "M": ((80, 24), "sot-dark"), "L
 
 
 def parametrize_states(table):
-    """Parametrize by a table of `name: (sizes, keys, ...)`; a name that ends in a theme's is shown in that."""
+    """Parametrize a test from a table of `name: (sizes, keys, ...)`. A name's suffix can select a theme."""
     cases = []
     for name, (sizes, keys, *rest) in table.items():
         for size, usual in map(SIZES_AND_THEMES.get, sizes):
@@ -81,7 +81,7 @@ def parametrize_states(table):
 
 
 def _has_stray_amber(app):
-    """Tell whether a screen that lists no agents is amber below its top bar."""
+    """Return whether a screen other than the agent list uses amber below its top bar."""
     if app.screen is app.nav or app.screen.is_modal:
         return False
     amber = app.get_css_variables()["state-blocked"].lower()
@@ -89,7 +89,10 @@ def _has_stray_amber(app):
 
 
 async def assert_snapshot_when(condition, pilot, svg, txt):
-    """Compare the screen once a fact holds of its text; a slow machine has seen the clock tick by then, so all do."""
+    """Wait until `condition` is true of the screen's text, then compare the snapshots.
+
+    A slow machine has had a periodic refresh by then, so one is forced on every machine.
+    """
     dashboard = OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot)
     await dashboard.until(lambda: condition(dashboard.screen_text()))
     pilot.app._refresh_screens()

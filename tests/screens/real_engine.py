@@ -1,4 +1,4 @@
-"""A real comm home, a real engine, and facts to wait for: what the behaviour of the screens is tested on."""
+"""Opens the dashboard on a real engine and comm home, for the tests of the screens' behaviour."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 HOST = "box"
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
-"""How long a fact is waited for; it comes in a fraction of that."""
+"""How long to wait for a condition. This only ends a hung test."""
 _LOCK_HOLDER_PROGRAM = (
     "import sys, time; from sot_tui.comm import registry_lock; from sot_tui.comm.home import CommHome; "
     "held = registry_lock.acquire_registry_lock(CommHome(sys.argv[1]), registry_lock.RegistryLockTimeout.RULED); "
@@ -48,17 +48,17 @@ _LOCK_HOLDER_PROGRAM = (
 def _evaluate(condition: Callable[[], object]) -> object:
     try:
         return condition()
-    except NoMatches:  # a screen is there before its pieces are
+    except NoMatches:  # a screen exists before its widgets are mounted
         return False
 
 
 def is_layout_stable(lines):
-    """Tell whether a click is meant for the line that it hits."""
+    """Return whether a list's lines have stayed in place long enough to accept a click."""
     return not lines._recent_layouts or time.monotonic() - lines._recent_layouts[-1][0] >= the_lines.CLICK_GRACE_SECS
 
 
 class OpenDashboard(NamedTuple):
-    """A dashboard on a real comm home."""
+    """A running dashboard with its engine, and helpers to read and click it."""
 
     home: CommHome
     engine: Engine
@@ -80,51 +80,51 @@ class OpenDashboard(NamedTuple):
         return self.nav.query_one("#fleet", LineList)
 
     def widget_text(self, selector: str) -> str:
-        """Return what a piece of the screen says; empty when it is not displayed."""
+        """Return a widget's text, or "" if it is hidden."""
         widget = self.app.screen.query_one(selector, SanitizedTextWidget)
         return str(widget.content) if widget.display else ""
 
     def screen_text(self) -> str:
-        """Return the whole screen as text."""
         return "\n".join(line.text for line in render_screen_lines(self.app))
 
     def line_of(self, handle: str) -> str:
-        """Return the line of a handle as it is painted."""
+        """Return the rendered text of an agent's line in the list."""
         y = self.lines.get_visible_row_of_line_key(handle)
         return self.lines.render_line(y).text
 
     async def until(self, condition: Callable[[], object], description: str = "") -> None:
-        """Wait until a fact holds; say what the screen shows when it never does."""
+        """Poll `condition` until it is true. On timeout, fail with the screen's contents."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + DEADLINE_SECS
         while not _evaluate(condition):
             if loop.time() > deadline:
-                raise AssertionError(f"it never came: {description or condition}\n{self.screen_text()}\n{self.fleet}")
+                raise AssertionError(
+                    f"timed out waiting for: {description or condition}\n{self.screen_text()}\n{self.fleet}"
+                )
             await asyncio.sleep(0.03)
         await self.pilot.pause()
 
     async def click_line(self, handle: str, times: int = 1) -> None:
-        """Click the line of a handle in the nav."""
+        """Click an agent's line in the main list."""
         await self.click_list_line(self.lines, handle, times=times)
 
     async def click_list_line(self, lines: LineList, key: str, x: int = 10, times: int = 1) -> None:
-        """Click a line, once it has stood where it stands for as long as a hand needs."""
-        await self.until(lambda: is_layout_stable(lines), "the lines rest")
+        """Click a line of any list, once its lines have stopped moving."""
+        await self.until(lambda: is_layout_stable(lines), "the lines to stop moving")
         await self.pilot.click(lines, offset=(x, lines.get_visible_row_of_line_key(key)), times=times)
 
     async def click_key(self, label: str) -> None:
-        """Click a key of the key line, by its label."""
+        """Click the key hint with this label at the bottom of the screen."""
         line = self.app.screen.query_one("#keys", SanitizedTextWidget)
         at = f"{line.content}  ".index(f" {label}  ")
         await self.pilot.click(line, offset=(at + 2, 0))
 
     async def click_top_bar(self, text):
-        """Click words of the top bar."""
         await self.until(lambda: text in self.widget_text("#top"), text)
         await self.pilot.click("#top", offset=(self.widget_text("#top").index(text), 0))
 
     async def act(self, way, key, label=""):
-        """Press a key, or click it: by its label in the key line, else in the help."""
+        """Trigger an action by key or by mouse. The mouse clicks the hint `label`, or else the key in the help."""
         if way == "keys":
             await self.pilot.press(key)
         elif label:
@@ -155,7 +155,7 @@ async def dashboard(
         app = SotApp(engine)
         async with app.run_test(size=size, notifications=True) as pilot:
             opened = OpenDashboard(home, engine, app, pilot)
-            await opened.until(lambda: engine.fleet.registry.reading.value != "not read yet", "a first look")
+            await opened.until(lambda: engine.fleet.registry.reading.value != "not read yet", "the first registry read")
             yield opened
 
 
@@ -168,7 +168,7 @@ async def joined_dashboard(
     stamp_s: float = LAST_SEEN_SECS,
     reads_git: bool = False,
 ) -> AsyncIterator[OpenDashboard]:
-    """Open a dashboard, and wait until its operator has joined and every inbox is counted."""
+    """Open a dashboard, and wait until the user is registered and every inbox has been counted."""
     async with dashboard(path, size, tick_s=tick_s, stamp_s=stamp_s, reads_git=reads_git) as opened:
         await opened.until(lambda: opened.fleet.operator in opened.fleet.agents and opened.fleet.operator, "the join")
         await opened.until(lambda: set(opened.fleet.mail) == set(opened.fleet.agents), "the counts")
@@ -176,13 +176,13 @@ async def joined_dashboard(
 
 
 def put_row(path: Path, row_id: str, handle: str) -> None:
-    """Write the file of a row that holds a handle although it has never run."""
+    """Store a terminal that owns `handle` but has never been started."""
     row = Row(row_id, "row", "row", str(path.parent), 1, agent_handle=handle)
     TerminalRecordStore(CommHome(str(path)), os.environ, HOST).save(row)
 
 
 def put_entries(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
-    """Put live entries of this box into the registry; a `_` stands for `-`, and None takes an entry out."""
+    """Write live registry entries for this machine. `_` in a name becomes `-`, and None removes the entry."""
     home = CommHome(str(path))
     ensure_comm_home(home)
     now = format_timestamp(home.clock.now())
@@ -203,7 +203,7 @@ def put_entries(path: Path, **entries: Mapping[str, object] | None) -> CommHome:
 
 
 def entry(home: CommHome, handle: str) -> dict[str, object]:
-    """Return an entry as it stands on the disk."""
+    """Read a handle's registry entry from disk."""
     current = registry.read_registry(home)
     assert not isinstance(current, registry.RegistryReadFailed), current
     fields = current.entry(handle)
@@ -222,7 +222,7 @@ def hold_lock(home: CommHome) -> subprocess.Popen[str]:
 
 
 def kill(holder: subprocess.Popen[str]) -> None:
-    """Kill a process as a crash would, and see it gone."""
+    """SIGKILL and reap a process that `hold_lock` started."""
     holder.kill()
     holder.wait()
     if holder.stdout is not None:

@@ -1,4 +1,4 @@
-"""Boxes for the tests that need more than one; where the kernel makes none, each such test is skipped in its words."""
+"""Fixtures for tests that need several hosts. Without namespaces these tests are skipped, with the system's error."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ why_unsupported = cache(virtual_network.why_unsupported)
 
 @pytest.fixture
 def rig() -> Iterator[virtual_network.VirtualNetwork]:
-    """Return a rig with no box yet."""
+    """Return a virtual network that has no hosts yet."""
     if why_unsupported():
-        pytest.skip(f"no boxes can be made here: {why_unsupported()}")
+        pytest.skip(f"cannot create virtual hosts here: {why_unsupported()}")
     folder = Path(tempfile.mkdtemp(prefix="sot-", dir="/tmp"))
     rig = virtual_network.VirtualNetwork(folder)
     yield rig

@@ -1,9 +1,9 @@
-"""Boxes that are truly apart, on one machine: each a set of namespaces with its own network, name, processes and ids.
+"""Isolated hosts on one computer, each a set of Linux namespaces with its own network, host name and processes.
 
-A box has its own comm home, host name, machine id, boot id, runtime folder and a real `sshd`; the boxes reach each
-other over virtual cables and in no other way. Nothing of the machine is written to: what a box sees of its own in
-/etc, /run and /proc is mounted over them inside the box. When the first process of a box ends, so does all that runs in
-it. Making one needs root and a kernel that allows it; who may not is told in the kernel's own words.
+Each host has its own comm home, machine id, boot id, runtime folder and a real `sshd`. Hosts reach each other only over
+virtual Ethernet links. The real system's files are not changed: a host's own files are mounted over /etc, /run and
+/proc inside its namespace. When a host's first process exits, all its processes end. This needs root and a kernel that
+allows namespaces; `why_unsupported` reports the system's error otherwise.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ exec sleep infinity
 
 
 def why_unsupported() -> str:
-    """Return why boxes cannot be made here, in the words of who refuses; "" when they can."""
+    """Return the error that prevents creating hosts on this computer, or "" if there is none."""
     for args in (("/usr/sbin/sshd", "-?"), ("ip", "-V"), ("ssh", "-V"), ("nsenter", "-V")):
         try:
             subprocess.run(args, capture_output=True, check=False)
@@ -69,10 +69,10 @@ def why_unsupported() -> str:
 
 
 class VirtualHost:
-    """One box of a rig."""
+    """One host of a `VirtualNetwork`."""
 
     def __init__(self, network: VirtualNetwork, name: str, number: int) -> None:
-        """`number` is its place on the network."""
+        """`number` is the last part of its IP address."""
         self.rig, self.name, self.address = network, name, f"{_NET}.{number}"
         self.folder = network.folder / name
         self.comm = self.folder / "comm"
@@ -88,16 +88,16 @@ class VirtualHost:
         for folder in ("home", "config/sot", "state", "ssh", "work"):
             (self.folder / folder).mkdir(mode=0o700, parents=True)
         self.project = self.folder / "work"
-        """Where its commands are run: the project that joined last."""
+        """The working directory for commands: the project that joined most recently."""
         self._unshare: subprocess.Popen[str] | None = None
         self.started: list[subprocess.Popen[bytes]] = []
 
-    # -- made and ended ----------------------------------------------------------------------------------------------
+    # -- setup and teardown --------------------------------------------------------------------------------------------
 
     def make(self, hosts: str, beside: VirtualHost | None = None, shared: Path | None = None) -> None:
-        """Make the namespaces, and all that is mounted in them; the network and sshd come with `go`.
+        """Create the namespaces and their mounts. The network and sshd are started later.
 
-        The mounts are those of the box `beside`, where there is one; a file system that both have is made at `shared`.
+        With `beside`, the host inherits that host's mounts. With `shared`, a tmpfs for both is mounted at that path.
         """
         (self.folder / "machine-id").write_text(f"{uuid.uuid4().hex}\n", encoding="ascii")
         (self.folder / "boot-id").write_text(f"{uuid.uuid4()}\n", encoding="ascii")
@@ -137,12 +137,12 @@ class VirtualHost:
 
     @property
     def pid(self) -> int:
-        """The first process inside, as the machine counts it."""
+        """The pid of the host's first process, as seen from outside its namespace."""
         assert self._unshare is not None
         return _child_of(self._unshare)
 
     def start_sshd(self) -> None:
-        """Let sshd be started: the network stands."""
+        """Start sshd. Call this once the network is set up."""
         assert self._unshare is not None
         assert self._unshare.stdin is not None
         self._unshare.stdin.write("go\n")
@@ -157,7 +157,7 @@ class VirtualHost:
         assert line == word, f"{self.name}: {line} {self._unshare.stderr.read()}"
 
     def end(self) -> None:
-        """End all that runs in it."""
+        """Kill all of the host's processes."""
         if self._unshare is None:
             return
         self._unshare.kill()
@@ -169,32 +169,32 @@ class VirtualHost:
             if stream is not None:
                 stream.close()
 
-    # -- what a person does there ------------------------------------------------------------------------------------
+    # -- user actions --------------------------------------------------------------------------------------------------
 
     def nsenter_command(self, *args: str) -> list[str]:
-        """Return the command that runs these words in the box."""
+        """Return a command line that runs `args` on this host."""
         return ["nsenter", "-t", str(self.pid), "-n", "-u", "-m", "-p", "--", *args]
 
     def ip_command(self, *args: str) -> list[str]:
-        """Return the `ip` command that works on its network; it sees the processes of the machine."""
+        """Return an `ip` command line for this host's network. Pids in it are those outside the namespace."""
         return ["nsenter", "-t", str(self.pid), "-n", "--", "ip", *args]
 
     def start(self, *args: str, **options: Any) -> subprocess.Popen[bytes]:
-        """Start a command there."""
+        """Start a command on this host, without waiting for it."""
         popen_options = {"env": {**self.env, "PWD": str(self.project)}, "stdin": subprocess.DEVNULL, **options}
         process = subprocess.Popen(self.nsenter_command("env", "-C", str(self.project), *args), **popen_options)
         self.started.append(process)
         return process
 
     def run(self, *args: str, **options: Any) -> tuple[int, str, str]:
-        """Run a command there; return its exit code, and what it said."""
+        """Run a command on this host, and return its exit code, stdout and stderr."""
         process = self.start(*args, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options)
         out, err = process.communicate(timeout=60)
         assert b"Traceback" not in out + err, out + err
         return process.returncode, out.decode(), err.decode()
 
     def ask(self, op: str, **payload: object) -> dict[str, Any]:
-        """Ask this box's own daemon, over its bridge; return what it answers."""
+        """Send a request to this host's daemon through `sotd stdio-bridge`, and return the reply's payload."""
         greeting = {
             "client_id": "test",
             "protocol": 3,
@@ -220,7 +220,7 @@ class VirtualHost:
         return answer
 
     def query(self, op: str, **payload: object) -> dict[str, Any]:
-        """Ask this box's daemon at its socket, which starts no process."""
+        """Send a request directly to the daemon's socket. Unlike `ask`, this starts no process."""
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(DEADLINE_S)
             connection.connect(str(self.path(f"{self.env['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock")))
@@ -229,18 +229,18 @@ class VirtualHost:
                 return dict(next(frame["payload"] for frame in map(json.loads, lines) if frame["op"] == op))
 
     def linked(self) -> set[str]:
-        """Return the boxes that are linked to this one."""
+        """Return the names of the hosts whose daemons are connected to this host's daemon."""
         return set(self.query("version.query")["links"]["linked"])
 
     def kill_ssh(self, daemon: subprocess.Popen[bytes]) -> None:
-        """Kill the ssh that carries a daemon's link."""
+        """Kill the ssh process through which a daemon is connected to another host."""
         pid = _child_of(daemon)
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text(encoding="ascii").split()
         (ssh,) = (child for child in children if Path(f"/proc/{child}/comm").read_bytes() == b"ssh\n")
         os.kill(int(ssh), signal.SIGKILL)
 
     def row(self, project: str) -> str:
-        """Start a row with a shell in it, whose session joins; return the row's id."""
+        """Start a shell terminal, run `sot-tui join` in it, and return the terminal's id."""
         root = self.folder / "work" / project
         root.mkdir(exist_ok=True)
         row = str(
@@ -254,22 +254,22 @@ class VirtualHost:
         return row
 
     def phase(self, row: str) -> str:
-        """Return where a row's run stands."""
+        """Return a terminal's lifecycle phase, such as `ready`."""
         rows = self.query("workspace.list")["workspaces"]
         return next(str(entry["phase"]) for entry in rows if entry["workspace_id"] == row)
 
     def type(self, row: str, text: str) -> None:
-        """Type a line into a row, and Enter."""
+        """Type a line into a terminal and press Enter."""
         data = base64.b64encode(text.encode()).decode()
         assert self.ask("pty.input", workspace_id=row, data_b64=data, enter=True)["enter"] == "sent"
 
     def send(self, to: str, text: str) -> str:
-        """Send a message as the session of `join`; return the one result, without the indent of a script's own."""
+        """Send a message from the session that `join` created, and return the last line of the output."""
         _, out, err = self.run("sot-tui", "send", f"@{to}", text)
         return (out.strip() or err.strip()).splitlines()[-1]
 
     def daemon(self) -> subprocess.Popen[bytes]:
-        """Start the daemon, and wait until it serves."""
+        """Start the daemon and wait until it accepts connections."""
         log = self.folder / "sotd.out"
         with log.open("wb") as out:
             streams = {"stdin": subprocess.DEVNULL, "stdout": out, "stderr": out}
@@ -284,11 +284,11 @@ class VirtualHost:
         return started
 
     def signal(self, started: subprocess.Popen[bytes], number: int) -> None:
-        """Send a signal to the command itself, and not to what took it into the box."""
+        """Send a signal to the command itself instead of its `nsenter` wrapper."""
         os.kill(_child_of(started), number)
 
     def join(self, project: str) -> str:
-        """Let a session of this project join; return its handle."""
+        """Run `sot-tui join` in a project folder, and return the session's handle."""
         self.project = self.folder / "work" / project
         self.project.mkdir(exist_ok=True)
         code, out, err = self.run("sot-tui", "join")
@@ -298,14 +298,14 @@ class VirtualHost:
     def topology(self, text: str) -> None:
         (self.folder / "config/sot/hosts.toml").write_text(text, encoding="utf-8")
 
-    # -- what lies there ---------------------------------------------------------------------------------------------
+    # -- files ---------------------------------------------------------------------------------------------------------
 
     def path(self, path: Path | str) -> Path:
-        """Return where the machine finds a file that the box has at this path."""
+        """Translate a path on this host to the path at which the test process can open it."""
         return Path(f"/proc/{self.pid}/root{path}")
 
     def inbox(self, handle: str) -> list[dict[str, Any]]:
-        """Return the messages that lie in an inbox, read by nothing of the product."""
+        """Return the messages in an inbox, parsed without the product's code."""
         try:
             data = self.path(self.comm / "inbox" / f"{handle}.jsonl").read_bytes()
         except FileNotFoundError:
@@ -317,14 +317,14 @@ class VirtualHost:
         return registry
 
     def add_remote_entry(self, handle: str, host: str) -> None:
-        """Write an entry of another host into the registry, as a join over there has done it."""
+        """Add a registry entry for a session on another host, as a join on that host would."""
         agents = self.read_registry()["agents"]
         template = next(iter(agents.values()))
         entry = {**template, "host": host, "root": "/elsewhere", "last_seen": format_timestamp(time.time())}
         self.write_agents({**agents, handle: entry})
 
     def write_agents(self, agents: dict[str, Any]) -> None:
-        """Put these entries into the registry, whole at once."""
+        """Replace the registry's entries atomically."""
         draft = self.path(self.comm / "draft")
         draft.write_text(json.dumps({**self.read_registry(), "agents": agents}), encoding="utf-8")
         draft.chmod(0o600)
@@ -332,7 +332,7 @@ class VirtualHost:
 
 
 class VirtualNetwork:
-    """Boxes, and the cables between them."""
+    """A set of hosts and the virtual Ethernet links between them."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -341,9 +341,9 @@ class VirtualNetwork:
         _run_checked("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "person", "-f", str(self.key))
 
     def make(self, *names: str, sharing: tuple[str, ...] = ()) -> list[VirtualHost]:
-        """Make boxes with these names, each on one cable to the first; those `sharing` have its comm home, too.
+        """Create hosts with these names, each linked to the first. Those in `sharing` also share its comm home.
 
-        What they share is a file system of which nobody knows the lock, so the hub alone writes there by itself.
+        The shared file system has no known lock manager, so only the hub writes to it directly.
         """
         self.boxes = [VirtualHost(self, name, number) for number, name in enumerate(names, 1)]
         shared = self.folder / "shared" if sharing else None
@@ -374,32 +374,32 @@ class VirtualNetwork:
         return self.boxes
 
     def disconnect(self, box: VirtualHost) -> None:
-        """Pull the cable of a box: nothing goes through, and neither end is told."""
+        """Take a host's network link down. Packets are dropped, and neither end gets an error."""
         _run_checked(*self.boxes[0].ip_command("link", "set", f"to-{box.name}", "down"))
 
     def reconnect(self, box: VirtualHost) -> None:
-        """Put the cable back."""
+        """Bring a host's network link up again."""
         _run_checked(*self.boxes[0].ip_command("link", "set", f"to-{box.name}", "up"))
 
     def end(self) -> None:
-        """End all that runs in the boxes."""
+        """Kill the processes of all hosts."""
         for box in self.boxes:
             with suppress(OSError):
                 box.end()
 
 
 def until(condition: Callable[[], object], description: str, seconds: float = DEADLINE_S, pause: float = 0.05) -> None:
-    """Wait for a fact."""
+    """Poll `condition` until it is true, or fail after `seconds`."""
     end = time.monotonic() + seconds
     while not condition():
-        assert time.monotonic() < end, f"never: {description}"
+        assert time.monotonic() < end, f"timed out waiting until: {description}"
         time.sleep(pause)
 
 
 def send_until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]]) -> None:
-    """Send until a message is filed, and hold each answer to the inbox.
+    """Send messages until one is delivered, then check every result against the inbox.
 
-    Each try has words of its own: one that was not answered in time may be filed all the same.
+    Each attempt has a unique text, because a send that timed out may still have been delivered.
     """
     answers: dict[str, str] = {}
 
@@ -417,7 +417,7 @@ def send_until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]])
 
 def _child_of(process: subprocess.Popen[Any]) -> int:
     if process.args == _DAEMON:
-        return process.pid  # it was forked into the box, without `nsenter`
+        return process.pid  # it was forked into the namespaces, without `nsenter`
     children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text(encoding="ascii").split()
     return int(children[0])
 

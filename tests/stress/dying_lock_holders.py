@@ -1,13 +1,13 @@
-"""The program of the test of deaths: one comm home whose holders die, one after the other, each in its own way.
+"""Stress test program: repeatedly kills the registry lock's holder, in different ways, and lets writers recover.
 
     python dying_lock_holders.py HOME SEED DEATHS KIND...
 
-Each death is at a random step of the disk. Then a crowd writes at once, with the real settle, as any writers would; one
-JSON line for each death says what came of it. It forks, so a death costs no interpreter.
+Each holder dies at a random disk operation. Several processes then write at once, with the real settle delay. One JSON
+line for each death reports the outcome. Processes are forked, to avoid the cost of starting Python.
 
-Two detectors watch that no two are inside at once: a flock of the kernel's, which a death opens and a freeze does not;
-and the times at which each came and went, compared afterwards. The wall clock that the product is given jumps by hours
-at each look; the machine's own belongs to everybody who runs on it.
+Mutual exclusion is checked twice: by a kernel flock, which is released on death but not on SIGSTOP, and by comparing
+the logged entry and exit times afterwards. The product gets a fake wall clock that jumps by hours on each read, because
+the real clock is shared with the rest of the machine.
 """
 
 from __future__ import annotations
@@ -36,23 +36,23 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 WRITER_COUNT = 3
-"""Who write at once after each death."""
+"""How many processes write concurrently after each death."""
 HOLDING_STEPS = range(2, 14)
-"""Before which of its steps on the disk, from its written record on, a process has the lock."""
+"""The disk operations before which a process holds the lock, counted from when it wrote its lock record."""
 RECLAIMING_STEPS = range(1, 28)
-"""Before which steps, from the proof of a death on, a process reclaims the lock or has it."""
+"""The disk operations before which a process is reclaiming or holding the lock, counted from its proof of death."""
 LAST_PID = "/proc/sys/kernel/ns_last_pid"
 
 
 class ErraticWallClock(SystemClock):
-    """The machine's clocks, the wall clock off by up to a day, another time at each look."""
+    """The system clock, with a new random error of up to a day on each read of the wall time."""
 
     def now(self) -> float:
-        return super().now() + random.SystemRandom().uniform(-86_400, 86_400)  # a fork would go on with one sequence
+        return super().now() + random.SystemRandom().uniform(-86_400, 86_400)  # forks would share a seeded sequence
 
 
 class CountdownDisk(CountingDisk):
-    """The real disk; its process meets its end before a step, counted from when it is told of it."""
+    """The real disk. Once `steps_left` is set, it counts operations down and calls `end` before the last one."""
 
     steps_left = 0
 
@@ -69,13 +69,13 @@ class CountdownDisk(CountingDisk):
 
 
 def fork(work: Callable[[], None]) -> int:
-    """Return a child that does the work and is gone."""
+    """Run `work` in a child process that then exits, and return its pid."""
     child = os.fork()
     if child == 0:
         try:
             work()
             os._exit(0)
-        except BaseException:  # noqa: BLE001  (whatever it is, the child must not go on as its parent)
+        except BaseException:  # noqa: BLE001  (the child must never return into its parent's code)
             traceback.print_exc()
         finally:
             os._exit(1)
@@ -83,7 +83,7 @@ def fork(work: Callable[[], None]) -> int:
 
 
 def log_transition(path: str, word: str, name: str) -> None:
-    """Note when somebody came (`in`) or was last alive inside (`out`)."""
+    """Log the time at which a process entered the critical section (`in`), or was last alive in it (`out`)."""
     log = os.open(f"{path}.stamps", os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     os.write(log, f"{time.monotonic_ns()} {word} {name}\n".encode())
     os.close(log)
@@ -92,7 +92,10 @@ def log_transition(path: str, word: str, name: str) -> None:
 def write_entry(
     path: str, name: str, wait: RegistryLockTimeout, disk: Disk, last: Callable[[], None] | None = None
 ) -> str:
-    """Add an entry to the registry, under watch; return why not, or "". `last` is what a holder does at the latest."""
+    """Add a registry entry while checking mutual exclusion. Return the error message, or "" on success.
+
+    `last` is called just before the lock is released.
+    """
     home = CommHome(path, disk, ErraticWallClock())
 
     def add_entry(registry: Registry) -> bool:
@@ -103,7 +106,7 @@ def write_entry(
     if isinstance(held, LockNotAcquired):
         return held.message
     with open(f"{path}.inside", "w", encoding="ascii") as inside:
-        fcntl.flock(inside, fcntl.LOCK_EX | fcntl.LOCK_NB)  # an error here: two are inside
+        fcntl.flock(inside, fcntl.LOCK_EX | fcntl.LOCK_NB)  # fails if two processes hold the registry lock
         log_transition(path, "in", name)
         written = update_registry_while_locked(home, held, add_entry)
         if last is not None:
@@ -114,7 +117,7 @@ def write_entry(
 
 
 def die_holding_lock(path: str, name: str, step: int, *, since: str = "lock.recorded", frozen: bool = False) -> None:
-    """Write, and die or freeze at a step after a point."""
+    """Start a registry write, and die or freeze at disk operation `step` after the race point `since`."""
 
     def end() -> None:
         if frozen:
@@ -133,7 +136,7 @@ def die_holding_lock(path: str, name: str, step: int, *, since: str = "lock.reco
 
 
 def run_writers(path: str, name: str, wait: RegistryLockTimeout, reclaimers: list[int]) -> list[dict[str, Any]]:
-    """Let processes write at once, and others die at a step of their reclaim; return what the living say."""
+    """Run concurrent writers, plus reclaimers that die at the given steps. Return the writers' results."""
     reader, writer = os.pipe()
     began = time.monotonic()
 
@@ -148,7 +151,7 @@ def run_writers(path: str, name: str, wait: RegistryLockTimeout, reclaimers: lis
     ]
     children += [fork(partial(write_and_report, f"{name}.{number}")) for number in range(WRITER_COUNT)]
     os.close(writer)
-    ended = dict(os.wait() for _ in children)  # at once: until somebody has waited for it, a dead one has its pid
+    ended = dict(os.wait() for _ in children)  # reap in any order, because a zombie still holds its pid
     with open(reader, encoding="utf-8") as error:
         answers = [json.loads(line) for line in error]
     assert [ended[child] for child in children] == [signal.SIGKILL] * len(reclaimers) + [0] * WRITER_COUNT
@@ -161,7 +164,7 @@ def read_start_time(pid: int) -> str:
 
 
 def reuse_pid(pid: int, start: str) -> int:
-    """Give a dead process's pid to a new one, which lives on; a tick later, as no pid comes round within one."""
+    """Start a process with a dead one's pid. Its start time must differ, as real pids never recur within a tick."""
     while True:
         with open(LAST_PID, "w", encoding="ascii") as file:
             file.write(str(pid - 1))
@@ -178,14 +181,14 @@ def kill_and_reap(child: int) -> None:
 
 
 def read_lock(path: str) -> tuple[str, int, int]:
-    """Return the lock's record, and which file it is."""
+    """Return the lock file's contents, inode and modification time."""
     with open(f"{path}/.registry.lock", encoding="ascii") as file:
         status = os.fstat(file.fileno())
         return file.read(), status.st_ino, status.st_mtime_ns
 
 
 def run_scenario(path: str, kind: str, name: str, rng: random.Random) -> dict[str, Any]:
-    """Let a holder die, and see what a crowd of writers makes of it."""
+    """Kill one lock holder in the way that `kind` names, run concurrent writers, and return the outcome."""
     step = rng.choice(HOLDING_STEPS)
     holder = other = 0
     if kind == "foreign":
@@ -213,14 +216,14 @@ def run_scenario(path: str, kind: str, name: str, rng: random.Random) -> dict[st
         )
         untouched = read_lock(path) == lock_before
         if kind == "foreign":
-            os.unlink(f"{path}/.registry.lock")  # by hand, as the sentence says
+            os.unlink(f"{path}/.registry.lock")  # manually, as the error message instructs
         else:
             log_transition(path, "out", f"{name}.dead")
             kill_and_reap(holder)
     reclaimers = [rng.choice(RECLAIMING_STEPS) for _ in range(rng.randrange(1, 3))]
     reclaimers = reclaimers if kind == "reclaimer" else []
     answers = run_writers(path, name, RegistryLockTimeout.RULED, reclaimers)
-    if reclaimers:  # the last of them may have died with the lock
+    if reclaimers:  # the last reclaimer may have died holding the lock
         answers += run_writers(path, f"{name}.after", RegistryLockTimeout.RULED, [])
     if other:
         kill_and_reap(other)
@@ -237,7 +240,7 @@ def run_scenario(path: str, kind: str, name: str, rng: random.Random) -> dict[st
 
 def main() -> None:
     path, name, number, *kinds = sys.argv[1:]
-    if not kinds:  # the one holder of this pid namespace, whose first process cannot kill itself
+    if not kinds:  # a single holder in a new pid namespace; it is forked because pid 1 cannot kill itself
         os.waitpid(fork(partial(die_holding_lock, path, name, int(number))), 0)
         return
     rng = random.Random(int(name))

@@ -1,7 +1,7 @@
-"""One process of the filing stress test: a writer of numbered messages, a poller, the hub's record, one more message.
+"""One process of the mail stress test: writes numbered messages, polls, writes the hub's record, or sends one message.
 
-It uses the product as a session does. What it was answered goes into a journal, a line at a time, so that it outlives a
-`kill -9`; the checker in test_filing.py reads journals and files, and shares no code with what is run here.
+It uses the product as an agent's session does. Results go to a journal line by line, so that they survive `kill -9`.
+The checker in test_filing.py reads the journals and inboxes, and shares no code with this program.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from tests.mailbox import MachineWithId
 INBOX_COUNT = 8
 ALPHABET = 'abcdefghij klmnop\n\t"\\{}[]é🚢\x1b\x7f'
 LARGE_EVERY, DEATH_EVERY = 60, 90
-"""About one message in so many is large, and in so many writes the writer dies half way."""
+"""On average, one message in LARGE_EVERY is large, and one write in DEATH_EVERY kills the writer midway."""
 
 
 class DiskThatDiesMidWrite(Disk):
-    """The real disk, whose process kills itself in the middle of the next write of a message when told to."""
+    """The real disk. When `armed`, it kills this process partway through the next write."""
 
     armed = False
 
@@ -39,7 +39,7 @@ class DiskThatDiesMidWrite(Disk):
 
 
 def writer(folder: str, journal: str, name: str, first: int, last: int) -> None:
-    """File the messages `first` to before `last`; the journal says each try before it and each answer after it."""
+    """Send the messages numbered `first` to `last - 1`, journaling each attempt before it and its result after it."""
     disk = DiskThatDiesMidWrite()
     home = CommHome(folder, disk, procs=MachineWithId())
     journal_file = os.open(journal, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
@@ -60,7 +60,7 @@ def writer(folder: str, journal: str, name: str, first: int, last: int) -> None:
 
 
 def poller(folder: str, shown: str, stop: str, handles: list[str]) -> None:
-    """Show what is new in each inbox, then move its cursor, until `stop` exists and a whole round was empty."""
+    """Output each inbox's new messages and advance its cursor, until `stop` exists and a full pass finds none."""
     home = CommHome(folder, procs=MachineWithId())
     out = {handle: os.open(f"{shown}.{handle}", os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600) for handle in handles}
     while True:

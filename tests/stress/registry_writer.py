@@ -1,10 +1,9 @@
-"""The program of the stress test of writers: one process that writes the registry so many times.
+"""Stress test program: one process that updates the registry a given number of times.
 
     python registry_writer.py HOME NAME WRITES
 
-Each write adds one to this process's own entry and one to a counter that all share. Beside the counters, a file says
-who is inside; whoever finds there another process that lives has seen two holders at once. Each write is told on
-stdout.
+Each write increments this process's own counter and a shared one, and is reported on stdout. A separate file holds the
+lock holder's pid. Finding another live pid there means that two processes held the lock at once.
 """
 
 from __future__ import annotations

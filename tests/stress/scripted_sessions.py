@@ -1,6 +1,6 @@
-"""Rows of a real daemon whose scripted agents have joined: their mail, the turns that end, and what the agents tell.
+"""Scripted agents in a real daemon's terminals, with access to their mail, end-of-turn hooks and logs.
 
-The tests that live with a whole box share it; what happens in which order, and what must hold, each says itself.
+The whole-machine stress tests share this. Each test defines its own sequence of events and its own assertions.
 """
 
 from __future__ import annotations
@@ -23,43 +23,43 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 WAKE_KEYS = WAKE_LINE + "\r"
-"""All that is ever typed into a row by itself, once for a wake."""
+"""The only input that sot-tui ever types unprompted, once for each wake."""
 DRAFT = "half a thought"
-"""What a person has in the box while mail comes."""
+"""The unsent text that a user has in the agent's input box while mail arrives."""
 ERASE_DRAFT = "\x7f" * len(DRAFT)
 BUDGET_SECS = 0.25
-"""The longest a hook waits for the daemon (NAK-07); one that ends sooner has had its answer."""
+"""The longest that a hook waits for the daemon (NAK-07). A hook that exits sooner has had a reply."""
 
 
 class AgentRun(NamedTuple):
-    """What one agent process of a row told, from its start on."""
+    """What one agent process has logged since it started."""
 
     pid: int
     typed: str
     polled: list[int]
-    """How many messages its inbox had, each time when it was asked to poll."""
+    """The number of messages in its inbox at each poll."""
 
     @property
     def has_draft(self) -> bool:
-        """Tell whether a person's draft stands in its box."""
+        """Whether the user's draft is in its input box."""
         return self.typed.endswith(DRAFT)
 
     @property
     def typed_automatically(self) -> str:
-        """What no person typed; a draft into which something came is left in it."""
-        # Who wipes one out as its agent dies wipes in the next agent's empty box.
+        """The input that the user did not type. A draft that other input interrupted is kept in it."""
+        # If the agent dies while a draft is being erased, the backspaces reach the next agent's empty input box.
         return re.sub(f"{DRAFT}(?:{ERASE_DRAFT})+", "", self.typed).removesuffix(DRAFT).lstrip("\x7f")
 
 
 class ScriptedSessions:
-    """The sessions in the rows of one box."""
+    """The scripted agents on one machine."""
 
     def __init__(self, comm: Path, folder: Path, environ: Mapping[str, str]) -> None:
         self.comm, self.folder, self.environ = comm, folder, environ
         self.home = CommHome(str(comm))
 
     def start(self, ask: Callable[[str, dict[str, str]], dict[str, Any] | None], handle: str) -> str:
-        """Make a row whose session has joined; return the row's id."""
+        """Start a terminal with a registered agent, and return the terminal's id."""
         root = self.folder / "src" / handle
         if not root.exists():
             root.mkdir(parents=True)
@@ -72,7 +72,7 @@ class ScriptedSessions:
         return str(created["workspace_id"])
 
     def end_turn(self, number: int) -> subprocess.Popen[bytes]:
-        """Run the hook that tells of the end of a turn; its push says `turn NUMBER`."""
+        """Start the end-of-turn notification hook. Its push contains `turn NUMBER`."""
         event = {
             "schema_version": 1,
             "harness": "pi",
@@ -96,19 +96,19 @@ class ScriptedSessions:
         return process
 
     def unread(self, handle: str) -> int:
-        """Return how much mail is unread; one that cannot be counted just now has some."""
+        """Return the number of unread messages, or 1 if the inbox cannot be counted right now."""
         count = inbox.count_unread(self.home, handle)
         return count.unread if isinstance(count, inbox.UnreadCount) else 1
 
     def inbox(self, handle: str) -> list[str]:
-        """Return what each message of an inbox says; every line must be whole."""
+        """Return the text of each message in an inbox, and assert that its last line is complete."""
         path = self.comm / "inbox" / f"{handle}.jsonl"
         data = path.read_bytes() if path.exists() else b""
         assert data.endswith(b"\n") or not data, f"the last line of {path.name} is torn"
         return [json.loads(line)["msg"] for line in data.splitlines()]
 
     def agent_runs(self, handle: str) -> list[AgentRun]:
-        """Return what the agents of a handle told, one after the other; half a line is not told yet."""
+        """Parse an agent's log into one `AgentRun` for each process, ignoring an incomplete last line."""
         log = self.folder / "src" / handle / "agent.log"
         runs: list[AgentRun] = []
         for line in (log.read_text() if log.exists() else "").split("\n")[:-1]:

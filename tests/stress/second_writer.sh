@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# A second writer of the comm home's files, made from the protocol alone with bash, jq, perl, flock and link.
+# An independent writer of the comm home's files, implemented from the protocol alone with bash, jq, perl, flock and link.
 #
 #     second_writer.sh HOME NAME PEER STEPS SEED LOGS
 #
-# It shares no line with the product, so that a misreading of the protocol cannot agree with itself. Each step is one of:
-# a registry write under the lock, a filing, a dead writer's partial line, a poll, a look at the peer's unread lines, and
-# now and then a process of its own that dies holding the registry lock. What it did is noted in LOGS, for a judge.
+# It shares no code with the product, so a misreading of the protocol shows up as a disagreement. Each step is one of:
+# a registry write under the lock, a message, a dead writer's partial line, a poll, a count of the peer's unread lines, or
+# occasionally a child that dies holding the registry lock. Its actions are logged in LOGS for the test to check.
 set -u -o pipefail
 umask 077
 export LC_ALL=C
 
 HOME_=$1 NAME=$2 PEER=$3 STEPS=$4 RANDOM=$5 LOGS=$6
-BOOK=$HOME_/registry.json LOCK=$HOME_/.registry.lock
+REGISTRY=$HOME_/registry.json LOCK=$HOME_/.registry.lock
 TAKE_SECS=60 FILED=0 WRITTEN=0
 
 fail() {
@@ -21,9 +21,9 @@ fail() {
 
 now_ms() { printf '%s' $((${EPOCHREALTIME/./} / 1000)); }
 
-# -- who holds, and who is dead ---------------------------------------------------------------------------------------
+# -- process records and proof of death --------------------------------------------------------------------------------
 
-start_of() { # field 22 of stat; the name before it may hold anything, so count behind its last ')'
+start_time_of() { # field 22 of stat; the name may contain anything, so count from the last ')'
   local stat
   stat=$(cat "/proc/$1/stat" 2>/dev/null) || return 1
   set -- ${stat##*)}
@@ -39,9 +39,9 @@ case $(stat -f -c %T "$HOME_") in
   *) FRESH= ;;
 esac
 
-record_of() { # of the process $1
+record_of() { # print the lock record of process $1
   if [ "$FRESH" ]; then
-    printf '%s:%s:%s:%s:%s:%s' "$HOST" "$MACHINE" "$BOOT" "$PIDNS" "$1" "$(start_of "$1")"
+    printf '%s:%s:%s:%s:%s:%s' "$HOST" "$MACHINE" "$BOOT" "$PIDNS" "$1" "$(start_time_of "$1")"
   else
     printf '%s:-:-:-:%s:-' "$HOST" "$1"
   fi
@@ -51,20 +51,20 @@ is_dead() { # PRF-01: it ran in this boot and namespace, and its pid is now free
   local name machine boot pidns pid start now
   IFS=: read -r name machine boot pidns pid start <<<"$1" || return 1
   [ "$FRESH" ] && [ "$boot" = "$BOOT" ] && [ "$pidns" = "$PIDNS" ] && [ "$pidns" != - ] && [ "$start" != - ] || return 1
-  now=$(start_of "$pid") || return 0
+  now=$(start_time_of "$pid") || return 0
   [ "$now" != "$start" ]
 }
 
-# -- the registry lock ------------------------------------------------------------------------------------------------
+# -- the registry lock -------------------------------------------------------------------------------------------------
 
-reclaim() { # with this take's temp file; true when the lock is gone
+reclaim() { # $1 is this attempt's temp file; succeeds if the lock was removed
   local temp=$1 me=$2 dead over marker creator again
   dead=$(cat "$LOCK" 2>/dev/null) && [ "$dead" ] || return 1
   over=$dead
   while is_dead "$over"; do
     marker=$HOME_/.registry.lock.reclaim.${over//:/.}
     if link "$temp" "$marker" 2>/dev/null || [ "$temp" -ef "$marker" ]; then
-      sleep 1 # the settle
+      sleep 1 # the protocol's settle delay
       again=$(cat "$LOCK" 2>/dev/null) || again=
       [ "$again" = "$dead" ] || return 1
       rm "$LOCK"
@@ -76,7 +76,7 @@ reclaim() { # with this take's temp file; true when the lock is gone
   return 1
 }
 
-take() { # for the process $1
+take() { # take the registry lock for process $1
   local me temp end
   me=$(record_of "$1")
   temp=$HOME_/.registry.lock.tmp.${me//:/.}
@@ -93,7 +93,7 @@ take() { # for the process $1
   rm "$temp"
   local inside
   inside=$(cat "$HOME_/inside" 2>/dev/null)
-  [ -z "$inside" ] || ! start_of "$inside" >/dev/null || fail "two inside: $inside and $1"
+  [ -z "$inside" ] || ! start_time_of "$inside" >/dev/null || fail "two inside: $inside and $1"
   printf '%s' "$1" >"$HOME_/inside"
 }
 
@@ -102,24 +102,24 @@ release() {
   rm "$LOCK"
 }
 
-write_book() {
+write_registry() {
   take $$
   jq -ce --arg n "$NAME" --arg t "$(date -u +%Y-%m-%dT%H:%M:%SZ)" '
     if (.agents | type) == "object" then
       .agents[$n].n += 1 | .agents.all.n += 1 | .agents[$n].last_seen = $t
-    else error("no agents") end' "$BOOK" >"$BOOK.tmp" || fail "the registry could not be read"
-  perl -e 'use IO::Handle; open(my $f, "+<", $ARGV[0]) or die; $f->sync or die' "$BOOK.tmp" || fail "flush"
-  mv -T "$BOOK.tmp" "$BOOK" || fail "rename"
+    else error("no agents") end' "$REGISTRY" >"$REGISTRY.tmp" || fail "the registry could not be read"
+  perl -e 'use IO::Handle; open(my $f, "+<", $ARGV[0]) or die; $f->sync or die' "$REGISTRY.tmp" || fail "flush"
+  mv -T "$REGISTRY.tmp" "$REGISTRY" || fail "rename"
   release
   WRITTEN=$((WRITTEN + 1))
 }
 
-die_holding() { # a process that takes the lock and ends
+die_holding() { # a child takes the lock and exits without releasing it
   [ "$FRESH" ] || return 0
-  (take "$BASHPID") || fail "the one to die took nothing"
+  (take "$BASHPID") || fail "the child did not get the lock"
 }
 
-# -- inboxes ----------------------------------------------------------------------------------------------------------
+# -- inboxes -----------------------------------------------------------------------------------------------------------
 
 file_line() {
   local to=$1 line
@@ -139,7 +139,7 @@ file_line() {
         truncate($f, rindex($whole, "\n") + 1) or die "cut: $!" unless substr($whole, -1) eq "\n";
       }
       my $line = "$ENV{LINE}\n";
-      for my $half (substr($line, 0, 20), substr($line, 20)) { # whoever comes between had no lock
+      for my $half (substr($line, 0, 20), substr($line, 20)) { # a writer without the lock would land in between
         syswrite($f, $half) == length($half) or die "write: $!";
         select(undef, undef, undef, 0.003);
       }
@@ -156,13 +156,13 @@ leave_partial() {
   } 9<>"$HOME_/inbox/$1.lock"
 }
 
-hash_of() { # of the text on stdin: one line without its newline and NUL bytes
+hash_of() { # checksum the line on stdin, without its newline and NUL bytes
   local crc length
   read -r crc length < <(tr -d '\n\0' | cksum)
   printf '%s-%s' "$crc" "$length"
 }
 
-offset_in() { # of the cursor $1 in the file $2, into AT and TOTAL; STEPPED says that it went back
+resolve_cursor() { # resolve cursor $1 in inbox $2 into AT and TOTAL; set STEPPED if it had to move back
   local count hash
   TOTAL=$(tr -cd '\n' <"$2" | wc -c) AT=0 STEPPED=
   { read -r count hash <"$1"; } 2>/dev/null || [ "${count:-}" ] || return 0
@@ -175,12 +175,12 @@ offset_in() { # of the cursor $1 in the file $2, into AT and TOTAL; STEPPED says
   fi
 }
 
-poll() { # the own inbox: count and read under the shared lock, show, then the cursor from the bytes that were read
+poll() { # read our inbox under the shared lock, log it, then compute the cursor from the bytes that were read
   local inbox=$HOME_/inbox/$NAME.jsonl cursor=$HOME_/read/$NAME.cursor batch=$LOGS/batch.$NAME
   [ -e "$inbox" ] || return 0
   {
     flock -w 60 -s 9 || fail "the shared lock"
-    offset_in "$cursor" "$inbox"
+    resolve_cursor "$cursor" "$inbox"
     [ -z "$STEPPED" ] || fail "the cursor stepped back, and nothing was cut back"
     head -n "$TOTAL" "$inbox" | tail -n "+$((AT + 1))" >"$batch"
   } 9<>"$HOME_/inbox/$NAME.lock"
@@ -190,12 +190,12 @@ poll() { # the own inbox: count and read under the shared lock, show, then the c
   mv -T "$cursor.tmp.$$" "$cursor"
 }
 
-look() { # how many lines the peer has not read yet, as its cursor says
+count_peer_unread() { # count the lines after the peer's cursor
   local inbox=$HOME_/inbox/$PEER.jsonl
   [ -e "$inbox" ] || return 0
   {
     flock -w 60 -s 9 || fail "the shared lock"
-    offset_in "$HOME_/read/$PEER.cursor" "$inbox"
+    resolve_cursor "$HOME_/read/$PEER.cursor" "$inbox"
     [ -z "$STEPPED" ] || fail "the peer's cursor does not fit its inbox"
     head -n "$TOTAL" "$inbox" | tail -n "+$((AT + 1))" |
       jq -cn --arg me "$PEER" 'reduce inputs as $l (0; if $l.to == $me and $l.from != $me then . + 1 else . end)' \
@@ -205,13 +205,13 @@ look() { # how many lines the peer has not read yet, as its cursor says
 
 for ((step = 1; step <= STEPS; step++)); do
   case $((RANDOM % 20)) in
-    [0-6]) write_book ;;
+    [0-6]) write_registry ;;
     [7-9]) file_line "$PEER" ;;
     1[01]) file_line "$NAME" ;;
     12) leave_partial "$PEER" ;;
     13) leave_partial "$NAME" ;;
     1[4-6]) poll ;;
-    1[78]) look ;;
+    1[78]) count_peer_unread ;;
     19) ((RANDOM % 4)) || die_holding ;;
   esac
   ((step != STEPS / 2)) || die_holding

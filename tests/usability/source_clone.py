@@ -1,4 +1,4 @@
-"""A repository of the source as it is now, to build and install from."""
+"""Copies the current source into a new git repository, for tests that build and install the package."""
 
 import shutil
 import subprocess

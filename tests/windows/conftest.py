@@ -36,10 +36,10 @@ def keep_drawing(terminal: Terminal, width: int = 111):
     """Make the dashboard write far more frames than any queue holds."""
     for step in range(60):
         terminal.tmux("resize-window", "-x", str(width + step % 2))
-        time.sleep(0.03)  # resizes that come together make one frame
+        time.sleep(0.03)  # back-to-back resizes would be merged into one frame
 
 
 def assert_mail_wakes_agent(session: Session):
-    """Send the agent a message, and see the engine wake it."""
+    """Send the agent a message, and wait until the engine has woken it and it has polled."""
     session.mail()
     until(lambda: session.said("polled")[-1:] == [session.filed], "the wake")

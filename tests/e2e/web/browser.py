@@ -26,7 +26,7 @@ TAP_ATTEMPTS = 8
 
 
 class Browser:
-    """A page in headless Chromium, by its DevTools protocol; what its page is sent is drawn here as well."""
+    """A headless Chromium page, driven over the DevTools protocol. `screen` mirrors the terminal that it shows."""
 
     def __init__(self, websocket: aiohttp.ClientWebSocketResponse) -> None:
         self.websocket = websocket
@@ -68,14 +68,14 @@ class Browser:
         loop = asyncio.get_running_loop()
         end = loop.time() + DEADLINE_S
         while not condition():
-            assert loop.time() < end, f"it never came: {description}\n" + "\n".join(self.screen.display)
+            assert loop.time() < end, f"timed out waiting for: {description}\n" + "\n".join(self.screen.display)
             await asyncio.sleep(0.2)
 
     def row_of(self, text: str) -> int:
         return next((index for index, line in enumerate(self.screen.display) if text in line), -1)
 
     async def click(self, text: str, condition: Callable[[], object]) -> None:
-        """Click a line until a fact holds: it may move while the page opens, and then takes no click."""
+        """Click a line until `condition` is true. A line may move while the page loads, and then ignores clicks."""
         async with asyncio.timeout(DEADLINE_S):
             while not condition():
                 await self._click(self.row_of(text))
@@ -85,9 +85,9 @@ class Browser:
         return (await self.do("Runtime.evaluate", expression=expression, returnByValue=True))["result"].get("value")
 
     async def until_true(self, expression: str) -> None:
-        """Wait until a JavaScript expression holds."""
+        """Wait until a JavaScript expression is truthy."""
         async with asyncio.timeout(DEADLINE_S):
-            while not await self.evaluate(f"Boolean({expression})"):  # noqa: ASYNC110  (a fact of another process)
+            while not await self.evaluate(f"Boolean({expression})"):  # noqa: ASYNC110  (polls another process)
                 await asyncio.sleep(0.2)
 
     async def wait_for_text(self, text: str) -> None:
@@ -102,7 +102,7 @@ class Browser:
         return await self.evaluate(f"{element}.getBoundingClientRect().toJSON()")
 
     async def locate(self, text: str) -> dict[str, float]:
-        """Return the position of the middle of some words in the terminal."""
+        """Return the page coordinates of the middle of `text` in the terminal."""
         await self.wait_for_text(text)
         box, row = await self.bounding_box("document.querySelector('.xterm-screen')"), self.row_of(text)
         column = self.screen.display[row].index(text) + len(text) / 2
@@ -123,7 +123,7 @@ class Browser:
         )
 
     async def select(self, text: str) -> None:
-        """Tap a line of the list until it is selected: one that has just moved takes no tap."""
+        """Tap a list entry until it is selected, because an entry that has just moved ignores taps."""
         for _ in range(TAP_ATTEMPTS):
             await asyncio.sleep(CLICK_GAP_SECS)
             await self.touch(await self.locate(text))
@@ -133,7 +133,7 @@ class Browser:
         return await self.wait_for_text(f"▌{text}")
 
     async def tap_button(self, label: str) -> None:
-        """Tap a button, and wait until it has had its click."""
+        """Tap a button and wait for its click event."""
         button = f"[...document.querySelectorAll('button')].find(one => one.firstChild.data == '{label}')"
         await self.evaluate(f"window.clicked = false; {button}.addEventListener('click', () => clicked = true)")
         box = await self.bounding_box(button)
@@ -155,7 +155,7 @@ class Browser:
 
 @asynccontextmanager
 async def browser(address: str, folder: Path, *, phone: bool = False) -> AsyncIterator[Browser]:
-    """Open a page of its own at the address."""
+    """Start Chromium and open `address` in a new page."""
     chromium = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
     assert chromium, "this test needs Chromium"
     flags = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-port=0"]

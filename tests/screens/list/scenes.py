@@ -1,4 +1,4 @@
-"""Whole fleets of agents with terminals, for the cockpit: a working day of fifteen, and a crowd of forty."""
+"""Simulated agents with terminals for the main screen's tests: a typical fifteen, and a crowd of forty."""
 
 from contextlib import asynccontextmanager
 
@@ -51,7 +51,7 @@ AGENT_OUTPUT = (
 
 
 def permission_dialog(command, columns=80):
-    """Return what Claude Code draws for a permission."""
+    """Return the output with which Claude Code asks for permission to run a command."""
     return (
         f"\x1b[?25l\x1b[35m{'─' * columns}\n Bash command\x1b[m\n\n   {command}\n\n Do you want to proceed?\n"
         " ❯ 1. Yes\n"
@@ -64,7 +64,7 @@ def terminal(text, size=(80, 24)):
 
 
 class Scene(FakeClient):
-    """Agents that go on when they are answered."""
+    """A fake client whose agents react to answers, snoozing and being marked as seen."""
 
     def __init__(self, activities):
         super().__init__(
@@ -76,7 +76,10 @@ class Scene(FakeClient):
             self.put(name, activity, age=3000 // (number + 1))
 
     def put(self, name, activity, age=0):
-        """Let an agent do something, by the first sign of `does`."""
+        """Add or update an agent. The first character of `activity` is its state, and the rest is its text.
+
+        `?` asking, `*` working, `~` waiting, `+` finished, `o` idle, `x` crashed, `-` ended.
+        """
         code, text, handle = activity[0], activity[2:], f"{name}-box"
         facts = {"+": {"state": "done", "done": True, "note": text}, "~": {"state": "waiting", "waiting": text}}
         fields = entry(at=age, workspace_id=name, root=f"/src/{name}", **facts.get(code, {"state": "idle"}))
@@ -112,7 +115,7 @@ class Scene(FakeClient):
         self.show(self.fleet._replace(queues=queues))
 
     def interrupt(self, *names):
-        """Cut off the turns of these agents."""
+        """Mark these agents' turns as interrupted."""
         rows = {name: self.fleet.rows[name]._replace(interrupted=NOW - 300) for name in names}
         self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
 
@@ -137,7 +140,7 @@ class Scene(FakeClient):
 
 @asynccontextmanager
 async def open_scene(activities=TYPICAL_AGENTS, size=(120, 40), theme="sot-dark"):
-    """Open the dashboard on a scene, which stands for its engine."""
+    """Open the dashboard with a `Scene` in place of the engine."""
     scene = activities if isinstance(activities, Scene) else Scene(activities)
     app = SotApp(scene, theme=theme)
     async with app.run_test(size=size) as pilot:
@@ -147,7 +150,7 @@ async def open_scene(activities=TYPICAL_AGENTS, size=(120, 40), theme="sot-dark"
 
 
 async def press(opened, *keys):
-    """Press keys, and wait until the selected terminal is there."""
+    """Press keys, and wait until they are handled and the selected agent's terminal has opened."""
     await opened.pilot.press(*keys)
     await opened.pilot.pause()
     await opened.until(lambda: opened.app._keys.is_empty and not opened.nav.pane.view.is_opening)
