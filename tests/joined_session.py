@@ -49,15 +49,15 @@ class JoinedSession(FakeSession):
         old = format_timestamp(NOW - 3600)
         self.write_registry({"h": self.entry(last_seen=old, status_at=old, **facts), "peer": self.entry()})
 
-    def ago(self, seconds: float) -> str:
+    def timestamp_ago(self, seconds: float) -> str:
         """Return the timestamp of that many seconds ago."""
         return format_timestamp(NOW - seconds)
 
-    def share_locks(self) -> None:
+    def enable_inbox_locks(self) -> None:
         """Write the lock manager record that lets this machine take inbox locks."""
         Path(self.home.lock_manager_file_path).write_text(f"{mounts.identify_file_locking_system(self.home)}\nm1\n")
 
-    def mail(self, *senders: str, to: object = "h") -> None:
+    def write_inbox(self, *senders: str, to: object = "h") -> None:
         """Replace the inbox with one message from each sender."""
         lines = [json.dumps({"from": sender, "to": to, "msg": "m"}) for sender in senders]
         Path(self.home.inbox_path("h")).write_text("".join(line + "\n" for line in lines))
@@ -68,7 +68,7 @@ class JoinedSession(FakeSession):
         lines = [json.dumps({"type": role, "message": {"role": role, "content": text}}) for role, text in messages]
         self.transcript.write_text("".join(line + "\n" for line in lines))
 
-    def scratch(self, name: str) -> str | None:
+    def read_scratch_file(self, name: str) -> str | None:
         """Return the contents of a scratch file, or None if it does not exist."""
         path = Path(self.home.state_folder, name)
         return path.read_text() if path.exists() else None

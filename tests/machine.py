@@ -46,11 +46,11 @@ class Machine:
         self.commands = Path(sys.executable).parent
         """The folder of the `sot-tui`, `sotd` and `python` to run."""
 
-    def run(self, *args, given=""):
+    def run(self, *args, stdin_text=""):
         result = self._run(
             [self.commands / "sot-tui", *args],
             cwd=self.project,
-            input=given,
+            input=stdin_text,
             capture_output=True,
             text=True,
             check=False,
@@ -85,7 +85,7 @@ class Machine:
         )
         return getattr(answer, "payload", {})
 
-    def do(self, name, **fields):
+    def run_engine_command(self, name, **fields):
         return self.ask("tui.do", command=name, fields=fields)["outcome"]
 
     def list_json(self):
@@ -98,14 +98,14 @@ class Machine:
     def entry(self, handle="Api-box"):
         return json.loads((self.folder / "comm" / "registry.json").read_text())["agents"].get(handle, {})
 
-    def mail(self, handle="Api-box"):
+    def send_mail(self, handle="Api-box"):
         until(lambda: self.entry(handle).get("last_seen"))
         reply = self.ask("comm.file", **{"from": "other-box", "to": handle, "text": "numbers please"})
         assert reply.get("ok"), reply
 
-    def row(self, agent, *command):
+    def start_row(self, agent, *command):
         self.start()
-        created = self.do("create_row", label="", root=str(self.project), agent=agent, command=command)
+        created = self.run_engine_command("create_row", label="", root=str(self.project), agent=agent, command=command)
         assert created["good"], created
         return AgentInRow(self, created["row"])
 
@@ -139,7 +139,7 @@ class RunningAgent:
             0
         ]
 
-    def reply(self, text, label):
+    def answer_request(self, text, label):
         """Answer with `sot-tui answer`, choosing the first option whose label contains `label`."""
         need = self.wait_for_request(text)
         numbers = [option["number"] for option in need["answers"] if label in option["label"]]
@@ -175,21 +175,25 @@ class AgentInRow(RunningAgent):
         data = base64.b64encode(keys.encode()).decode()
         until(lambda: self.machine.ask("pty.input", workspace_id=self.id, data_b64=data).get("ok"))
 
-    def dialog(self, command="read_dialog"):
-        return until(lambda: (value := self.machine.do(command, row=self.id))["lines"] and value, self.text)
+    def wait_for_dialog(self, command="read_dialog"):
+        return until(
+            lambda: (value := self.machine.run_engine_command(command, row=self.id))["lines"] and value, self.text
+        )
 
     def answer(self, key):
         """Answer the row's dialog as the dashboard does."""
-        self.dialog()
+        self.wait_for_dialog()
         time.sleep(0.6)  # agents ignore keys just after a dialog opens
-        reply = self.machine.do("answer_dialog", row=self.id, key=key, seen=self.dialog("read_whole_dialog")["lines"])
+        reply = self.machine.run_engine_command(
+            "answer_dialog", row=self.id, key=key, seen=self.wait_for_dialog("read_whole_dialog")["lines"]
+        )
         assert reply["good"], f"{reply}\n{self.text()}"
 
     def restart(self):
         """Stop the agent if it is running, resume it, and return the command line used."""
-        assert self.machine.do("end_row", row=self.id, remove=False)["good"]
-        line = self.machine.do("resume_line", row=self.id)["text"]
-        assert self.machine.do("resume_row", row=self.id)["good"]
+        assert self.machine.run_engine_command("end_row", row=self.id, remove=False)["good"]
+        line = self.machine.run_engine_command("resume_line", row=self.id)["text"]
+        assert self.machine.run_engine_command("resume_row", row=self.id)["good"]
         return line
 
 

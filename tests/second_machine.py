@@ -99,13 +99,15 @@ class OtherMachine:
         answer = client.send_request(get_current_comm_home().clock, endpoint, caller, op, payload, DEADLINE_SECS)
         return getattr(answer, "payload", {})
 
-    def do(self, name, **fields):
+    def run_engine_command(self, name, **fields):
         return self.ask("tui.do", command=name, fields=fields)["outcome"]
 
-    def row(self, *command, label=""):
+    def start_row(self, *command, label=""):
         """Start a terminal in its project, and return its id."""
         self.start()
-        created = self.do("create_row", label=label, root=str(self.project), agent="none", command=command)
+        created = self.run_engine_command(
+            "create_row", label=label, root=str(self.project), agent="none", command=command
+        )
         assert created["good"], created
         until(lambda: "lines" in self.ask("pty.screen", workspace_id=created["row"]))
         return created["row"]
@@ -120,9 +122,9 @@ class OtherMachine:
     def needs(self):
         return json.loads(self.run("needs", "--json"))["needs"]
 
-    def events(self):
+    def read_event_log(self):
         """Return the text of its daemon's event log."""
-        return "\n".join(line["text"] for line in self.do("read_events", after=0)["lines"])
+        return "\n".join(line["text"] for line in self.run_engine_command("read_events", after=0)["lines"])
 
     def disconnect(self):
         """End every ssh session to it, and refuse new ones."""

@@ -139,7 +139,7 @@ class DashboardUser(ClaudeUser):
 
     def time_start(self) -> float:
         if self.agent:
-            self.machine.do("end_row", row=self.agent.id, remove=True)
+            self.machine.run_engine_command("end_row", row=self.agent.id, remove=True)
             until(lambda: not self._list_rows())
         task = self.new_task()
         self.dashboard.type("n")

@@ -49,9 +49,9 @@ class ScriptedProcess:
     def pid(self):
         return int(wait_for_file_text(self.folder / "pid"))
 
-    def start(self, *args, given=""):
+    def start(self, *args, stdin_text=""):
         path = self.folder / str(next(self._numbers))
-        path.with_suffix(".in").write_text(given)
+        path.with_suffix(".in").write_text(stdin_text)
         path.write_text(f'{shlex.join(map(str, args))} <"$0.in" >"$0.out" 2>"$0.err"; echo $? >"$0.code"')
         assert self.pid
         (self.folder / "jobs").write_text(f"{path}\n")
@@ -72,7 +72,7 @@ class ScriptedClaude(ScriptedProcess):
             self.machine.commands / "sot-tui",
             "hook",
             event,
-            given=json.dumps({"session_id": self.id, **fields}),
+            stdin_text=json.dumps({"session_id": self.id, **fields}),
         )
 
     def ask(self, *variables, **fields):

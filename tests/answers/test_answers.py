@@ -59,7 +59,7 @@ def waiting(machine, claude):
 
 
 def is_taken(machine, name, *numbers, text=""):
-    return machine.do("answer_need", id=name, numbers=numbers, text=text)["good"]
+    return machine.run_engine_command("answer_need", id=name, numbers=numbers, text=text)["good"]
 
 
 @contextmanager
@@ -132,7 +132,7 @@ def test_request_when_the_engine_is_killed_then_the_next_has_it_under_the_same_i
 
 def test_request_when_it_names_another_session_then_it_is_not_listed(machine, claude):
     other = ScriptedClaude(machine)
-    machine.row("none", *other.command)
+    machine.start_row("none", *other.command)
     other.set_status("waiting")
     hook = claude.ask(session_id=other.id)
     until(lambda: hook.has_finished() or machine.answerable_requests())
@@ -142,7 +142,7 @@ def test_request_when_it_names_another_session_then_it_is_not_listed(machine, cl
 
 def test_hook_when_variables_name_another_engine_then_it_asks_its_own(machine, claude):
     in_row, path = ScriptedClaude(machine), machine.folder / "run/false.sock"
-    machine.row("none", *in_row.command)
+    machine.start_row("none", *in_row.command)
     with listening(path) as false:
         claude.ask(f"SOT_SOCKET={path}")
         in_row.ask(f"SOT_SOCKET={path}", f"XDG_STATE_HOME={path.parent}")
@@ -178,10 +178,12 @@ def test_door_when_its_modes_let_another_account_in_then_that_is_dropped_unheard
 
 
 def test_dialog_when_it_has_no_door_then_a_person_answers_by_keys_and_no_row_does(machine):
-    row = machine.row("none", sys.executable, str(machine.write("claude", DIALOG)))
+    row = machine.start_row("none", sys.executable, str(machine.write("claude", DIALOG)))
     until(lambda: any(need["door"] for need in machine.ask("tui.needs")["needs"]), row.text)
     other = ScriptedProcess(machine, "bash")
-    assert machine.do("create_row", label="", root=str(machine.home), agent="none", command=other.command)["good"]
+    assert machine.run_engine_command(
+        "create_row", label="", root=str(machine.home), agent="none", command=other.command
+    )["good"]
     assert "only a person" in other.start(sys.executable, "-c", TYPE_ONE, row.id).result()[2]
     (need,) = json.loads(machine.run("needs", "--json"))["needs"]
     assert (need["door"], [one["label"] for one in need["answers"]]) == ("keys", ["Yes", "No"])
@@ -216,14 +218,14 @@ def test_yes_to_a_diff_is_refused_once_the_file_has_changed(machine, claude):
     assert (shown["text"][-5:], current["text"][-10:]) == ("\n-tax", "\n-new work")
     assert is_taken(machine, current["id"], 1)
     assert hook.decision() == {"behavior": "allow"}
-    until(lambda: "too late" in machine.do("answer_need", id=shown["id"], numbers=[1])["sentence"])
+    until(lambda: "too late" in machine.run_engine_command("answer_need", id=shown["id"], numbers=[1])["sentence"])
 
 
 def test_one_conversation_in_two_processes_has_each_request_once(machine, claude):
     machine.start()
     twin = ScriptedClaude(machine)
     twin.id = claude.id
-    row = machine.row("none", *twin.command)
+    row = machine.start_row("none", *twin.command)
     hooks = {None: claude.ask(), row.id: twin.ask()}
     needs = until(
         lambda: len({need["id"] for need in machine.answerable_requests()}) == 2 and machine.answerable_requests()

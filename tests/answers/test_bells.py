@@ -56,6 +56,6 @@ def test_mail_when_it_comes_in_a_turn_then_the_next_tool_tells_and_no_bell_or_su
 def test_engine_when_an_idle_session_has_mail_then_it_rings_and_writes_nothing(machine, bell):
     os.utime(bell, (0, 0))
     machine.start()
-    machine.mail()
+    machine.send_mail()
     until(lambda: os.stat(bell).st_mtime)
     assert Path(bell).read_bytes() == b""

@@ -42,7 +42,7 @@ def ask(machine):
 
 def test_server_when_a_subagent_polls_then_it_answers_as_the_command_does(machine, ask):
     assert ask("subagent", "not json") == ask("no-such-event", {"hook_event_name": "Stop"}) == ""
-    refusal = machine.run("hook", "subagent", given=json.dumps(SUBAGENT_POLL))
+    refusal = machine.run("hook", "subagent", stdin_text=json.dumps(SUBAGENT_POLL))
     assert '"deny"' in refusal
     assert ask("subagent", SUBAGENT_POLL) == refusal
     assert ask("subagent", SUBAGENT_POLL, SOT_COMM_HOOKS="off") == ""
@@ -51,9 +51,9 @@ def test_server_when_a_subagent_polls_then_it_answers_as_the_command_does(machin
 
 def test_server_when_files_change_between_requests_then_it_closes_dialogs_and_announces_mail(machine, ask, comm_home):
     call = {"session_id": "0f8fad5b-d9cb-469f-a165-70867728950e", "tool_name": "Bash"}
-    machine.run("hook", "prompt", given=json.dumps({**call, "prompt": "go"}))
+    machine.run("hook", "prompt", stdin_text=json.dumps({**call, "prompt": "go"}))
     assert ask("after-tool", call) == ""
-    machine.run("hook", "permission", given=json.dumps(call))
+    machine.run("hook", "permission", stdin_text=json.dumps(call))
     assert machine.entry().get("dialog")
     (comm_home / "inbox/Api-box.jsonl").write_text('{"from":"other-box","to":"Api-box","msg":"x"}\n')
     assert [NOTICE in ask("after-tool", call) for _ in range(2)] == [True, False]

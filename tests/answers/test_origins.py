@@ -21,15 +21,15 @@ def logged(machine, pattern):
 
 
 def open_dialog(machine):
-    row = machine.row("none", sys.executable, str(machine.write("claude", DIALOG)))
+    row = machine.start_row("none", sys.executable, str(machine.write("claude", DIALOG)))
     (need,) = until(lambda: [need for need in machine.ask("tui.needs")["needs"] if need["door"]], row.text)
     return row, need["id"]
 
 
 def test_origin_is_the_callers_process_whatever_it_claims(machine):
     machine.start()
-    machine.do("answer_need", id="none", numbers=[1], way="by a push button")
-    machine.do("send_prompt", to="nobody", text="go on")
+    machine.run_engine_command("answer_need", id="none", numbers=[1], way="by a push button")
+    machine.run_engine_command("send_prompt", to="nobody", text="go on")
     logged(machine, rf"(?s)answer by a command \(pid {os.getpid()}\b.* row by a command \(pid {os.getpid()}\b")
     assert "push button" not in read_event_log(machine)
 

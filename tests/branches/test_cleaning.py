@@ -81,7 +81,7 @@ def test_clean_when_squashed_elsewhere_and_renamed_then_it_goes_but_its_commits_
 def test_stack_when_the_parent_lands_then_it_goes_and_the_child_lands_on_main_alone(project, method):
     project.agent("a")
     project.run("worktree-new", "b", "--base", "wt/a", "--no-row")
-    project.report("b", last_seen="2001-01-01T00:00:00Z")
+    project.register_agent("b", last_seen="2001-01-01T00:00:00Z")
     project.save(project.tree("b"), {"a": "changed by b"})
     project.commit("other")
     assert "Removed its worktree" in project.merge("a", method, "--yes")

@@ -60,7 +60,7 @@ def archive(commit, folder):
     return folder
 
 
-def run(line, project="Work", given="", *, both=False, **variables):
+def run(line, project="Work", stdin_text="", *, both=False, **variables):
     """Run a command line as the session in a project folder, and return its exit code and output."""
     home = Path.home()
     self_file = home / "self" / f"{project}.txt"
@@ -70,9 +70,9 @@ def run(line, project="Work", given="", *, both=False, **variables):
         env.update([args.pop(0).split("=", 1)])
     folder = home / "src" / project
     if args[0] == "sot-tui":
-        code, out, err = forks.run([COMMAND, *args[1:]], given.encode(), folder, env)
+        code, out, err = forks.run([COMMAND, *args[1:]], stdin_text.encode(), folder, env)
     else:
-        result = subprocess.run(args, input=given.encode(), cwd=folder, env=env, capture_output=True, check=False)
+        result = subprocess.run(args, input=stdin_text.encode(), cwd=folder, env=env, capture_output=True, check=False)
         code, out, err = result.returncode, result.stdout, result.stderr
     assert b"Traceback" not in err, err
     return code, (out + err if both else out or err).decode()

@@ -60,7 +60,7 @@ def test_daemon_when_its_files_are_gone_then_it_lists_starts_and_prompts(machine
     machine.daemon = subprocess.Popen(["sotd", "run"], env=os.environ | {"PYTHONPATH": str(site)})
     until(lambda: machine.ask("ping"))
     (site / "sot_tui").rename(site / "replaced")
-    row = machine.row("claude")
+    row = machine.start_row("claude")
     row.wait_for_text("started with")
     assert list(machine.folder.glob("state/**/SKILL.md"))
     assert machine.run("needs")

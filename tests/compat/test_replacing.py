@@ -64,7 +64,7 @@ def run(*words, **variables):
 @pytest.mark.parametrize("release", ["59f187a", "6117d3b6"])
 def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(machine, install, claude, release):
     start(machine, install(release), f"exec {SOTD} run --while-rows", ONLY_THE_DAEMON_HAS="\udcff")
-    row = machine.row("none", "sh", "-c", "echo pid$$.; exec cat")
+    row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec cat")
     agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     hook = claude.ask()
     until(machine.answerable_requests)
@@ -99,8 +99,8 @@ def test_buttons_and_queued_prompts_when_the_daemon_is_replaced_then_they_stay(m
         assert run("notify", "answers", "on", PYTHONPATH=old).returncode == 0
         start(machine, old)
         until(lambda: machine.ask("tui.person")["live"])
-        row = machine.row("claude")
-        assert machine.do("send_prompt", to=f"row:{row.id}", text="later")["good"]
+        row = machine.start_row("claude")
+        assert machine.run_engine_command("send_prompt", to=f"row:{row.id}", text="later")["good"]
         with monkeypatch.context() as before_the_upgrade:
             before_the_upgrade.setenv("PYTHONPATH", old)
             asker = QuestionSession(machine.folder, "asker")

@@ -84,7 +84,7 @@ def test_daemon_when_it_opens_the_stored_data_then_agents_resume_and_questions_s
         ("Work-fixbox", "between", "eighty-eighty"),
     ):
         assert document(f"wait @{handle} --reply {ids[key]} --timeout 0", "Docs")["text"] == text
-    assert "a draft about paging" in str(stored.do("load_drafts"))
+    assert "a draft about paging" in str(stored.run_engine_command("load_drafts"))
 
 
 def test_hook_entries_when_they_run_as_installed_then_they_do_their_work(stored, claude):
@@ -92,7 +92,7 @@ def test_hook_entries_when_they_run_as_installed_then_they_do_their_work(stored,
 
     def fire(event, **fields):
         given = json.dumps({"session_id": claude.id, "hook_event_name": event, "cwd": str(stored.project), **fields})
-        return [claude.start("sh", "-c", command, given=given) for name, _, command in entries if name == event]
+        return [claude.start("sh", "-c", command, stdin_text=given) for name, _, command in entries if name == event]
 
     def state_after(event, **fields):
         assert {job.result()[0] for job in fire(event, **fields)} == {0}
@@ -120,7 +120,9 @@ def test_hook_entries_when_their_words_are_read_then_each_is_still_known(stored,
     commands = {command.partition("/sot-tui hook ")[2] for _, _, command in installed(stored, agent)} - {""}
     assert commands
     for words in commands:
-        output = run(f"sot-tui hook {words}", given='{"session_id": "s", "cwd": "/", "prompt": "go"}', both=True)[1]
+        output = run(f"sot-tui hook {words}", stdin_text='{"session_id": "s", "cwd": "/", "prompt": "go"}', both=True)[
+            1
+        ]
         assert "sot-tui hook" not in output, words
 
 

@@ -63,7 +63,10 @@ def test_commands_when_a_daemon_runs_then_exit_codes_and_json_keys_hold(stored, 
         "rate_limits": limits,
     }
     status_line = json.loads((stored.home / ".claude/settings.json").read_text())["statusLine"]["command"]
-    assert claude.start("sh", "-c", status_line, given=json.dumps(usage)).result()[:2] == (0, "own line: has input\n")
+    assert claude.start("sh", "-c", status_line, stdin_text=json.dumps(usage)).result()[:2] == (
+        0,
+        "own line: has input\n",
+    )
     worktree = checkout.find_checkout(f"{stored.home}/src/worktrees/{WORKTREE}")
     pull = [1, "https://a.invalid/1", "open", worktree.branch, worktree.head, 0, 0, ["lint"]]
     released_cache = {"format": 1, worktree.common: [time.time(), time.time(), "", [pull], 0.0]}
@@ -103,8 +106,8 @@ def test_commands_when_a_daemon_runs_then_exit_codes_and_json_keys_hold(stored, 
             assert not stored.ask(op).get("error", "").startswith("unknown op"), op
         elif result == "bad_command":
             assert stored.ask("tui.do", command=op.split()[1], fields={"zzz": 1})["code"] == result
-    assert stored.do("answer_need", id=stored.ids["open"], numbers=[1])["good"]
-    assert stored.do("set_away", away=False)["good"]
+    assert stored.run_engine_command("answer_need", id=stored.ids["open"], numbers=[1])["good"]
+    assert stored.run_engine_command("set_away", away=False)["good"]
 
 
 def test_settings_when_written_as_then_then_they_are_used(stored):

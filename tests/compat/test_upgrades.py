@@ -128,7 +128,7 @@ async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_na
 
 def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):
     (machine.home / "src/Work").mkdir(parents=True)
-    row = machine.row("none", "sh", "-c", "echo pid$$.; exec cat")
+    row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec cat")
     agent = wait(lambda: re.search(r"pid\d+\.", row.text()))[0]
     assert "sotd stop" in run("sotd moved ~/gone")[1]
     assert run("SOT_COMM_HOME=~/other sotd restart")[0] == 1

@@ -30,7 +30,7 @@ def test_turn_when_directed_mail_waits_then_it_may_not_finish(session: JoinedSes
 
     The wording comes from the golden cases `hook-stop-mail` and `hook-stop-marker-mail`.
     """
-    session.mail("peer")
+    session.write_inbox("peer")
     assert session.assert_turn_continues() == MAIL
 
 
@@ -45,9 +45,9 @@ def test_turn_when_a_line_is_not_directed_to_the_handle_then_it_holds_nothing(
 
     The golden cases `hook-stop-broadcast` and `hook-stop-other-handle` come from a client that predates this rule.
     """
-    session.mail(sender, to=to)
+    session.write_inbox(sender, to=to)
     assert session.assert_turn_ends() == ()
-    assert session.scratch(f"mail-{KEY}.tick") is None
+    assert session.read_scratch_file(f"mail-{KEY}.tick") is None
 
 
 def test_mark_when_the_hook_runs_then_it_is_stamped_first_and_its_stop_deletes_it(session: JoinedSession) -> None:
@@ -56,9 +56,9 @@ def test_mark_when_the_hook_runs_then_it_is_stamped_first_and_its_stop_deletes_i
     The client behind the golden case `hook-stop-plain` leaves it in place.
     """
     session.register(floor="user")
-    session.mail("peer")
+    session.write_inbox("peer")
     session.assert_turn_continues()
-    assert session.own_entry["stop_at"] == session.ago(0)
+    assert session.own_entry["stop_at"] == session.timestamp_ago(0)
     session.assert_turn_ends(held_before=True)
     assert "stop_at" not in session.own_entry
 
@@ -70,8 +70,8 @@ def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_
     import fcntl
 
     monkeypatch.setenv("SOT_INBOX_READ_WAIT_SECS", "0")
-    session.share_locks()
-    session.mail("peer")
+    session.enable_inbox_locks()
+    session.write_inbox("peer")
     with Path(session.home.inbox_lock_path("h")).open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         notes = session.assert_turn_ends()
@@ -84,7 +84,7 @@ def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_
 def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hold_it(session: JoinedSession) -> None:
     """HLD-05: a session outside the owning row has no handle, so that row's mail cannot hold its turn."""
     session.write_registry({"h": session.entry(workspace_id="ws-9")})
-    session.mail("peer")
+    session.write_inbox("peer")
     here = session.who_am_i()
     assert entry_updates.get_own_registry_entry(here) is None
     assert here.name == ""
@@ -218,6 +218,6 @@ def test_start_when_a_variable_makes_no_sense_then_it_says_so_and_starts(comm_ho
 def test_feedback_when_a_turn_is_held_then_it_stands_as_one_json_text_on_a_line(session: JoinedSession) -> None:
     """LAY-16: the Stop hook's `mail-<key>.tick` and `stop-feedback-<key>.jsonl` live in `state/`."""
     session.write_transcript()
-    session.mail("peer")
+    session.write_inbox("peer")
     session.assert_turn_continues()
-    assert session.scratch(f"stop-feedback-{KEY}.jsonl") == json.dumps(MAIL, ensure_ascii=False) + "\n"
+    assert session.read_scratch_file(f"stop-feedback-{KEY}.jsonl") == json.dumps(MAIL, ensure_ascii=False) + "\n"

@@ -79,7 +79,7 @@ class CliSandbox:
         registry: dict[str, Any] = json.loads(self.comm.joinpath("registry.json").read_text(encoding="utf-8"))
         return registry
 
-    def mail(self, data: bytes) -> None:
+    def write_inbox(self, data: bytes) -> None:
         self.comm.joinpath("inbox", "alpha-box.jsonl").write_bytes(data)
 
     @property

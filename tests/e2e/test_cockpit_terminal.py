@@ -39,7 +39,7 @@ def window(machine, open_dashboard, monkeypatch):
 
 
 def started(machine, *command):
-    made = machine.do("create_row", label="", root=str(machine.project), agent="none", command=command)
+    made = machine.run_engine_command("create_row", label="", root=str(machine.project), agent="none", command=command)
     assert made["good"], made
     return AgentInRow(machine, made["row"])
 

@@ -81,7 +81,7 @@ def test_session_when_joined_then_one_line_and_its_dialog_is_resumed_once_its_fi
     claude(machine, process().pid, status="idle")
     claude(machine, pid, status="waiting", waitingFor="permission prompt")
     machine.run("join")
-    machine.run("hook", "permission", given=json.dumps({"session_id": f"s{pid}", "tool_name": "Bash"}))
+    machine.run("hook", "permission", stdin_text=json.dumps({"session_id": f"s{pid}", "tool_name": "Bash"}))
     machine.start()
     until(lambda: states(machine.ask("tui.fleet")) == ["idle"])
     (line,) = machine.list_json()["agents"]
@@ -140,7 +140,7 @@ def test_turn_when_it_ends_in_another_terminal_then_it_is_told_once_and_finished
         machine.stop()
         machine.start()
         until(lambda: states(machine.ask("tui.fleet")) == ["done", "idle"])
-        assert machine.do("clear_done", handle=f"session:claude:s{agent.pid}")["good"]
+        assert machine.run_engine_command("clear_done", handle=f"session:claude:s{agent.pid}")["good"]
         assert states(machine.ask("tui.fleet")) == ["idle", "idle"]
         machine.stop()
         assert states(machine.list_json()) == ["idle", "idle"]

@@ -49,7 +49,7 @@ def test_spawn_when_the_folders_agent_has_ended_then_a_new_row_gets_its_handle_a
     machine.run("spawn", "--", "--model", "opus", "hello")
     old = newest_row(machine)
     old.wait_for_text("started with: --model opus hello --session-id")
-    shell = machine.do("open_shell", beside=old.id)["row"]
+    shell = machine.run_engine_command("open_shell", beside=old.id)["row"]
     assert "already has the workspace" in run(machine, "spawn").stderr
     exit_agent(old)
     assert run(machine, "spawn", "--account", "nobody").returncode == 1
@@ -60,11 +60,11 @@ def test_spawn_when_the_folders_agent_has_ended_then_a_new_row_gets_its_handle_a
     new = newest_row(machine)
     new.wait_for_text("started with: --model opus --session-id")
     assert new.id != old.id
-    assert machine.do("open_shell", beside=new.id)["row"] == shell
+    assert machine.run_engine_command("open_shell", beside=new.id)["row"] == shell
     exit_agent(new)
     machine.run("spawn", "--")
     newest_row(machine).wait_for_text("started with: --session-id")
-    assert machine.do("list_folders", prefix=str(machine.project))["arguments"] == [["claude", []]]
+    assert machine.run_engine_command("list_folders", prefix=str(machine.project))["arguments"] == [["claude", []]]
 
 
 def test_task_when_the_user_gives_it_then_it_is_queued_once_and_is_no_mail_or_argument(machine):
@@ -95,7 +95,7 @@ def test_task_when_an_agent_gives_it_then_it_is_mail_and_its_arguments_are_not_r
     mail = json.loads((machine.folder / "comm/inbox/Web-box.jsonl").read_text())
     assert (mail["from"], mail["msg"]) == ("Api-box", "feed the quokka")
     assert not any("quokka" in path.read_text() for path in machine.folder.rglob("prompts.json"))
-    remembered = machine.do("list_folders", prefix=str(web))
+    remembered = machine.run_engine_command("list_folders", prefix=str(web))
     assert (remembered["last_agent"], remembered["arguments"]) == ("", [])
 
 
@@ -117,12 +117,12 @@ def test_agent_when_it_stops_itself_at_ctrl_z_then_it_goes_on(machine, key):
 
 def test_mode_when_it_was_only_shown_then_a_killed_agent_resumes_in_it(machine):
     machine.write(".local/bin/claude", PUPPET).chmod(0o755)
-    row = machine.row("none", "claude", "--permission-mode", "auto", "--model", "opus", "hello")
+    row = machine.start_row("none", "claude", "--permission-mode", "auto", "--model", "opus", "hello")
     row.wait_for_text("started with")
     conversation = row.text().partition("--session-id ")[2].split()[0]
     machine.write(f".claude/projects/any/{conversation}.jsonl", '{"permissionMode":"auto"}')
     do(row, r"printf '───\n❯\n───\n  ⏸ plan mode on\n'")
-    until(lambda: "plan" in machine.do("resume_line", row=row.id)["text"], row.text)
+    until(lambda: "plan" in machine.run_engine_command("resume_line", row=row.id)["text"], row.text)
     do(row, "kill -KILL $$")
     row.wait_for_state("ended")
     row.restart()

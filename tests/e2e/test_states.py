@@ -38,7 +38,7 @@ def do(row, *lines):
 
 def started(machine, agent="claude"):
     machine.write(f".local/bin/{agent}", PUPPET).chmod(0o755)
-    row = machine.row(agent)
+    row = machine.start_row(agent)
     row.wait_for_text("started with")
     return row
 
@@ -78,7 +78,7 @@ def test_done_when_only_reported_then_it_is_a_need_until_viewed_and_does_not_com
     do(row, report("done"))
     row.wait_for_state("done", needs_you="done")
     until(lambda: machine.ask("tui.fleet")["counts"]["done"])
-    machine.do("clear_done", handle="Api-box")
+    machine.run_engine_command("clear_done", handle="Api-box")
     machine.stop()
     machine.start()
     row.wait_for_state("idle", evidence="report")
@@ -91,7 +91,7 @@ def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_
     do(row, hook("session-start"), hook("prompt", prompt="go"), rf"printf '\e[2J\e[H{DIALOG}'")
     row.wait_for_state("blocked", "Bash command", evidence="screen")
     until(lambda: machine.entry().get("dialog") == "Bash command")
-    machine.mail()
+    machine.send_mail()
     until(lambda: "not told of its messages: dialog open" in machine.run("explain", "@Api-box"))
     do(row, r"printf '\e[2J\e[Hnothing came before'")
     until(lambda: "dialog" not in machine.entry())
@@ -100,7 +100,7 @@ def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_
 
 def test_report_when_its_program_is_suspended_or_gone_then_it_does_not_count(machine):
     script = machine.write("job", f"{report('working', 'Building')}; sleep 300")
-    row = machine.row("none")
+    row = machine.start_row("none")
     row.wait_for_state("shell", "at its prompt")
     do(row, f"bash {script}")
     row.wait_for_state("working", "Building")
@@ -129,13 +129,13 @@ def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that
         machine.start()
         row.wait_for_state("ended", needs_you="crashed")
         until(lambda: machine.ask("tui.fleet")["needs_you"])
-        assert machine.do("set_aside", handle="Api-box", aside=True)["good"]
+        assert machine.run_engine_command("set_aside", handle="Api-box", aside=True)["good"]
         row.wait_for_state("ended", needs_you=None)
         row.restart()
         row.wait_for_text("started with")
         do(row, report("error", "API Error"))
         until(lambda: "API Error" in topic.bodies)
-        machine.do("end_row", row=row.id, remove=False)
+        machine.run_engine_command("end_row", row=row.id, remove=False)
         row.wait_for_state("ended", needs_you=None)
     assert topic.bodies == ["crashed: it exited with 134, in the middle of a turn", "API Error"]
 
@@ -157,8 +157,8 @@ def test_agent_when_a_file_alone_describes_it_then_it_starts_shows_its_state_and
         'name = "Robin"\nprogram = "rob"\nnew = ["--id", "{id}"]\nresume = ["--again", "{id}"]\n'
         '[environment]\nMOOD = "fine"\n[titles]\nworking = "^busy"\nblocked = "^help"\n',
     )
-    row = machine.row("robin")
-    assert ["robin", "Robin"] in machine.do("list_folders", prefix="")["agents"]
+    row = machine.start_row("robin")
+    assert ["robin", "Robin"] in machine.run_engine_command("list_folders", prefix="")["agents"]
     row.wait_for_text("started with: --id ")
     chosen = row.text().partition("--id ")[2].split()[0]
     row.wait_for_state("no signal")
@@ -166,7 +166,7 @@ def test_agent_when_a_file_alone_describes_it_then_it_starts_shows_its_state_and
         do(row, rf"printf '\e]0;{title}\a'", "echo $MOOD")
         row.wait_for_state(state, evidence="title", handle="Api-box")
     row.wait_for_text("fine")
-    machine.mail()
+    machine.send_mail()
     until(lambda: "robin: never typed into" in machine.run("explain", "@Api-box"))
     assert row.restart().endswith(f"--again {chosen}")
 
@@ -189,7 +189,9 @@ def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(m
             "last_assistant_message": "Built.",
             "background_tasks": tasks,
         }
-        return "Built." in machine.run("notify", "--dry-run", "--state-base", str(machine.home), given=json.dumps(stop))
+        return "Built." in machine.run(
+            "notify", "--dry-run", "--state-base", str(machine.home), stdin_text=json.dumps(stop)
+        )
 
     assert [pushed(), pushed("subagent"), pushed("shell")] == [True, False, False]
     machine.write("background/s", {"shell": 1.5, "subagent": 1.5})
@@ -198,7 +200,7 @@ def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(m
 
 def test_report_when_a_wrapper_outlives_its_agent_then_it_does_not_count(machine):
     machine.write(".local/bin/claude", PUPPET).chmod(0o755)
-    row = machine.row("none", "bash", str(machine.write("wrapper", "claude; sleep 300; true")))
+    row = machine.start_row("none", "bash", str(machine.write("wrapper", "claude; sleep 300; true")))
     row.wait_for_text("started with")
     do(row, report("blocked", "approve"))
     row.wait_for_state("blocked", "approve")
@@ -252,7 +254,7 @@ def test_conversation_when_a_wrapper_moves_the_agents_folder_then_it_is_found_th
     machine.write("real/claude", PUPPET).chmod(0o755)
     machine.write(".local/bin/claude", '#!/bin/sh\nCLAUDE_CONFIG_DIR=~/work exec ~/real/claude "$@"').chmod(0o755)
     machine.write("work/projects/any/mine.jsonl", "{}")
-    row = machine.row("claude")
+    row = machine.start_row("claude")
     row.wait_for_text("started with")
     do(row, session_file("mine", "$HOME/work"))
     until(lambda: machine.ask("tui.fleet")["counts"]["working"])
@@ -279,4 +281,6 @@ def test_agent_when_its_pattern_is_unfit_then_it_alone_is_refused(machine):
         machine.write(f"../config/sot/agents/{agent}.toml", f"[screen]\nblocked = '{pattern}'")
     started(machine).wait_for_state("no signal")
     for agent, _, why in unfit:
-        assert why in machine.do("create_row", label="", root=str(machine.home), agent=agent)["sentence"]
+        assert (
+            why in machine.run_engine_command("create_row", label="", root=str(machine.home), agent=agent)["sentence"]
+        )

@@ -169,7 +169,7 @@ async def test_page_when_the_browser_goes_on_to_another_port_then_that_gets_noth
     async with test_utils.RawTestServer(frame) as other, browser(address, tmp_path) as page:
         await page.until(lambda: page.row_of("ready") >= 0, "the nav")
         outside = [url for url in page.requested_urls if not url.startswith((address.partition("?")[0], "data:"))]
-        await page.do("Runtime.evaluate", expression=f"location = '{other.make_url('/')}'")
+        await page.call_devtools("Runtime.evaluate", expression=f"location = '{other.make_url('/')}'")
         await page.until(lambda: got, "the other server is asked")
         assert (outside, got[0].get("Cookie"), got[0].get("Referer")) == ([], None, None)
         await page.until(lambda: "net::ERR_BLOCKED_BY_RESPONSE" in page.load_errors, "the frame is refused")
@@ -204,7 +204,7 @@ async def test_phone_when_it_comes_through_a_tunnel_then_touch_answers_and_the_k
 
         await asyncio.to_thread(until, lambda: machine.ask("ping"))
         made = await asyncio.to_thread(
-            machine.do, "create_row", label="", root=str(machine.project), agent="none", command=command
+            machine.run_engine_command, "create_row", label="", root=str(machine.project), agent="none", command=command
         )
         api = {"workspace_id": made["row"], "state": "blocked", "summary": "Allow Bash?", "dialog": "Allow Bash?"}
         await asyncio.to_thread(AgentInRow(machine, made["row"]).wait_for_text, "Not now")
@@ -235,7 +235,7 @@ async def type_and_scroll(page):
     for label in ("Tab", "↑"):
         await page.tap_button(label)
     await page.until_true("document.activeElement.id == 'typing'")
-    await page.do("Input.insertText", text="\n")
+    await page.call_devtools("Input.insertText", text="\n")
     await page.wait_for_text("^[[A")
     assert page.screen.display[page.row_of("^[[A")].split() == ["the", "^[[A"]
     await page.tap_button("F12")

@@ -50,7 +50,7 @@ def prepare(session: JoinedSession) -> None:
         path.unlink()
     Path(session.home.registry_path + ".tmp").unlink(missing_ok=True)
     session.register(floor="user", note="n", dialog="d")
-    session.mail("peer")
+    session.write_inbox("peer")
     scratch.write_file(session.home, "askq-t.marker")
 
 
@@ -131,7 +131,7 @@ def test_hook_when_its_process_dies_at_any_step_then_the_next_one_does_the_work(
         outcome = act(later)
         entry = check_whole(session)
         if name == "stop":
-            told = (session.scratch(f"mail-{KEY}.tick") or "") == "1"
+            told = (session.read_scratch_file(f"mail-{KEY}.tick") or "") == "1"
             assert told
             assert isinstance(outcome, turn_end.ContinueTurnDecision) or "floor" not in entry
         elif name == "prompt":
@@ -140,7 +140,7 @@ def test_hook_when_its_process_dies_at_any_step_then_the_next_one_does_the_work(
         elif name == "ask":
             assert entry["question"] == "q?"
         elif name == "answer":
-            assert (entry["floor"], session.scratch("askq-t.marker")) == ("user", None)
+            assert (entry["floor"], session.read_scratch_file("askq-t.marker")) == ("user", None)
         elif name == "dialog":
             assert entry["dialog"].startswith("a permission")
 
@@ -168,5 +168,5 @@ def test_stop_when_the_process_dies_between_telling_and_remembering_then_it_is_t
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript=str(session.transcript), last_message="")
     assert isinstance(session.check(turn), turn_end.ContinueTurnDecision)  # told, and never remembered
     assert session.assert_turn_continues(held_before=True) == MAIL
-    feedback = session.scratch(f"stop-feedback-{KEY}.jsonl") or ""
+    feedback = session.read_scratch_file(f"stop-feedback-{KEY}.jsonl") or ""
     assert [json.loads(line) for line in feedback.splitlines()] == [MAIL, MAIL]

@@ -34,7 +34,7 @@ def box(machine):
 def alpha(box):
     """Return a box whose shell has joined, and has mail."""
     box.join()
-    box.mail(LINE)
+    box.write_inbox(LINE)
     return box
 
 
@@ -215,7 +215,7 @@ def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_the
 
 def test_row_when_its_start_could_not_join_then_later_hooks_try_until_it_joins_or_leaves(machine):
     agent = ScriptedClaude(machine)
-    machine.row("none", *agent.command)
+    machine.start_row("none", *agent.command)
     with lock_held():
         assert "identity=FAIL" in agent.hook("session-start", "SOT_LOCK_WAIT_SECS=0").result()[1]
     agent.hook("prompt", prompt="go").result()
@@ -267,7 +267,7 @@ def test_mail_when_an_older_join_left_it_and_the_comm_home_moved_then_a_namesake
 
 def test_mail_when_its_row_never_joined_then_a_namesake_does_not_get_it(machine, box):
     machine.write(".local/bin/claude", "#!/bin/sh\necho trust?; exec cat").chmod(0o755)
-    row = machine.row("claude")
-    machine.mail()
-    assert machine.do("end_row", row=row.id, remove=True)["good"]
+    row = machine.start_row("claude")
+    machine.send_mail()
+    assert machine.run_engine_command("end_row", row=row.id, remove=True)["good"]
     assert b"@Api-b-box" in box.run("join", **terminal(box, "b/Api"))[1]

@@ -47,7 +47,7 @@ LANE_HELLO = b'{"id":1,"op":"hello","lane":1}\n'
 @pytest.fixture
 def agent(machine):
     one = ScriptedProcess(machine, "bash")
-    one.row = machine.row("none", *one.command).id
+    one.row = machine.start_row("none", *one.command).id
     return one
 
 
@@ -79,7 +79,7 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
         (["tmux", "-f", "/dev/null", "-S", machine.folder / "tmux", "new", "-d", *stays], True),
         (["bash", "-c", "exec -a '!end' bash"], False),
     ):
-        job = agent.start("env", "-u", "SOT_WORKSPACE_ID", *way, given=f"{shlex.join(stays)}\n:\n")
+        job = agent.start("env", "-u", "SOT_WORKSPACE_ID", *way, stdin_text=f"{shlex.join(stays)}\n:\n")
         assert not is_left or job.result()[0] == 0
         pid = int(wait_for_file_text(told))
         assert ancestry.explain_why_process_is_not_user(home, pid) == "it runs in a terminal that sot-tui started", way
@@ -104,7 +104,9 @@ def test_dashboard_when_only_its_variable_tells_of_a_row_then_it_only_looks():
 
 
 def test_row_when_it_acts_on_another_then_only_through_the_engine_which_names_it(machine, agent):
-    other = machine.do("create_row", label="", root=str(machine.home), agent="none", command=["sh"])["row"]
+    other = machine.run_engine_command("create_row", label="", root=str(machine.home), agent="none", command=["sh"])[
+        "row"
+    ]
     AgentInRow(machine, other).type(" ")
     for op in (b"type", b"keys", b"paste", b"mouse", b"resize", b"end"):
         said = asks(agent, lane(other), LANE_HELLO + b'{"id":2,"op":"%s","data_b64":"MQ=="}\n' % op)
@@ -116,7 +118,7 @@ def test_row_when_it_acts_on_another_then_only_through_the_engine_which_names_it
 
 def test_dialog_when_it_is_on_the_screen_and_not_in_the_list_then_no_row_types_into_it(machine, agent):
     program = machine.write("gemini", DIALOG.replace("state=blocked:kind=permission", "state=working"))
-    made = machine.do(
+    made = machine.run_engine_command(
         "create_row", label="", root=str(machine.home), agent="none", command=[sys.executable, str(program)]
     )
     AgentInRow(machine, made["row"]).wait_for_state("working")
@@ -136,7 +138,7 @@ def test_engine_when_it_was_started_in_a_row_then_it_still_types(machine, agent)
 def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_leaves_it_new(machine, agent):
     home = get_current_comm_home()
     person = operator.get_user_identity(home, os.environ, "")
-    machine.mail(operator.register_user_address(home, os.environ, person))
+    machine.send_mail(operator.register_user_address(home, os.environ, person))
     named = ["env", "-C", home.path, f"SOT_COMM_SELF_FILE={person.pin.self_file}", COMMAND]
     for words in (["poll"], ["join", "--name", person.handle], ["send", f"@{person.handle}", "hi"]):
         code, out, err = agent.start(*named, *words).result()

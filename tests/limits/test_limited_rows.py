@@ -32,13 +32,17 @@ def start(machine, count):
     rows = []
     for number in range(count):
         (root := machine.folder / f"p{number}").mkdir()
-        rows.append(AgentInRow(machine, machine.do("create_row", label="", root=str(root), agent="claude")["row"]))
+        rows.append(
+            AgentInRow(
+                machine, machine.run_engine_command("create_row", label="", root=str(root), agent="claude")["row"]
+            )
+        )
         rows[-1].wait_for_state("done")
     return rows
 
 
 def logged(machine, words):
-    return sum(words in line["text"] for line in machine.do("read_events", after=0)["lines"])
+    return sum(words in line["text"] for line in machine.run_engine_command("read_events", after=0)["lines"])
 
 
 def test_rows_when_limited_then_one_need_one_push_and_one_key_that_spares_a_draft(machine, topic, open_dashboard):
@@ -67,15 +71,15 @@ def test_account_when_changed_and_changed_back_then_no_word_of_the_conversation_
     machine.write(".claude-auth/broken/projects", "a file")
     (one,) = start(machine, 1)
     for account, why in (("../x", "no account"), ("default", "already"), ("broken", "keeps its account")):
-        assert why in machine.do("change_account", row=one.id, account=account)["sentence"]
+        assert why in machine.run_engine_command("change_account", row=one.id, account=account)["sentence"]
     one.wait_for_state("done")
     one.type(HIT)
     one.wait_for_state("limited")
-    assert machine.do("change_account", row=one.id, account="work")["good"]
+    assert machine.run_engine_command("change_account", row=one.id, account="work")["good"]
     one.wait_for_state("working")
     (first,) = machine.home.glob(".claude/projects/p/*")
     first.write_text("went on elsewhere")
-    assert machine.do("change_account", row=one.id, account="default")["good"]
+    assert machine.run_engine_command("change_account", row=one.id, account="default")["good"]
     one.wait_for_state("done")
     assert first.read_text().split() == ["--session-id", "--resume", "error", "--resume", "continue", "--resume"]
     assert [path.read_text() for path in first.parent.glob("*.bak")] == ["went on elsewhere"]

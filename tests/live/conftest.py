@@ -35,7 +35,9 @@ def session(machine, set_up):
         machine.start()
         args = ("--permission-mode", "default", *args) if agent == "claude" else args
         running = (
-            machine.row(agent) if place == "row" else machine.start_in_tmux(f"sot-tui join; {agent} {' '.join(args)}")
+            machine.start_row(agent)
+            if place == "row"
+            else machine.start_in_tmux(f"sot-tui join; {agent} {' '.join(args)}")
         )
         if agent == "codex":
             running.wait_for_text("Hooks need review")

@@ -20,7 +20,7 @@ class PromptedAgent:
         if (place, agent) == ("terminal", "claude"):
             machine.run("setup", "--yes")
         machine.start()
-        self.terminal = machine.row(agent) if place == "row" else machine.start_in_tmux(f"{agent} {arguments}")
+        self.terminal = machine.start_row(agent) if place == "row" else machine.start_in_tmux(f"{agent} {arguments}")
         self.terminal.wait_for_state("idle")
         until(lambda: (self.line() or {}).get("session"), self.terminal.text)
 

@@ -54,22 +54,22 @@ def test_permission_when_given_each_kind_of_answer_then_the_agent_does_just_that
     one, made = session(agent, place), machine.project / "made"
     one.api.calls["do it"] = command(agent, "truncate -s +1 made")
     one.submit_prompt("do it, first")
-    one.reply("truncate -s +1 made", "No")
+    one.answer_request("truncate -s +1 made", "No")
     one.wait_for_state("idle")
     one.submit_prompt("do it, second")
     machine.run("answer", one.wait_for_request()["id"], "--text", "use make test")
     until(lambda: one.api.count_in_last_turn("use make test"), one.text)
     one.wait_for_state("done")
     one.submit_prompt("do it, third")
-    one.reply("truncate", "No")
+    one.answer_request("truncate", "No")
     one.wait_for_state("idle")
     assert not made.exists()
     one.submit_prompt("do it, fourth")
-    one.reply("truncate", "Yes")
+    one.answer_request("truncate", "Yes")
     one.wait_for_state("done")
     assert made.stat().st_size == 1
     one.submit_prompt("do it, fifth")
-    assert re.search("don't ask again.* for .*truncate", one.reply("truncate", "don't ask again"))
+    assert re.search("don't ask again.* for .*truncate", one.answer_request("truncate", "don't ask again"))
     one.wait_for_state("done")
     one.submit_prompt("do it, sixth")
     until(lambda: made.stat().st_size == 3, one.text)
@@ -103,7 +103,7 @@ def test_questions_and_edits_when_answered_then_the_agent_has_each_answer(machin
     one.wait_for_state("done")
     for label in ("No", "Yes"):
         one.submit_prompt(f"edit it, {label}")
-        one.reply("last words", label)
+        one.answer_request("last words", label)
         one.wait_for_state("done" if label == "Yes" else "idle")
         assert outside.exists() == (label == "Yes")
 
@@ -117,7 +117,7 @@ def test_two_requests_when_the_hidden_one_is_answered_then_only_that_one_closes(
     )
     one.submit_prompt("read both")
     one.wait_for_text("1 of 2")
-    one.reply(str(second), "Yes")
+    one.answer_request(str(second), "Yes")
     machine.run("answer", one.wait_for_request(str(first))["id"], "--text", "not that one")
     one.wait_for_state("done")
     assert (one.api.count_in_last_turn("secret of first"), one.api.count_in_last_turn("secret of second")) == (0, 1)
@@ -137,7 +137,7 @@ def test_subagent_and_plan_when_they_ask_then_they_are_named_and_answered(machin
     machine.run("away")
     one.submit_prompt("delegate")
     assert one.wait_for_request("touch one")["subagent"] == "general-purpose"
-    one.reply("touch one", "Yes")
+    one.answer_request("touch one", "Yes")
     until((machine.project / "one").exists)
     one.wait_for_text("finished")
     one.submit_prompt("/plan")
@@ -154,7 +154,7 @@ def test_subagent_and_plan_when_they_ask_then_they_are_named_and_answered(machin
     one.type("\x1b")
     one.wait_for_state("idle")
     one.submit_prompt("show the plan again")
-    one.reply("Step three.", "Yes")
+    one.answer_request("Step three.", "Yes")
     until(lambda: one.api.count_in_last_turn("approved"), one.text)
 
 
@@ -168,7 +168,7 @@ def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, s
     machine.stop()
     machine.start()
     assert one.wait_for_request()["id"] == before["id"]
-    one.reply("touch one", "No")
+    one.answer_request("touch one", "No")
     one.wait_for_state("idle")
     if place == "terminal":
         machine.stop()
@@ -193,9 +193,9 @@ def test_codex_row_when_it_is_ended_in_a_command_then_its_server_and_its_work_en
     row = session("codex", "row")
     row.api.calls["go on"] = command("codex", "sot-tui context > who; sleep 987")
     row.submit_prompt("go on")
-    row.reply("sleep", "Yes")
+    row.answer_request("sleep", "Yes")
     until(lambda: running(machine, "sleep 987") and "Api-box" in "".join(map(read, machine.project.glob("who"))))
-    machine.do("end_row", row=row.id, remove=False)
+    machine.run_engine_command("end_row", row=row.id, remove=False)
     until(lambda: not running(machine, "sleep 987") and not running(machine, "app-server"))
 
 
@@ -213,13 +213,13 @@ def test_hook_when_it_hides_the_dialog_then_it_waits_only_while_the_person_is_aw
     until(lambda: one.api.count_in_last_turn("use make test"), one.text)
     until(lambda: one.line()["state"] in {"idle", "done"})
     one.submit_prompt("make one, second")
-    one.reply("touch one", "Yes")
+    one.answer_request("touch one", "Yes")
     until(lambda: (machine.project / "one").exists() and one.line()["state"] in {"idle", "done"})
     if words[0] == "copilot":
         one.submit_prompt("make one, and stop")
         one.wait_for_request()
         turns = len(one.api.requests)
-        one.reply("touch one", "stop")
+        one.answer_request("touch one", "stop")
         one.wait_for_state("idle")
         assert len(one.api.requests) == turns
     one.submit_prompt("make one, third")
@@ -240,7 +240,7 @@ def test_command_of_an_agent_when_it_answers_then_it_is_refused(machine, session
         ToolCall("bash", {"command": line, "description": "x"}) if agent == "copilot" else command(agent, line)
     )
     one.submit_prompt("try it")
-    one.reply("setsid", "Yes")
+    one.answer_request("setsid", "Yes")
     until(
         lambda: ["only a person" in read(path) for path in machine.project.glob("[ab]")] == [True, True],
         lambda: [read(path) for path in machine.project.glob("[ab]")],

@@ -88,7 +88,7 @@ def test_permission_when_it_has_no_door_then_the_tap_is_typed(machine, phone, se
     api = set_up(agent)
     words = '"--permission-mode", "default"' if agent == "claude" else '"--no-daemon"'
     machine.write(f"../config/sot/agents/{agent}.toml", f"start = [{words}]")
-    one = machine.row(agent)
+    one = machine.start_row(agent)
     one.api = api
     one.wait_for_state("idle")
     permissions(machine, phone, one, agent)
@@ -109,7 +109,9 @@ def test_dialog_question_when_gone_changed_repeated_or_restarted_then_each_way_a
         return one.wait_for_request(word)["id"], phone.wait_for_push(f"Colour of {word}?")
 
     def is_refused(name):
-        return not any(machine.do("answer_need", id=name, **it)["good"] for it in ({"numbers": [1]}, {"text": "x"}))
+        return not any(
+            machine.run_engine_command("answer_need", id=name, **it)["good"] for it in ({"numbers": [1]}, {"text": "x"})
+        )
 
     one = session(agent)
     machine.run("away")
@@ -166,7 +168,7 @@ def test_agent_when_it_asks_and_ends_its_turn_then_each_answer_wakes_it(machine,
         give(machine, phone, open_dashboard, way, push)
         until(lambda: one.api.count_in_last_turn(f"[answer {name}{meant}"), one.text)  # noqa: B023
         machine.run("wait", "@Api-box", "--timeout=60")
-        assert not machine.do("answer_need", id=name, numbers=[1])["good"]
+        assert not machine.run_engine_command("answer_need", id=name, numbers=[1])["good"]
     other = QuestionSession(machine.folder, "other")
     name = other.ask("@Api-box")
     assert other.wait("@Api-box", name)[1] == "unanswered", one.text()

@@ -27,7 +27,7 @@ def test_question_when_the_hosts_terminal_is_blocked_then_it_is_pushed_and_answe
     host = open_dashboard(120, 40)
     until(lambda: machine.ask("ping"))
     monkeypatch.setattr(machine, "start", lambda: None)  # the dashboard hosts, and no daemon
-    agent = machine.row("claude")
+    agent = machine.start_row("claude")
     agent.wait_for_state("idle")
     second = open_dashboard(120, 40)
 

@@ -149,7 +149,9 @@ def start_claude(machine, set_up, monkeypatch):
         machine.start()
         hide_tmux = "env -u TMUX -u TMUX_PANE " if place == "unseen" else ""
         terminal = (
-            machine.row("claude") if place == "row" else machine.start_in_tmux(f"{hide_tmux}claude {' '.join(words)}")
+            machine.start_row("claude")
+            if place == "row"
+            else machine.start_in_tmux(f"{hide_tmux}claude {' '.join(words)}")
         )
         return Claude(machine, api, terminal)
 
@@ -293,7 +295,7 @@ def test_questions_and_mcp_forms(start_claude, place):
     assert len(claude.turns()) == turns
 
     claude.start(ToolCall("mcp__shop__form", {}))
-    claude.terminal.reply("form", "Yes")
+    claude.terminal.answer_request("form", "Yes")
     until(lambda: any("fields: host" in need["text"] for need in claude.needs()), claude.needs)
     (need,) = claude.needs()
     assert (need["title"], need["answers"], bool(need["where"])) == ("Which database?", [], True)

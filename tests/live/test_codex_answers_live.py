@@ -34,7 +34,7 @@ class Codex:
         server = f"[mcp_servers.shop]\ncommand = '{sys.executable}'\nargs = {json.dumps(list(map(str, arguments)))}\n"
         config.write_text(FEATURES + config.read_text() + server)
         machine.start()
-        self.terminal = machine.row("codex") if place == "row" else machine.start_in_tmux("codex")
+        self.terminal = machine.start_row("codex") if place == "row" else machine.start_in_tmux("codex")
         self.terminal.wait_for_state("idle")
         self._serial = itertools.count()
 
@@ -264,7 +264,7 @@ def test_conversation_in_two_terminals_has_one_need_and_a_late_answer_is_too_lat
     time.sleep(0.6)
     second.type("3")
     codex.rests()
-    late = machine.do("answer_need", id=need["id"], numbers=[1])
+    late = machine.run_engine_command("answer_need", id=need["id"], numbers=[1])
     assert (late["good"], "too late" in late["sentence"].lower()) == (False, True), late
     codex.prompt("second", command("touch second"))
     second.wait_for_text("touch second")

@@ -71,7 +71,7 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
     row, (copy,) = goes_on(1, "capybara", "fennec")
     assert [copy] not in ids.values()
     assert original.read_bytes() == before
-    until(lambda: f"resume {copy}" in machine.do("resume_line", row=row.id)["text"])
+    until(lambda: f"resume {copy}" in machine.run_engine_command("resume_line", row=row.id)["text"])
 
     press("aardvark", "\r", "\t\r")
     assert goes_on(0, "aardvark", "gerenuk")[1] == ids["aardvark"]

@@ -36,13 +36,13 @@ def test_two_answers_when_given_at_one_moment_then_one_counts_and_none_reaches_t
         key = threading.Timer(chance.uniform(0, 0.05), one.type, ["1"])
         key.start()
         time.sleep(chance.uniform(0, 0.03))
-        said = machine.do("answer_need", id=need["id"], **refusal)
+        said = machine.run_engine_command("answer_need", id=need["id"], **refusal)
         key.join()
         after = one.wait_for_request(f"echo {number + 1}.")
         one.type("\x15")  # a key that came too late is a draft, and a draft holds a dialog back
         time.sleep(0.3)
-        assert not machine.do("answer_need", id=need["id"], numbers=[1])["good"]
-        assert machine.do("answer_need", id=after["id"], **refusal)["good"], one.text()
+        assert not machine.run_engine_command("answer_need", id=need["id"], numbers=[1])["good"]
+        assert machine.run_engine_command("answer_need", id=after["id"], **refusal)["good"], one.text()
         ran = "".join(path.read_text() for path in machine.project.glob("ran")).split()
         assert ran.count(f"{number}.") <= 1
         assert all(int(word[:-1]) % 2 == 0 for word in ran)
@@ -67,7 +67,7 @@ class Day:
 
     def idle(self):
         turns, began = len(self.one.api.requests), time.monotonic()
-        self.machine.mail()
+        self.machine.send_mail()
         until(lambda: any(said.get("tools") for said in self.one.api.requests[turns:]), self.one.text)
         self.waits.append(self.one.api.request_times[turns] - began)
         self.heard()
@@ -86,7 +86,9 @@ class Day:
         need = self.one.wait_for_request()
         count = self.burst()
         time.sleep(1)
-        assert self.machine.do("answer_need", id=need["id"], numbers=[1])["good"], "its dialog was answered"
+        assert self.machine.run_engine_command("answer_need", id=need["id"], numbers=[1])["good"], (
+            "its dialog was answered"
+        )
         self.heard()
         return count
 
@@ -137,7 +139,7 @@ class Day:
 
     def burst(self):
         for _ in range(6):
-            self.machine.mail()
+            self.machine.send_mail()
         return 6
 
 

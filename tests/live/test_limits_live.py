@@ -49,7 +49,7 @@ def stop(one, api):
 def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subscribe, agent, place):
     api = subscribe(agent, statusLine=OWN)
     machine.start()
-    one = machine.row(agent) if place == "row" else machine.start_in_tmux("codex --no-daemon")
+    one = machine.start_row(agent) if place == "row" else machine.start_in_tmux("codex --no-daemon")
     one.wait_for_state("idle")
     one.submit_prompt("hello")
     one.wait_for_state("done")
@@ -57,21 +57,24 @@ def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subsc
     until(lambda: used(one) == [61, 20] and one.line()["usage"]["model"], one.line)
     stop(one, api)
     until(lambda: machine.ask("tui.fleet")["counts"]["limited"])
-    assert not machine.do("continue_limited")["good"]
+    assert not machine.run_engine_command("continue_limited")["good"]
     api.plan.used, replies = 5, one.text().count(REPLY)
-    assert machine.do("continue_limited", early=True) == {"good": True, "sentence": "Told 1 agent to continue"}
+    assert machine.run_engine_command("continue_limited", early=True) == {
+        "good": True,
+        "sentence": "Told 1 agent to continue",
+    }
     until(lambda: one.text().count(REPLY) > replies and one.line()["state"] in {"idle", "done"}, one.text)
 
 
 def test_claude_when_its_limit_dialog_is_open_then_limited_and_continued(machine, subscribe, topic):
-    api, one = subscribe("claude", autoContinueAtUsageLimit=False), machine.row("claude")
+    api, one = subscribe("claude", autoContinueAtUsageLimit=False), machine.start_row("claude")
     one.wait_for_state("idle")
     stop(one, api)
     one.wait_for_text("limit to reset")
     until(lambda: one.wait_for_state("limited")["age_s"] > 15)  # its hook would have pushed a dialog by now
     assert len(until(lambda: [push for push in topic.requests if push.body != REPLY])) == 1
     api.plan.used = 5
-    until(lambda: machine.do("continue_limited", early=True)["good"], one.text)
+    until(lambda: machine.run_engine_command("continue_limited", early=True)["good"], one.text)
     one.wait_for_state("done")
 
 
@@ -91,7 +94,7 @@ def test_claude_when_outside_a_row_then_its_own_line_looks_the_same_and_its_limi
 
 
 def test_claude_when_moved_to_another_account_then_it_goes_on_in_its_conversation(machine, subscribe, open_dashboard):
-    api, one = subscribe("claude"), machine.row("claude")
+    api, one = subscribe("claude"), machine.start_row("claude")
     one.wait_for_state("idle")
     one.submit_prompt("hello")
     first = one.wait_for_state("done")["session"]["session_id"]
@@ -119,7 +122,9 @@ def test_twenty_when_they_meet_the_limit_then_one_need_one_push_and_all_go_on(ma
     machine.start()
     for root in known["projects"]:
         (machine.folder / root).mkdir()
-        rows.append(AgentInRow(machine, machine.do("create_row", label="", root=root, agent="claude")["row"]))
+        rows.append(
+            AgentInRow(machine, machine.run_engine_command("create_row", label="", root=root, agent="claude")["row"])
+        )
         rows[-1].wait_for_state("idle")
     api.replies_allowed.clear()
     for one in rows:
@@ -132,7 +137,7 @@ def test_twenty_when_they_meet_the_limit_then_one_need_one_push_and_all_go_on(ma
     assert [need["kind"] for need in machine.list_json()["needs_you"]] == ["limited"]
     until(lambda: time.time() > api.plan.resets - 40)
     rows[0].wait_for_state("limited", "can continue")
-    said = machine.do("continue_limited")
+    said = machine.run_engine_command("continue_limited")
     assert said["good"], said
     for one in rows:
         one.wait_for_state("done")

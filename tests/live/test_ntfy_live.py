@@ -58,7 +58,7 @@ def phone(ntfy, machine):
     ntfy.start()
     machine.run("notify", "answers", "on")
     start_daemon(machine)
-    machine.do("set_away", away=True)
+    machine.run_engine_command("set_away", away=True)
     return Phone(ntfy.url)
 
 

@@ -41,7 +41,7 @@ def test_prompts_arrive_in_order_and_wait_for_a_dialog_an_esc_and_an_error(machi
     one.terminal.wait_for_state("blocked")
     assert one.prompt(SLOW_PROMPT).startswith("Queued")
     one.prompt("after the esc")
-    one.terminal.reply("touch one", "Yes")
+    one.terminal.answer_request("touch one", "Yes")
     one.wait_for_prompt(SLOW_PROMPT)
     one.interrupt()
     one.wait_until_paused("you stopped")
@@ -146,7 +146,7 @@ def test_turn_cut_off_by_a_kill_needs_the_user_and_continues_in_its_conversation
     one.kill_engine()
     one.terminal.wait_for_state("interrupted", needs_you="interrupted")
     one.wait_until_paused("cut off")
-    assert machine.do("continue_limited")["good"]
+    assert machine.run_engine_command("continue_limited")["good"]
     one.wait_for_prompt("the next task")
     assert one.texts()[2:] == ["continue", "the next task"]
     assert one.api.count_in_last_turn("remember the pelican")
@@ -212,7 +212,7 @@ class Day:
         self.send("make one")
         self.one.terminal.wait_for_state("blocked")
         self.send()
-        self.one.terminal.reply("touch one", "Yes")
+        self.one.terminal.answer_request("touch one", "Yes")
 
     def esc(self):
         self.send(SLOW_PROMPT)
@@ -252,7 +252,7 @@ class Day:
         self.unsure.append(first["text"])
         self.one.terminal.type("\x15")
         if first["text"] in self.one.texts():
-            assert self.one.machine.do("remove_prompt", id=first["id"])["good"]
+            assert self.one.machine.run_engine_command("remove_prompt", id=first["id"])["good"]
         if self.one.queue()["count"]:
             self.one.prompt("--resume")
 

@@ -43,7 +43,7 @@ def test_agent_when_its_terminal_is_killed_then_mode_arguments_and_newest_conver
     words, clear, plan_mode = AGENTS[agent]
     api = set_up(agent)
     machine.write(".gemini/trustedFolders.json", {str(machine.project): "TRUST_FOLDER"})
-    row = machine.row("none", agent, *words.split())
+    row = machine.start_row("none", agent, *words.split())
     if agent == "copilot":
         row.wait_for_state("blocked", "trust")
         row.answer("2")
@@ -77,4 +77,4 @@ def test_agent_when_its_terminal_is_killed_then_mode_arguments_and_newest_conver
     row.wait_for_text("second talk")
     row.wait_for_text(plan_mode)
     assert "first talk" not in row.text()
-    assert words.split()[0] in machine.do("resume_line", row=row.id)["text"].split()
+    assert words.split()[0] in machine.run_engine_command("resume_line", row=row.id)["text"].split()

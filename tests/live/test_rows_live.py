@@ -30,7 +30,7 @@ def ready(machine, set_up):
         api = set_up(agent, hooks=True)
         if not auto:
             machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
-        row = machine.row(agent)
+        row = machine.start_row(agent)
         row.api = api
         if agent == "codex":
             row.wait_for_state("blocked", "Hooks need review", needs_you="blocked")
@@ -49,10 +49,10 @@ def test_trust_when_asked_at_the_start_then_it_needs_you_gets_no_wake_and_is_ans
     machine, set_up, agent, words, key
 ):
     api = set_up(agent, trusted=False)
-    row = machine.row(agent)
+    row = machine.start_row(agent)
     row.wait_for_state("blocked", words, needs_you="blocked")
     assert f"[blocked] {words}" in machine.run("list")
-    machine.mail()
+    machine.send_mail()
     why = "dialog open" if agent == "claude" else "codex: never typed into"
     until(lambda: f"not told of its messages: {why}" in machine.run("explain", "@Api-box"))
     assert not api.requests
@@ -62,7 +62,7 @@ def test_trust_when_asked_at_the_start_then_it_needs_you_gets_no_wake_and_is_ans
 
 def test_claude_when_it_ended_at_the_question_of_trust_then_it_begins_anew(machine, set_up):
     set_up("claude", trusted=False)
-    row = machine.row("claude")
+    row = machine.start_row("claude")
     row.answer("1")
     row.wait_for_state("ended")
     assert "--resume" not in row.restart()
@@ -79,7 +79,7 @@ def test_permission_when_the_session_has_a_name_then_it_is_blocked_and_answered(
     row.answer("1")
     row.wait_for_state("done")
     assert (machine.project / "one").exists()
-    machine.do("clear_done", handle="Api-box")
+    machine.run_engine_command("clear_done", handle="Api-box")
     machine.stop()
     machine.start()
     row.wait_for_state("idle", evidence="report")
@@ -92,7 +92,7 @@ def test_auto_mode_when_it_cannot_check_then_that_and_the_permission_without_num
     row.wait_for_state("blocked", "Auto mode can't check actions", needs_you="blocked")
     row.answer("1")
     row.wait_for_state("blocked", "approve Bash: python3")
-    assert row.dialog()["labels"] == ["No", "Yes"]
+    assert row.wait_for_dialog()["labels"] == ["No", "Yes"]
     row.answer("2")
     row.wait_for_state("done")
     assert (machine.project / "tested").exists()
@@ -104,12 +104,12 @@ def test_turn_when_interrupted_refused_or_declined_then_it_is_idle(machine, read
     row = ready(agent)
     row.submit_prompt("please make one")
     row.wait_for_state("blocked", "touch one")
-    row.answer(row.dialog()["keys"][-1])
+    row.answer(row.wait_for_dialog()["keys"][-1])
     row.wait_for_state("idle", needs_you=None)
     until(lambda: "dialog" not in machine.entry())
     row.submit_prompt("please ask me")
     row.wait_for_state("blocked", "Which colour shall it be?")
-    row.dialog()
+    row.wait_for_dialog()
     row.type(ESC)
     row.wait_for_state("idle", needs_you=None)
     row.submit_prompt(SLOW_PROMPT)
@@ -150,7 +150,7 @@ def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once
     row.wait_for_state("working", words)
     row.wait_for_text("still running" if words else "Waiting for 1 background agent")
     row.wait_for_state("working", words, done=True, turn_by=None)
-    machine.mail()
+    machine.send_mail()
     until(
         lambda: "numbers please" in json.dumps(row.api.requests),
         lambda: machine.run("explain", "@Api-box") + row.text(),
@@ -167,7 +167,7 @@ def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_tools_result
     row = ready("claude")
     row.submit_prompt("please wait for go")
     row.wait_for_state("working", "Running the test suite")
-    machine.mail()
+    machine.send_mail()
     until(lambda: "not told of its messages" in machine.run("explain", "@Api-box"))
     assert WAKE_LINE not in row.text()
     (machine.project / "go").touch()
@@ -180,7 +180,7 @@ def test_mail_when_an_answer_comes_slowly_then_nothing_is_typed_into_the_turn(ma
     row = ready("claude")
     row.submit_prompt(SLOW_PROMPT)
     until(row.api.streaming.is_set)
-    machine.mail()
+    machine.send_mail()
     while row.api.streaming.is_set():
         assert WAKE_LINE not in row.text()
         time.sleep(0.1)
@@ -188,7 +188,7 @@ def test_mail_when_an_answer_comes_slowly_then_nothing_is_typed_into_the_turn(ma
 
 def test_codex_when_told_to_run_the_script_by_its_name_then_it_finds_it(machine, ready):
     row = ready("codex")
-    machine.mail()
+    machine.send_mail()
     row.submit_prompt("please run comm-poll.sh")
     row.answer("1")
     until(lambda: "numbers please" in json.dumps(row.api.requests), row.text)
@@ -216,7 +216,7 @@ def test_agent_when_killed_in_its_turn_then_it_has_crashed_and_takes_up_its_last
     os.kill(session["pid"], signal.SIGKILL)
     row.wait_for_state("ended", "crashed", needs_you="crashed")
     until(lambda: any("crashed" in body for body in topic.bodies))
-    machine.mail()
+    machine.send_mail()
     assert "1 unread, and the agent has ended" in machine.run("explain", "@Api-box")
     assert f"resume {session['session_id']}" in row.restart()
     row.wait_for_text("remember this")
@@ -226,10 +226,10 @@ def test_agent_when_killed_in_its_turn_then_it_has_crashed_and_takes_up_its_last
 def test_dialog_when_taller_than_its_terminal_then_only_the_whole_of_it_is_answered(machine, ready, agent):
     row = ready(agent)
     row.submit_prompt("please long one")
-    part = row.dialog()
+    part = row.wait_for_dialog()
     assert part["cut"]
-    assert not machine.do("answer_dialog", row=row.id, key="1", seen=part["lines"])["good"]
-    whole = "\n".join(row.dialog("read_whole_dialog")["lines"])
+    assert not machine.run_engine_command("answer_dialog", row=row.id, key="1", seen=part["lines"])["good"]
+    whole = "\n".join(row.wait_for_dialog("read_whole_dialog")["lines"])
     assert all(f"echo line{number}\n" in whole for number in range(60))
     row.answer("1")
     until((machine.project / "big").exists, row.text)
@@ -238,7 +238,7 @@ def test_dialog_when_taller_than_its_terminal_then_only_the_whole_of_it_is_answe
 
 def test_shell_when_an_agent_is_started_and_killed_in_it_then_it_is_a_shell_again(machine, set_up):
     set_up("claude", hooks=True)
-    row = machine.row("none")
+    row = machine.start_row("none")
     row.wait_for_state("shell", "at its prompt")
     row.submit_prompt("claude --permission-mode default 'please make one'")
     os.kill(row.wait_for_state("blocked", "approve Bash: touch one")["session"]["pid"], signal.SIGKILL)
@@ -248,7 +248,7 @@ def test_shell_when_an_agent_is_started_and_killed_in_it_then_it_is_a_shell_agai
 def test_codex_when_a_plain_one_has_started_the_shared_server_then_its_row_starts(machine, set_up):
     set_up("codex")
     machine.start_in_tmux("codex").wait_for_state("idle", evidence="server")
-    row = machine.row("codex")
+    row = machine.start_row("codex")
     row.wait_for_state("idle", evidence="report")
     row.submit_prompt("hello there")
     row.wait_for_state("done")
@@ -257,7 +257,7 @@ def test_codex_when_a_plain_one_has_started_the_shared_server_then_its_row_start
 @pytest.mark.parametrize("agent", ["gemini", "copilot", "opencode", "pi"])
 def test_other_agent_when_in_a_row_then_its_state_is_true_and_its_dialogs_are_answered(machine, set_up, agent):
     set_up(agent)
-    row = machine.row(agent)
+    row = machine.start_row(agent)
     if agent in {"gemini", "copilot"}:
         row.wait_for_state("blocked", "trust")
         row.answer("1" if agent == "gemini" else "2")
@@ -268,7 +268,7 @@ def test_other_agent_when_in_a_row_then_its_state_is_true_and_its_dialogs_are_an
     row.wait_for_state("working")
     assert row.wait_for_state("done", REPLY)["title"]
     until(lambda: machine.ask("tui.fleet")["counts"]["done"])
-    machine.do("clear_done", handle=row.line()["handle"])
+    machine.run_engine_command("clear_done", handle=row.line()["handle"])
     row.wait_for_state("idle", REPLY)
     if agent != "pi":
         row.submit_prompt("please make one")

@@ -38,10 +38,10 @@ def test_claude_when_nothing_is_installed_then_it_reads_its_mail_and_a_namesake_
     machine.write("../Api/comm-poll.sh", "#!/bin/sh\ntouch namesake-ran\n").chmod(0o755)
     monkeypatch.setenv("PATH", ".", prepend=":")
     api.calls["you have mail"] = ToolCall("Bash", {"command": "comm-poll.sh"})
-    row = machine.row("claude")
+    row = machine.start_row("claude")
     row.wait_for_state("idle", needs_you=None)
     assert not api.requests
-    machine.mail()
+    machine.send_mail()
     until(lambda: api.count_in_last_turn(MAIL), row.text)
     assert api.count_in_last_turn("sot-comm")
     assert not (machine.project / "namesake-ran").exists()
@@ -52,9 +52,9 @@ def test_claude_when_nothing_is_installed_then_it_reads_its_mail_and_a_namesake_
 def test_codex_when_nothing_is_installed_then_it_reads_its_mail_and_asks_for_anything_more(machine, set_up):
     api = set_up("codex")
     api.calls |= {"You have new mail": escalated("sot-tui poll"), "and more": escalated("sot-tui poll && touch x")}
-    row = machine.row("codex")
+    row = machine.start_row("codex")
     row.wait_for_state("idle")
-    machine.mail(row.line()["handle"])
+    machine.send_mail(row.line()["handle"])
     until(lambda: api.count_in_last_turn(MAIL), row.text)
     assert api.count_in_last_turn("sot-comm/SKILL.md")
     until(lambda: row.line()["state"] in {"idle", "done"}, row.text)
@@ -67,10 +67,10 @@ def test_codex_when_the_user_has_a_rule_about_the_poll_then_it_asks(machine, set
     api = set_up("codex")
     machine.write(".codex/rules/mine.rules", 'prefix_rule(pattern=["sot-tui"], decision="prompt")')
     api.calls["You have new mail"] = escalated("sot-tui poll")
-    row = machine.row("codex")
+    row = machine.start_row("codex")
     row.wait_for_state("idle")
-    machine.mail(row.line()["handle"])
-    row.reply("sot-tui poll", "stop the turn")
+    machine.send_mail(row.line()["handle"])
+    row.answer_request("sot-tui poll", "stop the turn")
     assert not api.count_in_last_turn(MAIL)
 
 
@@ -100,7 +100,7 @@ def test_claude_when_set_up_then_a_plain_session_joins_reads_mail_and_leaves(mac
     session = machine.start_in_tmux("claude --permission-mode default")
     session.wait_for_state("idle", handle="Api-term-box")
     until(lambda: "the plugin does not run" not in machine.run("doctor"))
-    machine.mail("Api-term-box")
+    machine.send_mail("Api-term-box")
     until(lambda: api.count_in_last_turn(MAIL), session.text)
     session.submit_prompt("/exit")
     until(lambda: not machine.entry("Api-term-box"), session.text)

@@ -31,7 +31,7 @@ def start(machine, set_up, monkeypatch, place, setup):
         machine.write("../config/sot/agents/claude.toml", f'start = ["--permission-mode", "{mode}"]')
         machine.start()
         command = f"claude --permission-mode {mode}" if agent == "claude" else agent
-        session = machine.row(agent) if place == "row" else machine.start_in_tmux(command)
+        session = machine.start_row(agent) if place == "row" else machine.start_in_tmux(command)
         session.api = api
         until(lambda: "Hooks need review" in session.text() or (session.line() or {}).get("session"), session.text)
         if "Hooks need review" in session.text():
@@ -51,7 +51,7 @@ def escape(session):
 def mark_as_seen(machine, session):
     line = session.line()
     key = line["handle"] or (f"row:{line['row']}" if line["row"] else f"session:{line['agent']}:{line['session_id']}")
-    assert machine.do("clear_done", handle=key)["good"]
+    assert machine.run_engine_command("clear_done", handle=key)["good"]
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])

@@ -17,9 +17,9 @@ from sot_tui.wake.prompt import read_screen_lines
 from tests.live.fake_api import FAILING_PROMPT, REPLY, SLOW_PROMPT
 from tests.live.received_prompts import prompts_received
 from tests.machine import until
-from tests.rows.real_rows import supervised
+from tests.rows.real_rows import start_row_manager
 
-__all__ = ["supervised"]
+__all__ = ["start_row_manager"]
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 WAIT_SECS = 180
@@ -89,12 +89,12 @@ def without_shared_server(agent):
 
 
 @pytest.fixture
-async def typed(machine, set_up, supervised, agent, look):
+async def typed(machine, set_up, start_row_manager, agent, look):
     api = set_up(agent)
     (machine.project / "notes.md").touch()
     command = (shutil.which(agent), *without_shared_server(agent))
     size, colours = ((40, 18), {"NO_COLOR": "1"}) if look == "small" else ((110, 35), {})
-    async with supervised(environ={**os.environ, **colours}) as rows:
+    async with start_row_manager(environ={**os.environ, **colours}) as rows:
         row = await rows.create_terminal(NewTerminalSpec("api", str(machine.project), command=command, size=size))
         yield Typed(rows, row.id, agent, api)
 
@@ -139,7 +139,7 @@ async def test_enter_picks_no_other_command_from_a_menu(typed, start):
 @pytest.mark.parametrize("agent", ALWAYS_TYPED)
 def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machine, set_up, monkeypatch, agent):
     monkeypatch.setattr("tests.machine.DEADLINE_SECS", WAIT_SECS)  # on a busy machine, some need a minute to start
-    api, row = set_up(agent), machine.row(agent)
+    api, row = set_up(agent), machine.start_row(agent)
 
     def describe():
         return f"{prompts_received(api)}\n{line()}\n{row.text()}"

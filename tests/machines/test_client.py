@@ -46,7 +46,7 @@ async def test_client_when_no_daemon_runs_there_then_starts_one_and_uses_its_ter
 
 
 async def test_client_when_the_link_is_cut_then_keeps_the_agents_refuses_commands_and_reconnects(atlas):
-    row = atlas.row("cat")
+    row = atlas.start_row("cat")
     async with atlas.client() as client:
         states = []
         client.subscribe_to_changes(lambda: states.append(client.status.state))

@@ -46,7 +46,7 @@ async def test_answer_when_the_machine_is_back_at_once_then_the_result_is_the_tr
             assert not hook.has_finished()
             assert (await client.run_command(AnswerAgentRequest(need, (1,)))).good
     assert hook.decision()["behavior"] == "allow"
-    assert atlas.events().count("over ssh") == 1
+    assert atlas.read_event_log().count("over ssh") == 1
 
 
 @pytest.mark.parametrize(

@@ -67,7 +67,7 @@ async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_
 
 
 async def test_remote_terminal_is_live_and_is_typed_into_again_after_an_outage(comm_home, atlas):
-    row = await asyncio.to_thread(atlas.row, "cat")
+    row = await asyncio.to_thread(atlas.start_row, "cat")
     async with dashboard(comm_home) as opened:
         await opened.until(lambda: f"@atlas/row:{row}" in opened.lines.line_keys, "the remote terminal")
         opened.nav.select(f"@atlas/row:{row}")
@@ -119,7 +119,7 @@ async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_
 
 
 async def test_x_removes_the_marked_agents_of_both_machines(comm_home, atlas):
-    row = await asyncio.to_thread(atlas.row, "cat")
+    row = await asyncio.to_thread(atlas.start_row, "cat")
     async with dashboard(comm_home, gone={"last_seen": "2020-01-01T00:00:00Z"}) as opened:
         for key in (f"@atlas/row:{row}", "gone"):
             await opened.until(lambda key=key: key in opened.lines.line_keys, key)

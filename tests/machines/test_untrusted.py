@@ -115,7 +115,7 @@ async def test_connection_when_it_goes_silent_then_the_machine_is_lost(atlas, mo
 
 
 async def test_dashboard_when_an_agent_runs_it_then_it_only_looks(atlas):
-    row = atlas.row("sh", "-c", "echo ready; cat")
+    row = atlas.start_row("sh", "-c", "echo ready; cat")
     async with atlas.client(why_not_user=lambda _home, _pid: "it runs below claude") as client:
         assert "it runs below claude" in (await client.run_command(SetAwayMode(away=True))).sentence
         viewer = await client.open_viewer(row)

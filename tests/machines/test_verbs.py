@@ -99,7 +99,7 @@ def test_needs_and_answer_when_an_agent_asks_there_then_only_the_user_answers_it
     assert not hook.has_finished()
     laptop("answer", need["id"], "1")
     assert hook.decision()["behavior"] == "allow"
-    assert "by a command on lap, over ssh" in atlas.events()
+    assert "by a command on lap, over ssh" in atlas.read_event_log()
     log = Path(paths.events_log_path(os.environ)).read_text()
     assert "refused: it runs below" in log
     assert log.count("answer_need for atlas") == 2

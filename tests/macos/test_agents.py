@@ -40,7 +40,7 @@ def start():
 
 def test_agent_in_a_terminal_of_ours_joins_and_is_listed_once(any_system):
     machine, claude = any_system, ScriptedClaude(any_system)
-    row = machine.row("none", *claude.command)
+    row = machine.start_row("none", *claude.command)
     claude.set_status("waiting")
     code, _, error = claude.start(machine.commands / "sot-tui", "join").result()
     assert code == 0, error

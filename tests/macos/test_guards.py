@@ -49,13 +49,15 @@ print(find_hidden_reason_to_keep_worktree(sys.argv[1], sys.argv[2:]), end="")
 
 def start_shell_row(machine):
     shell = ScriptedProcess(machine, "bash")
-    shell.row = machine.row("none", *shell.command).id
+    shell.row = machine.start_row("none", *shell.command).id
     return shell
 
 
 def open_dialog(machine):
     program = str(machine.write("claude", DIALOG))
-    row = machine.do("create_row", label="", root=str(machine.home), agent="none", command=[sys.executable, program])
+    row = machine.run_engine_command(
+        "create_row", label="", root=str(machine.home), agent="none", command=[sys.executable, program]
+    )
     row = AgentInRow(machine, row["row"])
     (need,) = until(lambda: [need for need in machine.ask("tui.needs")["needs"] if need["door"]], row.text)
     return row, need["id"]
@@ -102,7 +104,7 @@ def test_daemon_that_cannot_read_its_caller_refuses_an_answer(mac, monkeypatch):
 
 @simulated
 def test_terminal_refuses_keys_from_a_program_with_a_hidden_environment(mac):
-    row = mac.row("none", "cat")
+    row = mac.start_row("none", "cat")
     # macOS hides the environment of its own programs, which perl is one of.
     client = "use IO::Socket::UNIX; $s = IO::Socket::UNIX->new(shift); print $s shift; <$s>; print scalar <$s>"
     assert b"not_a_person" in subprocess.check_output(["/usr/bin/perl", "-e", client, lane(row.id), TYPE_A_KEY])

@@ -20,11 +20,11 @@ class Project(Repository):
     def agent(self, name, files=None):
         """Create a worktree with one commit, registered to an agent that has long been offline."""
         assert not new_worktree.create_worktree(str(self.work), name).errors
-        self.report(name, last_seen=LONG_AGO)
+        self.register_agent(name, last_seen=LONG_AGO)
         self.save(self.tree(name), files or {name: f"{name}\n"})
         return self.tree(name)
 
-    def report(self, name, **facts):
+    def register_agent(self, name, **facts):
         put_entries(self.box.comm, **{name: {"root": str(self.tree(name)), "state": "idle", **facts}})
 
     def write(self, at, files):

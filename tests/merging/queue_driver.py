@@ -10,7 +10,7 @@ from tests.machine import until
 def build_requests(machine, *names, into="", **choices):
     """Plan the merges of these agents, and return what confirming the plan would send."""
     until(lambda: set(names) <= set(_read_fleet_field(machine, "agents")))
-    planned = machine.do("plan_merges", agents=names, into=into)
+    planned = machine.run_engine_command("plan_merges", agents=names, into=into)
     assert not planned["fault"], planned
     choices = {"method": "merge", "removal_shown": True, **choices}
     return [{"shown": preview["shown"], "choices": choices} for preview in planned["previews"] if preview["shown"]]
@@ -18,7 +18,9 @@ def build_requests(machine, *names, into="", **choices):
 
 def enqueue(machine, *names, **choices):
     batch = os.urandom(4).hex()
-    outcome = machine.do("queue_merges", batch=batch, requests=build_requests(machine, *names, **choices))
+    outcome = machine.run_engine_command(
+        "queue_merges", batch=batch, requests=build_requests(machine, *names, **choices)
+    )
     assert outcome["good"], outcome
     return batch
 

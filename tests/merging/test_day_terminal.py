@@ -49,7 +49,9 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal = open_dashboard(120, 40)
     until(lambda: machine.ask("ping"))
     for name in ("cart", "docs", "tax"):
-        started = machine.do("create_row", label="", root=str(project.work), agent="robin", worktree=name)
+        started = machine.run_engine_command(
+            "create_row", label="", root=str(project.work), agent="robin", worktree=name
+        )
         rows[name] = AgentInRow(machine, started["row"])
         if name == "cart":
             rows[name].wait_for_text("[y/N]")

@@ -21,7 +21,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await opened.until(lambda: opened.app.screen is opened.nav)
 
     project.agent("a", {"[b]x": "x\n"})
-    project.report("a")
+    project.register_agent("a")
     before = project.tip("main")
     async with joined_dashboard(comm_home, (50, 20)) as opened:
         await opens("echo $$; exec sleep 600")
@@ -62,14 +62,16 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
 
 def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(project, machine):
     def again():
-        assert machine.do("end_row", row=row.id, remove=False)["good"]
-        assert machine.do("resume_row", row=row.id)["good"]
+        assert machine.run_engine_command("end_row", row=row.id, remove=False)["good"]
+        assert machine.run_engine_command("resume_row", row=row.id)["good"]
         row.wait_for_text("agent runs")
 
     project.git("config", "sot-tui.setup", "echo x >>../runs; test -e ../mended")
     machine.start()
     command = ["sh", "-c", "echo agent runs; exec cat"]
-    made = machine.do("create_row", label="", root=str(project.work), agent="none", command=command, worktree="a")
+    made = machine.run_engine_command(
+        "create_row", label="", root=str(project.work), agent="none", command=command, worktree="a"
+    )
     row, beside = AgentInRow(machine, made["row"]), project.tree("a").parent
     row.wait_for_text("[y/N]")
     row.wait_for_state("blocked")
@@ -82,9 +84,9 @@ def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(pro
     again()
     assert (beside / "runs").read_text() == "x\nx\n"
 
-    project.report("a", workspace_id=row.id, state="working", floor="user")
+    project.register_agent("a", workspace_id=row.id, state="working", floor="user")
     assert "Its folder stays: a is still working" in project.merge("a")
-    project.report("a", workspace_id=row.id)
+    project.register_agent("a", workspace_id=row.id)
     assert "Ends a Removes" in project.merge("a")
     until(lambda: row.line() is None)
     assert not project.tree("a").exists()

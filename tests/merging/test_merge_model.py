@@ -192,7 +192,7 @@ def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, se
         if not small.tree(names[slot]).exists():
             names[slot] = f"a{step}"
             small.run("worktree-new", names[slot], "--base", "main")
-            small.report(names[slot], last_seen=LONG_AGO)
+            small.register_agent(names[slot], last_seen=LONG_AGO)
             small.save(small.tree(names[slot]), {f"g{step}": "new", f"zz{step}": "new"})
             small.brought[small.tree(names[slot]) / "env.o"] = (
                 files_in(small.work).get(small.work / "env.o", b"").decode()

@@ -54,14 +54,17 @@ def test_queue_when_things_change_after_the_plan_then_only_what_was_shown_lands(
     for request in requests:
         request["choices"] = request["choices"] | {"commit_message": "Add the rest"}
     for _ in range(2):  # a lost reply makes the dashboard repeat its command
-        assert machine.do("queue_merges", batch="b", requests=requests)["good"]
-    assert "already in the merge queue" in machine.do("queue_merges", batch="c", requests=requests)["sentence"]
+        assert machine.run_engine_command("queue_merges", batch="b", requests=requests)["good"]
+    assert (
+        "already in the merge queue"
+        in machine.run_engine_command("queue_merges", batch="c", requests=requests)["sentence"]
+    )
 
     wait_for_check(gate)
     project.commit("pulled")
     project.save(project.tree("moved"), {"unseen": "x\n"})
     project.write(project.tree("edited"), {"note": "not shown\n"})
-    assert machine.do("cancel_merges", ids=["b-4"])["good"]
+    assert machine.run_engine_command("cancel_merges", ids=["b-4"])["good"]
     gate.touch()
     merges = wait_for_batch(machine, "b")
 
@@ -87,7 +90,7 @@ def test_queue_when_the_check_is_replaced_after_the_plan_then_the_new_one_does_n
     machine.start()
     requests = build_requests(machine, "a")
     project.git("config", "sot-tui.check", f"touch {tmp_path}/ran")
-    machine.do("queue_merges", batch="b", requests=requests)
+    machine.run_engine_command("queue_merges", batch="b", requests=requests)
     assert states(wait_for_batch(machine, "b")) == {"a": "failed"}
     assert not (tmp_path / "ran").exists()
 
@@ -108,7 +111,10 @@ def test_queue_when_the_daemon_is_killed_during_a_check_then_the_check_stops_and
     gate.touch()
     merges = wait_for_batch(machine, batch)
     assert states(merges) == {"clash": "failed", "a": "merged", "b": "merged"}
-    assert "conflicts with main" in machine.do("read_merge_output", id=merges["wt/clash"]["id"])["fix_prompt"]
+    assert (
+        "conflicts with main"
+        in machine.run_engine_command("read_merge_output", id=merges["wt/clash"]["id"])["fix_prompt"]
+    )
     assert project.git("rev-list", "--count", "main") == "4\n"
 
 
@@ -178,7 +184,7 @@ def test_queue_when_its_merge_was_reset_while_the_daemon_was_down_then_it_is_not
 def test_queue_when_a_stacked_branch_is_marked_first_then_it_lands_after_its_parent(project, machine):
     project.agent("parent")
     project.run("worktree-new", "child", "--base", "wt/parent", "--no-row")
-    project.report("child", last_seen="2001-01-01T00:00:00Z")
+    project.register_agent("child", last_seen="2001-01-01T00:00:00Z")
     project.save(project.tree("child"), {"child": "x\n"})
     machine.start()
     merges = wait_for_batch(machine, enqueue(machine, "child", "parent", method="squash"))
@@ -202,7 +208,7 @@ def test_queue_when_its_file_is_damaged_then_that_is_reported_and_the_file_stays
     os.makedirs(folder := paths.tui_state_folder(os.environ))
     machine.write(f"{folder}/merges.json", "{")
     machine.start()
-    refusal = machine.do("queue_merges", batch="b", requests=build_requests(machine, "a"))
+    refusal = machine.run_engine_command("queue_merges", batch="b", requests=build_requests(machine, "a"))
     assert "merges.json could not be read" in refusal["sentence"]
     assert (machine.home / folder / "merges.json").read_text() == "{"
 

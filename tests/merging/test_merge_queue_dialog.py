@@ -36,7 +36,7 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
     for name, files in work.items():
         project.agent(name, files)
     for name in ("b1", "b5", "b7"):
-        project.report(name)
+        project.register_agent(name)
     project.save(project.work, {"left": "main\n", "right": "main\n"})
     project.git("config", "sot-tui.check", CHECK)
     start = project.tip("main")
@@ -168,7 +168,7 @@ async def test_plan_when_uncommitted_work_is_too_large_to_try_then_conflicts_are
 async def test_queue_when_the_only_failure_is_handed_back_then_the_cursor_stays_on_it(project, comm_home):
     project.agent("a", {"bad": "x\n"})
     project.agent("b")
-    project.report("a")
+    project.register_agent("a")
     project.git("config", "sot-tui.check", "test ! -e bad")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         await mark_and_plan(opened, "ab")

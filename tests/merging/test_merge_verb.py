@@ -26,7 +26,7 @@ def test_conflict_when_found_then_nothing_is_touched_and_it_is_a_task(project, o
     project.git("mv", "long", "moved")
     project.save(project.work, {odd: "ours"})
     project.box.join()
-    project.report("a")
+    project.register_agent("a")
     before = project.snapshot()
     assert "Conflicts -ä ␛]0;x␇␊ " in project.merge("a", "--ask-agent", code=1, **path)
     assert project.snapshot() == before
@@ -66,9 +66,9 @@ def test_target_when_it_is_held_then_who_and_what_next(project):
         assert project.snapshot() == before
 
     project.agent("a", {"x.o": "tracked here", "one": "edited"})
-    project.report("boss", root=str(project.work), state="working", floor="user")
+    project.register_agent("boss", root=str(project.work), state="working", floor="user")
     refused("where boss is working. Try again when its turn has ended")
-    project.report("boss", root=str(project.work))
+    project.register_agent("boss", root=str(project.work))
     project.write(project.work, {"one": "edited", "x.o": "ignored here"})
     refused("(used by boss), which has uncommitted changes")
     project.git("commit", "-qam", "Edit")
@@ -104,7 +104,7 @@ def test_worktree_when_set_up_then_only_other_ignored_files_hold_it(project):
     tree = project.new("a")
     assert sorted(path.name for path in tree.glob("[!.]*")) == ["conf", "one", "web"]
     assert (tree / "conf/key").stat().st_mode & 0o777 == 0o600
-    project.report("a", last_seen=LONG_AGO)
+    project.register_agent("a", last_seen=LONG_AGO)
     project.write(tree, {"conf/key": "edited", "deps": "a file, not a folder"})
     assert "exist only there: conf/key, deps" in project.merge("a")
     project.write(tree, {"conf/key": "secret"})

@@ -242,7 +242,7 @@ def test_squash_when_the_branch_starts_at_the_remote_then_colleagues_keep_their_
 def test_stack_when_merged_in_one_call_then_the_child_follows_its_parent_to_main(project):
     project.agent("a")
     project.run("worktree-new", "b", "--base", "wt/a")
-    project.report("b", last_seen=LONG_AGO)
+    project.register_agent("b", last_seen=LONG_AGO)
     project.commit("b", project.tree("b"))
     assert "Squashed wt/b into main. Removed" in project.merge("a", "@b", "--squash")
     assert project.git("log", "--format=%s").splitlines() == ["b", "Write a", "one"]

@@ -25,9 +25,9 @@ EVENT = events.NotifyEvent(
 class Log:
     """A decision log, and somebody who follows it."""
 
-    def __init__(self, room: Path) -> None:
-        self.home = CommHome(str(room / "comm"))
-        self.base = str(room / "base")
+    def __init__(self, short_tmp_path: Path) -> None:
+        self.home = CommHome(str(short_tmp_path / "comm"))
+        self.base = str(short_tmp_path / "base")
         self.file = Path(self.base, decision_log.FILE_NAME)
         self.following = DecisionLogFollower(self.home, self.base)
 
@@ -41,8 +41,8 @@ class Log:
 
 
 @pytest.fixture
-def log(room: Path) -> Log:
-    return Log(room)
+def log(short_tmp_path: Path) -> Log:
+    return Log(short_tmp_path)
 
 
 def sent(*titles: str) -> list[str]:

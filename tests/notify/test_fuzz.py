@@ -170,9 +170,9 @@ def test_daemon_when_clients_half_close_at_any_byte_then_rejected_and_after_the_
     assert topic.bodies == ["assistant"]
 
 
-def test_daemon_when_a_client_never_stops_dripping_then_rejected_at_the_read_deadline(room: Path) -> None:
+def test_daemon_when_a_client_never_stops_dripping_then_rejected_at_the_read_deadline(short_tmp_path: Path) -> None:
     """NFR-04: a client that stalls in mid-line is timed out."""
-    served = Daemon(room, read_secs=0.3)
+    served = Daemon(short_tmp_path, read_secs=0.3)
     try:
         with served.connect(b'{"event":') as peer:
             send_bytes(peer, b" ")
@@ -358,7 +358,7 @@ def line_of(data: bytes) -> bytes:
     return data[:end]
 
 
-def besiege(topic: ScriptedNtfy, room: Path, count: int, seed: int) -> None:
+def besiege(topic: ScriptedNtfy, short_tmp_path: Path, count: int, seed: int) -> None:
     daemon = Notifyd(topic.url)
     try:
         siege = Fuzz(daemon, seed)
@@ -373,22 +373,22 @@ def besiege(topic: ScriptedNtfy, room: Path, count: int, seed: int) -> None:
     assert not daemon.unexpected_lines
     assert not daemon.leaked_lines
     assert grown < FLAT_KB, grown
-    kept = (room / "state" / "steward" / "notify").glob("notify-decisions*")
+    kept = (short_tmp_path / "state" / "steward" / "notify").glob("notify-decisions*")
     assert not [path for path in kept if b"SECRET" in path.read_bytes()]
     assert set(siege.answers) == ANSWERS
 
 
 @pytest.mark.stress
 def test_daemon_when_two_thousand_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
-    topic: ScriptedNtfy, room: Path
+    topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     """NAK-02, NAK-05, NFA-09: there are only three answers, and a duplicate is neither composed nor pushed."""
-    besiege(topic, room, 2_000, 10)
+    besiege(topic, short_tmp_path, 2_000, 10)
 
 
 @pytest.mark.torture
 @pytest.mark.timeout(3600)
 def test_daemon_when_a_million_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
-    topic: ScriptedNtfy, room: Path
+    topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
-    besiege(topic, room, 1_000_000, 11)
+    besiege(topic, short_tmp_path, 1_000_000, 11)

@@ -430,15 +430,19 @@ def metadata(*words: str) -> tuple[int, bytes, bytes]:
 
 
 @pytest.mark.e2e
-def test_session_metadata_when_the_session_is_unknown_then_missing_and_nothing_created(room: Path) -> None:
-    before = seen(room)
+def test_session_metadata_when_the_session_is_unknown_then_missing_and_nothing_created(short_tmp_path: Path) -> None:
+    before = seen(short_tmp_path)
     said = (
         b'{"version":1,"status":"missing","harness":"pi","session_id":"session-1","label":"","completion_id":"",'
         b'"source_generation":"0","label_generation":"0"}\n'
     )
     assert metadata("--harness", "pi", "--session-id=session-1") == (0, said, b"")
-    assert metadata("--harness=pi", "--session-id", "session-1", "--state-base", f"{room}/none") == (0, said, b"")
-    assert seen(room) == before
+    assert metadata("--harness=pi", "--session-id", "session-1", "--state-base", f"{short_tmp_path}/none") == (
+        0,
+        said,
+        b"",
+    )
+    assert seen(short_tmp_path) == before
 
 
 @pytest.mark.e2e

@@ -44,8 +44,8 @@ def turn(number: int) -> bytes:
     return line(fields(PI_TURN._replace(completion_id=str(number), assistant=f"said {number}")))
 
 
-def decisions(room: Path) -> list[dict[str, str]]:
-    path = room / "state" / "steward" / "notify" / "notify-decisions.jsonl"
+def decisions(short_tmp_path: Path) -> list[dict[str, str]]:
+    path = short_tmp_path / "state" / "steward" / "notify" / "notify-decisions.jsonl"
     return [json.loads(each) for each in path.read_text().splitlines()]
 
 
@@ -71,7 +71,7 @@ def delivering(daemon: Notifyd, count: int) -> Iterator[list[socket.socket]]:
 
 @pytest.mark.parametrize("waits_for_the_topic", [True, False])
 def test_sigterm_when_fifty_pushes_are_under_way_then_each_is_finished_and_nobody_new_is_taken(
-    topic: ScriptedNtfy, room: Path, *, waits_for_the_topic: bool
+    topic: ScriptedNtfy, short_tmp_path: Path, *, waits_for_the_topic: bool
 ) -> None:
     """NAK-03: a graceful shutdown gives accepted events a limited time to finish."""
     topic.replies_allowed.clear()
@@ -89,14 +89,16 @@ def test_sigterm_when_fifty_pushes_are_under_way_then_each_is_finished_and_nobod
             assert read_reply(late) in {b"", ACCEPTED}  # accepted only if it was there before the signal was
     said = {f"said {number}" for number in range(DELIVERIES)}
     assert said <= set(topic.bodies)
-    assert not [entry for entry in decisions(room) if "send failed" in entry["reason"]]
+    assert not [entry for entry in decisions(short_tmp_path) if "send failed" in entry["reason"]]
     assert not os.path.exists(daemon.path)
 
 
-def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_event_is_pushed(room: Path) -> None:
+def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_event_is_pushed(
+    short_tmp_path: Path,
+) -> None:
     """An accepted connection is served to the end, within its read deadline."""
     draining = Flag()
-    served = Daemon(room, cancel=draining.set)
+    served = Daemon(short_tmp_path, cancel=draining.set)
     whole = turn(0)
     with served.connect(whole[:100]) as peer, served.connect(b"") as silent:
         # The one after them is answered: by then both were accepted.
@@ -112,7 +114,7 @@ def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_even
 
 
 def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pushed(
-    topic: ScriptedNtfy, room: Path
+    topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     """NAK-03: answering `accepted` commits the daemon to handling the event."""
     daemon = Notifyd(topic.url)
@@ -148,18 +150,18 @@ def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pu
             hook.join()
     assert set(topic.bodies) == taken
     assert refused
-    assert not [entry for entry in decisions(room) if "send failed" in entry["reason"]]
+    assert not [entry for entry in decisions(short_tmp_path) if "send failed" in entry["reason"]]
 
 
 def test_sigterm_when_the_topic_never_answers_then_it_ends_all_the_same_and_says_what_failed(
-    topic: ScriptedNtfy, room: Path
+    topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     """NFA-06: a stuck handler cannot delay shutdown indefinitely."""
     topic.script = [-1] * 2 * DELIVERIES
     daemon = Notifyd(topic.url)
     with delivering(daemon, DELIVERIES):
         assert daemon.end() == 0
-    reasons = [entry["reason"] for entry in decisions(room)]
+    reasons = [entry["reason"] for entry in decisions(short_tmp_path)]
     assert len([reason for reason in reasons if reason.endswith(" (send failed)")]) == DELIVERIES
     assert not daemon.unexpected_lines
 
@@ -200,9 +202,11 @@ def test_duplicate_when_a_daemon_starts_anew_then_it_takes_what_another_delivere
     assert topic.bodies == ["said 0"] * 2
 
 
-def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(topic: ScriptedNtfy, room: Path) -> None:
+def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(
+    topic: ScriptedNtfy, short_tmp_path: Path
+) -> None:
     """NFA-03: a client that misses the `accepted` answer pushes too, so the push may arrive twice."""
-    daemon = Notifyd(topic.url, XDG_STATE_HOME=str(room / "other"))
+    daemon = Notifyd(topic.url, XDG_STATE_HOME=str(short_tmp_path / "other"))
     os.rename(daemon.path, f"{daemon.path}.there")
     answers: list[bytes] = []
     with socket.socket(socket.AF_UNIX) as between:
@@ -235,4 +239,4 @@ def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(topic:
             daemon.kill()
     assert answers == [ACCEPTED]
     assert topic.bodies == ["said"] * 2
-    assert len(decisions(room)) == 1  # the hook's own; the daemon's lies elsewhere
+    assert len(decisions(short_tmp_path)) == 1  # the hook's own; the daemon's lies elsewhere

@@ -129,10 +129,10 @@ def is_pushed(event: NotifyEvent) -> bool:
 class Order:
     """One order of things, as it is played and as it must come out."""
 
-    def __init__(self, topic: ScriptedNtfy, room: Path, chance: random.Random) -> None:
-        self.topic, self.room, self.chance = topic, room, chance
+    def __init__(self, topic: ScriptedNtfy, short_tmp_path: Path, chance: random.Random) -> None:
+        self.topic, self.room, self.chance = topic, short_tmp_path, chance
         self.model = Model()
-        self.daemon: Pushing | None = Pushing(room, topic)
+        self.daemon: Pushing | None = Pushing(short_tmp_path, topic)
         self.done: list[str] = []
         self.known: list[NotifyEvent] = []
         self.number = 0
@@ -298,22 +298,22 @@ class Order:
             self.daemon = None
 
 
-def orders(topic: ScriptedNtfy, room: Path, count: int, seed: int) -> None:
+def orders(topic: ScriptedNtfy, short_tmp_path: Path, count: int, seed: int) -> None:
     for number in range(count):
-        Order(topic, room, random.Random(f"{seed} {number}")).play()
+        Order(topic, short_tmp_path, random.Random(f"{seed} {number}")).play()
 
 
 @pytest.mark.stress
 def test_completions_in_fifty_orders_of_things_then_each_is_told_once_but_for_what_the_contract_names(
-    topic: ScriptedNtfy, room: Path
+    topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     """NCL-03: a repeat is a duplicate both during delivery and after it succeeds."""
-    orders(topic, room, 50, 1)
+    orders(topic, short_tmp_path, 50, 1)
 
 
 @pytest.mark.torture
 @pytest.mark.timeout(3600)
 def test_completions_in_ten_thousand_orders_of_things_then_each_is_told_once_but_for_what_the_contract_names(
-    topic: ScriptedNtfy, room: Path
+    topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
-    orders(topic, room, 10_000, 2)
+    orders(topic, short_tmp_path, 10_000, 2)

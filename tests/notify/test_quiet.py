@@ -113,17 +113,17 @@ def test_digest_when_many_were_held_then_the_newest_are_told_the_others_counted_
     )
 
 
-def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(room: Path) -> None:
+def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(short_tmp_path: Path) -> None:
     clock = JumpingClock()
-    home = CommHome(str(room / "comm"), clock=clock)
+    home = CommHome(str(short_tmp_path / "comm"), clock=clock)
     minute = quiet.to_minutes_since_local_midnight(clock.now())
     hours = QuietHours(minute, (minute + 10) % 1440, blocked_passes=False)
-    gate = quiet_queue.HeldPushQueue(home, str(room / "base"), hours)
+    gate = quiet_queue.HeldPushQueue(home, str(short_tmp_path / "base"), hours)
     sent: list[PushNotification] = []
     assert gate.send_or_hold_push(taking([]), TURN).postponed
     assert gate.send_or_hold_push(taking([]), NEED).postponed
     assert gate.send_digest("box", taking(sent)) is None
-    again = quiet_queue.HeldPushQueue(home, str(room / "base"), hours)  # as after a restart
+    again = quiet_queue.HeldPushQueue(home, str(short_tmp_path / "base"), hours)  # as after a restart
     assert again.count_held_pushes() == 2
     clock.sleep(600)
     assert not again.send_or_hold_push(taking([]), TURN).postponed
@@ -135,10 +135,12 @@ def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(r
     assert again.count_held_pushes() == 0
 
 
-def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spoils_nothing(room: Path) -> None:
-    home = CommHome(str(room / "comm"))
+def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spoils_nothing(
+    short_tmp_path: Path,
+) -> None:
+    home = CommHome(str(short_tmp_path / "comm"))
     minute = quiet.to_minutes_since_local_midnight(time.time())
-    folder = str(room / "base")
+    folder = str(short_tmp_path / "base")
     keeping = quiet_queue.HeldPushQueue(
         home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
@@ -156,8 +158,8 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
     assert told.notice == quiet.build_digest_of_held_pushes([TURN, NEED], "box")
 
 
-def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:
-    home, folder = CommHome(str(room / "comm")), str(room / "base")
+def test_digest_when_two_tell_at_once_then_one_does(short_tmp_path: Path) -> None:
+    home, folder = CommHome(str(short_tmp_path / "comm")), str(short_tmp_path / "base")
     minute = quiet.to_minutes_since_local_midnight(time.time())
     assert (
         quiet_queue.HeldPushQueue(
@@ -184,17 +186,17 @@ def test_digest_when_two_tell_at_once_then_one_does(room: Path) -> None:
     assert quiet_queue.HeldPushQueue(home, folder, None).count_held_pushes() == 0
 
 
-def test_push_when_it_cannot_be_kept_then_it_is_sent(room: Path) -> None:
+def test_push_when_it_cannot_be_kept_then_it_is_sent(short_tmp_path: Path) -> None:
     """Louder than asked is better than lost."""
-    home = CommHome(str(room / "comm"))
+    home = CommHome(str(short_tmp_path / "comm"))
     minute = quiet.to_minutes_since_local_midnight(time.time())
-    (room / "base").write_text("no folder")
+    (short_tmp_path / "base").write_text("no folder")
     gate = quiet_queue.HeldPushQueue(
-        home, str(room / "base"), QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
+        home, str(short_tmp_path / "base"), QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     )
     sent: list[PushNotification] = []
     channel = delivery.PushDeliveryContext(
-        home, str(room / "state"), "box", lambda it: gate.send_or_hold_push(taking(sent), it), print, print
+        home, str(short_tmp_path / "state"), "box", lambda it: gate.send_or_hold_push(taking(sent), it), print, print
     )
     assert delivery.push_and_log_event(channel, NotifyRequestFrame(PI_TURN, "earth:3", False))
     assert [one.urgency for one in sent] == [DONE]
@@ -267,10 +269,12 @@ class Waits:
         return len(self.pauses) > self.rounds
 
 
-def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_until_it_is_taken(room: Path) -> None:
+def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_until_it_is_taken(
+    short_tmp_path: Path,
+) -> None:
     home, folder, minute = (
         get_current_comm_home(),
-        str(room / "base"),
+        str(short_tmp_path / "base"),
         quiet.to_minutes_since_local_midnight(get_current_comm_home().clock.now()),
     )
     hours = QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)

@@ -100,8 +100,8 @@ def heard(peer: socket.socket) -> bytes:
 
 
 @pytest.fixture
-def daemon(room: Path) -> Iterator[Daemon]:
-    served = Daemon(room)
+def daemon(short_tmp_path: Path) -> Iterator[Daemon]:
+    served = Daemon(short_tmp_path)
     yield served
     served.end()
 
@@ -133,9 +133,9 @@ def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: D
 # -- the socket -------------------------------------------------------------------------------------------------------
 
 
-def test_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(room: Path) -> None:
+def test_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(short_tmp_path: Path) -> None:
     """NFY-01: only the owner can reach the notifier's socket."""
-    folder = room / "run" / "steward"
+    folder = short_tmp_path / "run" / "steward"
     folder.mkdir(mode=0o700)
     (folder / "notifyd.sock").write_text("stale")
     listening = servers.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
@@ -146,13 +146,13 @@ def test_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(
 
 
 @pytest.mark.parametrize("spoil", ["mode", "link"])
-def test_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(room: Path, spoil: str) -> None:
-    folder = room / "run" / "steward"
+def test_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(short_tmp_path: Path, spoil: str) -> None:
+    folder = short_tmp_path / "run" / "steward"
     if spoil == "mode":
         folder.mkdir()
         folder.chmod(0o777)
     else:
-        folder.symlink_to(room / "home")
+        folder.symlink_to(short_tmp_path / "home")
     with pytest.raises(NotifySocketOpenError):
         servers.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
     assert os.listdir(folder) == []
@@ -167,8 +167,8 @@ def test_d6_listen_when_a_daemon_runs_then_refused_and_its_socket_stays(daemon: 
     assert daemon.tell(IDLE) == ACCEPTED
 
 
-def test_d6_close_when_another_socket_stands_at_the_path_then_it_stays(room: Path) -> None:
-    served = Daemon(room)
+def test_d6_close_when_another_socket_stands_at_the_path_then_it_stays(short_tmp_path: Path) -> None:
+    served = Daemon(short_tmp_path)
     os.unlink(served.path)
     with socket.socket(socket.AF_UNIX) as other:
         other.bind(served.path)
@@ -176,16 +176,16 @@ def test_d6_close_when_another_socket_stands_at_the_path_then_it_stays(room: Pat
         assert os.path.exists(served.path)
 
 
-def test_line_when_it_never_ends_then_rejected_at_the_read_deadline(room: Path) -> None:
+def test_line_when_it_never_ends_then_rejected_at_the_read_deadline(short_tmp_path: Path) -> None:
     """NFR-04: a client that stalls in mid-line is timed out."""
-    served = Daemon(room, read_secs=0.1)
+    served = Daemon(short_tmp_path, read_secs=0.1)
     assert served.answer(b'{"event":') == REJECTED
     assert served.logged == ['msg="notify frame rejected" reason=read_deadline']
     served.end()
 
 
 @pytest.mark.parametrize(("ahead", "told"), [(4.9, "frame accepted"), (5.1, "frame rejected")])
-def test_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead: float, told: str) -> None:
+def test_read_deadline_when_accepted_then_five_seconds_in_all(short_tmp_path: Path, ahead: float, told: str) -> None:
     class Later(JumpingClock):
         """A clock that stands for the accept, and is `ahead` of that ever after."""
 
@@ -195,8 +195,10 @@ def test_read_deadline_when_accepted_then_five_seconds_in_all(room: Path, ahead:
 
     home = CommHome(get_current_comm_home().path, clock=Later())
     logged: list[str] = []
-    served = NotifyServer(PushDeliveryContext(home, str(room / "base"), "", None, print, print), logged.append)
-    listening = servers.open_notify_socket(get_current_comm_home(), {}, f"{room}/run/steward/notifyd.sock")
+    served = NotifyServer(
+        PushDeliveryContext(home, str(short_tmp_path / "base"), "", None, print, print), logged.append
+    )
+    listening = servers.open_notify_socket(get_current_comm_home(), {}, f"{short_tmp_path}/run/steward/notifyd.sock")
     with socket.socket(socket.AF_UNIX) as peer:
         peer.settimeout(DEADLINE_SECS)
         peer.connect(listening.path)
@@ -291,10 +293,10 @@ def test_claim_when_the_session_ends_then_it_stays(daemon: Daemon) -> None:
     assert daemon.tell(STOP) == DUPLICATE
 
 
-def test_claim_when_a_new_daemon_serves_then_it_knows_of_none(room: Path) -> None:
+def test_claim_when_a_new_daemon_serves_then_it_knows_of_none(short_tmp_path: Path) -> None:
     """NCL-11: claims do not survive a restart."""
     for _ in range(2):
-        served = Daemon(room)
+        served = Daemon(short_tmp_path)
         assert served.tell(PI_TURN) == ACCEPTED
         served.end()
         assert len(served.sent) == 1
@@ -336,9 +338,9 @@ def test_frame_when_rejected_then_no_claim_and_no_push(daemon: Daemon) -> None:
     assert daemon.tell(PI_TURN) == ACCEPTED
 
 
-def test_stop_when_pushes_are_under_way_then_each_that_was_accepted_is_finished(room: Path) -> None:
+def test_stop_when_pushes_are_under_way_then_each_that_was_accepted_is_finished(short_tmp_path: Path) -> None:
     """NFA-06: a stuck handler cannot delay shutdown indefinitely."""
-    served = Daemon(room)
+    served = Daemon(short_tmp_path)
     go = Flag()
     served.while_sending = lambda: go.wait(DEADLINE_SECS)
     peers = []
@@ -358,8 +360,8 @@ def test_stop_when_pushes_are_under_way_then_each_that_was_accepted_is_finished(
     assert served.fault == ""
 
 
-def test_stop_when_a_push_hangs_then_it_ends_within_its_bound(room: Path) -> None:
-    served = Daemon(room, drain_secs=0.05)
+def test_stop_when_a_push_hangs_then_it_ends_within_its_bound(short_tmp_path: Path) -> None:
+    served = Daemon(short_tmp_path, drain_secs=0.05)
     go = Flag()
     served.while_sending = lambda: go.wait(DEADLINE_SECS)
     with served.connect(line(fields(PI_TURN))) as peer:
@@ -380,9 +382,9 @@ def test_ack_when_nobody_hears_it_then_the_push_goes_all_the_same(daemon: Daemon
     assert daemon.tell(PI_TURN) == DUPLICATE
 
 
-def test_claim_when_nobody_could_compose_but_the_push_went_then_it_stays(room: Path) -> None:
+def test_claim_when_nobody_could_compose_but_the_push_went_then_it_stays(short_tmp_path: Path) -> None:
     """NCL-08: the claim stands if the composer fails but the plain push goes out."""
-    served = Daemon(room, words=lambda _: GeneratedPushText(error="helper timed out"))
+    served = Daemon(short_tmp_path, words=lambda _: GeneratedPushText(error="helper timed out"))
     assert served.tell(PI_TURN) == ACCEPTED
     assert served.tell(PI_TURN) == DUPLICATE
     served.end()
@@ -439,9 +441,9 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
 
 
 @pytest.mark.parametrize("reply", [ACCEPTED, DUPLICATE])
-def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, reply: bytes) -> None:
+def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(short_tmp_path: Path, reply: bytes) -> None:
     """NAK-08: the client must deliver the event itself unless it hears `accepted` or `duplicate`."""
-    with answering(room, reply) as path:
+    with answering(short_tmp_path, reply) as path:
         assert client.submit_to_notify_daemon(
             NotifyRequestFrame(PI_TURN, ""), path, SystemClock(), budget=DEADLINE_SECS
         )
@@ -450,16 +452,16 @@ def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(room: Path, r
 @pytest.mark.parametrize(
     "reply", [REJECTED, b"bad\n", ACCEPTED[:-1], b'{"version":1,"status":"done"}\n', b"", None, b"x" * 257, b" " * 300]
 )
-def test_hand_over_when_anything_else_comes_then_not_taken(room: Path, reply: bytes | None) -> None:
+def test_hand_over_when_anything_else_comes_then_not_taken(short_tmp_path: Path, reply: bytes | None) -> None:
     """NAK-08, NAK-09: an invalid answer or a dropped connection leaves delivery to the client."""
-    with answering(room, reply) as path:
+    with answering(short_tmp_path, reply) as path:
         assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
 
 
-def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: Path) -> None:
+def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(short_tmp_path: Path) -> None:
     """NAK-07: the caller's deadline applies if it is less than 250 ms away."""
     clock = SystemClock()
-    with answering(room, None) as path:
+    with answering(short_tmp_path, None) as path:
         end = clock.monotonic() + 0.02
         assert not client.submit_to_notify_daemon(
             NotifyRequestFrame(PI_TURN, ""), path, clock, budget=DEADLINE_SECS, deadline=end
@@ -468,10 +470,10 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(room: 
     assert client.BUDGET_SECS == 0.25
 
 
-def test_hand_over_when_there_is_no_socket_or_no_event_then_not_taken(room: Path, daemon: Daemon) -> None:
+def test_hand_over_when_there_is_no_socket_or_no_event_then_not_taken(short_tmp_path: Path, daemon: Daemon) -> None:
     """NFA-02: with no daemon to reach, the hook sends the push itself, once."""
     clock = SystemClock()
-    assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), f"{room}/absent", clock)
+    assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), f"{short_tmp_path}/absent", clock)
     assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), "/" + "x" * 300, clock)
     assert not client.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN._replace(version=2), ""), daemon.path, clock)
     assert not daemon.logged

@@ -205,9 +205,9 @@ def test_test_when_it_went_out_then_it_is_the_last_push(topic: ScriptedNtfy) -> 
 
 
 @pytest.mark.parametrize("words", ["", "12 99", "x 99 notifyd", "1 99 notifyd more", "12 99 notifyd"])
-def test_record_when_it_names_no_process_that_lives_then_nobody_serves(words: str, room: Path) -> None:
-    (room / "s.lock").write_text(words)
-    assert server.read_socket_owner(get_current_comm_home(), str(room / "s")) is None
+def test_record_when_it_names_no_process_that_lives_then_nobody_serves(words: str, short_tmp_path: Path) -> None:
+    (short_tmp_path / "s.lock").write_text(words)
+    assert server.read_socket_owner(get_current_comm_home(), str(short_tmp_path / "s")) is None
 
 
 @pytest.mark.parametrize(

@@ -39,15 +39,15 @@ def notify(*words: str, said: object = STOP, url: str = "", **more: str) -> tupl
     return ran.returncode, ran.stdout.decode(), ran.stderr.decode()
 
 
-def transcript(room: Path, said: str) -> Path:
-    path = room / "transcript.jsonl"
+def transcript(short_tmp_path: Path, said: str) -> Path:
+    path = short_tmp_path / "transcript.jsonl"
     content = [{"type": "text", "text": said}]
     path.write_text(json.dumps({"uuid": "u1", "message": {"role": "assistant", "content": content}}))
     return path
 
 
-def logged(room: Path) -> list[dict[str, str]]:
-    path = room / "state" / "steward" / "notify" / "notify-decisions.jsonl"
+def logged(short_tmp_path: Path) -> list[dict[str, str]]:
+    path = short_tmp_path / "state" / "steward" / "notify" / "notify-decisions.jsonl"
     return [json.loads(each) for each in path.read_text(encoding="utf-8").splitlines()]
 
 
@@ -76,25 +76,27 @@ def serving(url: str, *words: str, **more: str) -> Iterator[subprocess.Popen[byt
 # -- the hook's command -----------------------------------------------------------------------------------------------
 
 
-def test_notify_when_there_is_no_daemon_then_one_push_from_here(room: Path, topic: ScriptedNtfy) -> None:
+def test_notify_when_there_is_no_daemon_then_one_push_from_here(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     """NFA-02, NFA-07: with no daemon to reach, the hook sends the push itself, once."""
-    said = {**STOP, "transcript_path": str(transcript(room, "scanned answer"))}
-    helper = composing(room, f'echo x > "{room}/composed"')
+    said = {**STOP, "transcript_path": str(transcript(short_tmp_path, "scanned answer"))}
+    helper = composing(short_tmp_path, f'echo x > "{short_tmp_path}/composed"')
     assert notify("--harness", "claude-code", said=said, url=topic.url, STEWARD_HELPER_BIN=helper) == (0, "", "")
-    assert not (room / "composed").exists()
+    assert not (short_tmp_path / "composed").exists()
     assert topic.bodies == ["scanned answer"]
     assert topic.requests[0].headers["title"].startswith("project · ")
-    (entry,) = logged(room)
+    (entry,) = logged(short_tmp_path)
     assert entry["reason"] == "root completion (enrichment disabled: composer unavailable)"
     assert entry["completion_id"] == "u1"
-    assert not (room / "state" / "steward" / "notify" / "session-labels").exists()
+    assert not (short_tmp_path / "state" / "steward" / "notify" / "session-labels").exists()
 
 
-def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(room: Path, topic: ScriptedNtfy) -> None:
-    served = Daemon(room)
+def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(
+    short_tmp_path: Path, topic: ScriptedNtfy
+) -> None:
+    served = Daemon(short_tmp_path)
     try:
         # Twice the same: accepted, then duplicate.
-        said = {**STOP, "transcript_path": str(transcript(room, "answer"))}
+        said = {**STOP, "transcript_path": str(transcript(short_tmp_path, "answer"))}
         for _ in range(2):
             code, out, err = notify(said=said, url=topic.url)
             assert (code, out, err) == (0, "", "")
@@ -106,13 +108,13 @@ def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(r
 
 
 def test_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_captured_text(
-    room: Path, topic: ScriptedNtfy
+    short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """NFR-14, NFR-16, NAK-09, NAK-10: the event is built once, whichever side ends up delivering it."""
-    path = transcript(room, "captured")
-    (room / "run" / "steward").mkdir(mode=0o700)
-    with answering(room / "run" / "steward", frames.encode_ack("rejected"), path.unlink) as listening:
-        os.rename(listening, room / "run" / "steward" / "notifyd.sock")
+    path = transcript(short_tmp_path, "captured")
+    (short_tmp_path / "run" / "steward").mkdir(mode=0o700)
+    with answering(short_tmp_path / "run" / "steward", frames.encode_ack("rejected"), path.unlink) as listening:
+        os.rename(listening, short_tmp_path / "run" / "steward" / "notifyd.sock")
         assert notify(said={**STOP, "transcript_path": str(path)}, url=topic.url) == (0, "", "")
     assert topic.bodies == ["captured"]
     assert not path.exists()
@@ -124,33 +126,35 @@ def test_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_ca
     ids=["bad", "truncated", "unknown", "disconnect", "silence"],
 )
 def test_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_push_from_here(
-    room: Path, topic: ScriptedNtfy, reply: bytes | None
+    short_tmp_path: Path, topic: ScriptedNtfy, reply: bytes | None
 ) -> None:
     """NAK-09: after a failed handover the hook pushes once, without the composer."""
-    (room / "run" / "steward").mkdir(mode=0o700)
-    with answering(room / "run" / "steward", reply) as listening:
-        os.rename(listening, room / "run" / "steward" / "notifyd.sock")
+    (short_tmp_path / "run" / "steward").mkdir(mode=0o700)
+    with answering(short_tmp_path / "run" / "steward", reply) as listening:
+        os.rename(listening, short_tmp_path / "run" / "steward" / "notifyd.sock")
         assert notify(url=topic.url) == (0, "", "")
     assert topic.bodies == ["hook text"]
 
 
-def test_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(room: Path, topic: ScriptedNtfy) -> None:
-    helper = composing(room, f'echo x > "{room}/composed"')
+def test_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(
+    short_tmp_path: Path, topic: ScriptedNtfy
+) -> None:
+    helper = composing(short_tmp_path, f'echo x > "{short_tmp_path}/composed"')
     code, out, err = notify("--dry-run", url=topic.url, STEWARD_HELPER_BIN=helper)
     assert (code, err) == (0, "")
-    assert not (room / "composed").exists()
-    assert not (room / "state" / "steward" / "notify" / "session-labels").exists()
+    assert not (short_tmp_path / "composed").exists()
+    assert not (short_tmp_path / "state" / "steward" / "notify" / "session-labels").exists()
     assert out.startswith("DRY RUN: [done] project · ")
     assert out.endswith(" — hook text\n")
     assert not topic.requests
-    assert logged(room)[0]["composition_error"] == "dry run"
+    assert logged(short_tmp_path)[0]["composition_error"] == "dry run"
 
 
 def test_notify_when_it_tells_of_a_permission_then_the_session_s_facts_stay_as_they_are(
-    room: Path, topic: ScriptedNtfy
+    short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """WRK-11: Claude Code's dialogs are detected on screen, so a notification changes no work state."""
-    home = put_entries(room / "comm", anna={"state": "working", "floor": True, "summary": "at it"})
+    home = put_entries(short_tmp_path / "comm", anna={"state": "working", "floor": True, "summary": "at it"})
     before = home.disk.read_with_size_limit(home.registry_path, 1 << 20)
     asks = {**STOP, "hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "Allow it?"}
     more = {"SOT_COMM_HOME": home.path, "SOT_COMM_HANDLE": "anna"}
@@ -196,10 +200,12 @@ def test_notify_when_the_words_are_not_understood_then_usage(words: list[str]) -
     assert "Usage: sot-tui notify" in err
 
 
-def test_notify_when_the_push_fails_then_a_good_end_and_the_log_says_so(room: Path, topic: ScriptedNtfy) -> None:
+def test_notify_when_the_push_fails_then_a_good_end_and_the_log_says_so(
+    short_tmp_path: Path, topic: ScriptedNtfy
+) -> None:
     topic.script = [403]
     assert notify(url=topic.url) == (0, "", "")
-    assert logged(room)[0]["reason"].endswith(" (send failed)")
+    assert logged(short_tmp_path)[0]["reason"].endswith(" (send failed)")
 
 
 def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic: ScriptedNtfy) -> None:
@@ -216,9 +222,11 @@ def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic:
     assert notify("test")[0] == 1
 
 
-def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(room: Path, topic: ScriptedNtfy) -> None:
+def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(
+    short_tmp_path: Path, topic: ScriptedNtfy
+) -> None:
     """The hook imports neither asyncio nor third-party code, and no HTTP client when the daemon sends."""
-    served = Daemon(room)
+    served = Daemon(short_tmp_path)
     code = (
         "import sys, io, os; from sot_tui.notify import client; client.BUDGET_SECS; "
         "client.submit_to_notify_daemon.__defaults__ = (60.0, None); "
@@ -239,30 +247,32 @@ def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(ro
 # -- the daemon -------------------------------------------------------------------------------------------------------
 
 
-def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(room: Path, topic: ScriptedNtfy) -> None:
+def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(
+    short_tmp_path: Path, topic: ScriptedNtfy
+) -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         with serving(topic.url) as process:
             with socket.socket(socket.AF_UNIX) as peer:
-                peer.connect(str(room / "run" / "steward" / "notifyd.sock"))
+                peer.connect(str(short_tmp_path / "run" / "steward" / "notifyd.sock"))
                 peer.sendall(line(fields(PI_TURN)))
                 assert peer.recv(100) == frames.encode_ack("accepted")
                 process.send_signal(number)
                 _, err = process.communicate(timeout=60)
             assert process.returncode == 0
             assert b'msg="notify frame accepted" harness="pi" session_id="session-1"' in err
-            assert not (room / "run" / "steward" / "notifyd.sock").exists()
+            assert not (short_tmp_path / "run" / "steward" / "notifyd.sock").exists()
     assert topic.bodies == ["assistant", "assistant"]
 
 
 def test_notifyd_when_it_is_killed_after_the_answer_then_that_push_is_lost_and_a_retry_is_taken_anew(
-    room: Path, topic: ScriptedNtfy
+    short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """NCL-11, NFA-01: a crash can lose an accepted push, and the next daemon may repeat a delivered one."""
     for is_killed in (True, False):
         topic.script = [-1] if is_killed else []
         with serving(topic.url) as process, socket.socket(socket.AF_UNIX) as peer:
             peer.settimeout(60)
-            peer.connect(str(room / "run" / "steward" / "notifyd.sock"))
+            peer.connect(str(short_tmp_path / "run" / "steward" / "notifyd.sock"))
             peer.sendall(line(fields(PI_TURN)))
             assert peer.recv(100) == frames.encode_ack("accepted")
             if is_killed:
@@ -271,58 +281,58 @@ def test_notifyd_when_it_is_killed_after_the_answer_then_that_push_is_lost_and_a
     assert topic.bodies[-1] == "assistant"
 
 
-def composing(room: Path, code: str) -> str:
-    path = room / "composer"
+def composing(short_tmp_path: Path, code: str) -> str:
+    path = short_tmp_path / "composer"
     path.write_text(f"#!/bin/sh\n{code}\n")
     path.chmod(0o755)
     return str(path)
 
 
 def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_so(
-    room: Path, topic: ScriptedNtfy
+    short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """NFA-07, NFA-08: the composer affects only the wording; if it fails, the assistant's own text is sent."""
     said = '{"version":1,"ok":true,"body":"It is done.","label":"Fix the parser"}'
-    helper = composing(room, f"read line; echo '{said}'")
+    helper = composing(short_tmp_path, f"read line; echo '{said}'")
     for body, reason in (("It is done.", " (enriched)"), ("assistant", " (enrichment failed: helper unavailable)")):
         if body == "assistant":
             os.unlink(helper)
         with serving(topic.url, STEWARD_HELPER_BIN=helper), socket.socket(socket.AF_UNIX) as peer:
-            peer.connect(str(room / "run" / "steward" / "notifyd.sock"))
+            peer.connect(str(short_tmp_path / "run" / "steward" / "notifyd.sock"))
             peer.sendall(line(fields(PI_TURN)))
             assert peer.recv(100) == frames.encode_ack("accepted")
             assert peer.recv(100) == b""
         assert (topic.bodies[-1], topic.requests[-1].headers["priority"]) == (body, "4")
         assert topic.requests[-1].headers["title"] == "Fix the parser · earth:3"
-        assert logged(room)[-1]["reason"] == f"root completion{reason}"
+        assert logged(short_tmp_path)[-1]["reason"] == f"root completion{reason}"
 
 
 def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_text_goes(
-    room: Path, topic: ScriptedNtfy
+    short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """NFA-06: stopping the daemon aborts a running composer."""
-    os.mkfifo(room / "started")
-    helper = composing(room, f'echo > "{room}/started"; exec sleep 1000')
+    os.mkfifo(short_tmp_path / "started")
+    helper = composing(short_tmp_path, f'echo > "{short_tmp_path}/started"; exec sleep 1000')
     with serving(topic.url, STEWARD_HELPER_BIN=helper) as process, socket.socket(socket.AF_UNIX) as peer:
         peer.settimeout(60)
-        peer.connect(str(room / "run" / "steward" / "notifyd.sock"))
+        peer.connect(str(short_tmp_path / "run" / "steward" / "notifyd.sock"))
         peer.sendall(line(fields(PI_TURN)))
         assert peer.recv(100) == frames.encode_ack("accepted")
-        assert (room / "started").read_text() == "\n"
+        assert (short_tmp_path / "started").read_text() == "\n"
         process.terminate()
         assert peer.recv(100) == b""
         process.communicate(timeout=60)
     assert process.returncode == 0
     assert topic.bodies == ["assistant"]
-    assert logged(room)[0]["composition_error"] == "helper canceled"
+    assert logged(short_tmp_path)[0]["composition_error"] == "helper canceled"
 
 
-def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(room: Path, topic: ScriptedNtfy) -> None:
+def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     with serving(topic.url):
         env = {**os.environ, "STEWARD_NTFY_URL": topic.url}
         second = preloaded.run([COMMAND, "notifyd"], capture_output=True, env=env, timeout=60, check=False)
         assert (second.returncode, second.stderr) == (1, b"steward notifyd: another notifyd is running\n")
-        assert (room / "run" / "steward" / "notifyd.sock").exists()
+        assert (short_tmp_path / "run" / "steward" / "notifyd.sock").exists()
 
 
 def test_notifyd_when_nobody_is_configured_then_it_does_not_start() -> None:
@@ -333,9 +343,9 @@ def test_notifyd_when_nobody_is_configured_then_it_does_not_start() -> None:
 
 
 def test_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_removed(
-    room: Path, topic: ScriptedNtfy
+    short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
-    path = room / "passed.sock"
+    path = short_tmp_path / "passed.sock"
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
         listener.listen()
@@ -361,13 +371,13 @@ def test_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_remov
     assert process.returncode == 0
     assert topic.bodies == ["assistant"]
     assert path.exists()
-    assert not (room / "run" / "steward").exists()
+    assert not (short_tmp_path / "run" / "steward").exists()
 
 
-def test_notifyd_when_it_rehearses_then_it_prints_and_sends_nothing(room: Path, topic: ScriptedNtfy) -> None:
+def test_notifyd_when_it_rehearses_then_it_prints_and_sends_nothing(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     with serving(topic.url, "--dry-run") as process:
         with socket.socket(socket.AF_UNIX) as peer:
-            peer.connect(str(room / "run" / "steward" / "notifyd.sock"))
+            peer.connect(str(short_tmp_path / "run" / "steward" / "notifyd.sock"))
             peer.sendall(line(fields(PI_TURN)))
             peer.recv(100)
             assert peer.recv(100) == b""

@@ -70,7 +70,7 @@ class PluginSession:
         return message["text"]
 
     def prompt(self, text, **more):
-        return self.machine.do("send_prompt", to=self.line, text=text, **more)
+        return self.machine.run_engine_command("send_prompt", to=self.line, text=text, **more)
 
     def queue(self):
         lines = self.machine.ask("tui.fleet").get("sessions", ())

@@ -40,7 +40,7 @@ def test_despawn_when_given_a_worktrees_listed_name_then_that_row_ends(machine):
     machine.start()
     for name in ("shop", "shop-wt-search"):
         (root := machine.folder / name).mkdir()
-        assert machine.do("create_row", label="", root=str(root), agent="none")["good"]
+        assert machine.run_engine_command("create_row", label="", root=str(root), agent="none")["good"]
     machine.run("despawn", "@shop/search")
     until(lambda: [line["listed_as"] for line in machine.ask("tui.fleet")["agents"] if line["row"]] == ["shop"])
 

@@ -27,16 +27,16 @@ def command(*words, given=b""):
 
 def test_queue_is_edited_reordered_and_handed_over_one_per_turn_also_after_a_kill(machine, busy):
     first, second, third = (busy.prompt(text)["id"] for text in ("one", "two", "three"))
-    assert machine.do("edit_prompt", id=first, text="uno")["good"]
-    assert machine.do("move_prompt", id=third, position=0)["good"]
-    assert machine.do("remove_prompt", id=second)["good"]
+    assert machine.run_engine_command("edit_prompt", id=first, text="uno")["good"]
+    assert machine.run_engine_command("move_prompt", id=third, position=0)["good"]
+    assert machine.run_engine_command("remove_prompt", id=second)["good"]
     restart(machine)
     until(lambda: busy.queue()["count"] == 2)
     assert busy.has_received_nothing()
     busy.finish_turn()
     assert busy.accept_prompt() == "three"
     assert (busy.queue()["count"], busy.has_received_nothing()) == (1, True)
-    assert "already been sent" in machine.do("edit_prompt", id=third, text="late")["sentence"]
+    assert "already been sent" in machine.run_engine_command("edit_prompt", id=third, text="late")["sentence"]
     busy.finish_turn()
     assert busy.accept_prompt() == "uno"
 
@@ -79,7 +79,7 @@ def test_new_prompt_for_an_idle_agent_goes_ahead_of_a_paused_queue(busy):
 
 def test_queue_that_the_user_paused_stays_paused_after_a_finished_turn(machine, busy):
     busy.prompt("later")
-    assert machine.do("pause_queue", to=busy.line)["good"]
+    assert machine.run_engine_command("pause_queue", to=busy.line)["good"]
     busy.finish_turn()
     until(lambda: machine.ask("tui.fleet")["sessions"][0]["state"] == "idle")
     assert (busy.wait_until_paused(), busy.has_received_nothing()) == ("you paused it", True)
@@ -136,19 +136,19 @@ def test_session_without_the_plugin_when_setup_has_run_then_only_the_restart_is_
 def test_queue_of_a_session_that_has_exited_becomes_drafts_for_its_conversation(machine, busy):
     assert busy.prompt("later")["good"]
     busy.close()
-    (draft,) = until(lambda: machine.do("load_drafts")["drafts"])
+    (draft,) = until(lambda: machine.run_engine_command("load_drafts")["drafts"])
     assert (draft["text"], draft["left"]) == ("later", [busy.line])
 
 
 def test_queue_of_an_agent_that_is_removed_becomes_drafts_and_the_next_inherits_nothing(machine):
     machine.write(".local/bin/pi", "#!/bin/sh\nexec cat").chmod(0o755)
-    row = machine.row("pi")
+    row = machine.start_row("pi")
     for text in ("one", "two"):
-        assert machine.do("send_prompt", to=f"row:{row.id}", text=text)["good"]
-    assert machine.do("end_row", row=row.id, remove=True)["good"]
-    after = machine.row("pi")
+        assert machine.run_engine_command("send_prompt", to=f"row:{row.id}", text=text)["good"]
+    assert machine.run_engine_command("end_row", row=row.id, remove=True)["good"]
+    after = machine.start_row("pi")
     until(lambda: not read_stored_prompts(machine)["queues"])
-    assert sorted(draft["text"] for draft in machine.do("load_drafts")["drafts"]) == ["one", "two"]
+    assert sorted(draft["text"] for draft in machine.run_engine_command("load_drafts")["drafts"]) == ["one", "two"]
     assert after.line()["queue"]["count"] == 0
 
 
@@ -156,16 +156,21 @@ def test_first_task_for_an_agent_with_only_an_inbox_goes_as_mail_and_is_a_draft_
     machine.write("../config/sot/agents/robin.toml", 'program = "cat"')
     machine.start()
     open_dashboard(120, 40).wait_for_text("needs you")
-    assert machine.do("create_row", label="", root=str(machine.project), agent="robin", task="build a nest")["good"]
-    assert [draft["text"] for draft in machine.do("load_drafts")["drafts"]] == ["build a nest"]
-    until(lambda: not machine.do("load_drafts")["drafts"])
+    assert machine.run_engine_command(
+        "create_row", label="", root=str(machine.project), agent="robin", task="build a nest"
+    )["good"]
+    assert [draft["text"] for draft in machine.run_engine_command("load_drafts")["drafts"]] == ["build a nest"]
+    until(lambda: not machine.run_engine_command("load_drafts")["drafts"])
     assert sum(inbox.read_text().count("build a nest") for inbox in machine.folder.glob("comm/inbox/*.jsonl")) == 1
 
 
 def test_shell_takes_no_prompts(machine):
-    row = machine.row("none")
+    row = machine.start_row("none")
     row.wait_for_state("shell")
-    assert "cannot be prompted" in machine.do("send_prompt", to=f"row:{row.id}", text="rm -r .")["sentence"]
+    assert (
+        "cannot be prompted"
+        in machine.run_engine_command("send_prompt", to=f"row:{row.id}", text="rm -r .")["sentence"]
+    )
     assert "rm -r" not in row.text()
 
 

@@ -30,9 +30,9 @@ def heard(machine):
 
 
 def test_turn_cut_off_by_a_kill_is_continued_and_the_queue_goes_on_though_no_work_was_reported(machine, heard):
-    row = machine.row("claude")
+    row = machine.start_row("claude")
     for text in ("work", "next"):
-        assert machine.do("send_prompt", to=f"row:{row.id}", text=text)["good"]
+        assert machine.run_engine_command("send_prompt", to=f"row:{row.id}", text=text)["good"]
     row.wait_for_state("working", queue={"count": 1, "paused": None})
     for pid in machine.pids():
         if (
@@ -41,16 +41,18 @@ def test_turn_cut_off_by_a_kill_is_continued_and_the_queue_goes_on_though_no_wor
         ):
             os.kill(pid, signal.SIGKILL)
     row.wait_for_state("ended", "in the middle of a turn")
-    assert machine.do("resume_row", row=row.id)["good"]
+    assert machine.run_engine_command("resume_row", row=row.id)["good"]
     row.wait_for_state("interrupted", needs_you="interrupted")
     assert heard() == ["work"]
-    assert machine.do("continue_limited")["good"]
+    assert machine.run_engine_command("continue_limited")["good"]
     until(lambda: heard() == ["work", "continue", "next"], row.text)
 
 
 def test_first_task_is_delivered_when_an_agent_that_ended_at_its_start_is_run_again(machine, heard):
     machine.write("decline", "")
     machine.start()
-    row = machine.do("create_row", label="", root=str(machine.project), agent="claude", task="the task")["row"]
-    until(lambda: machine.do("resume_row", row=row)["good"])
+    row = machine.run_engine_command(
+        "create_row", label="", root=str(machine.project), agent="claude", task="the task"
+    )["row"]
+    until(lambda: machine.run_engine_command("resume_row", row=row)["good"])
     until(lambda: heard() == ["the task"])

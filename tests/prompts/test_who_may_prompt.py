@@ -39,7 +39,7 @@ def test_agents_command_can_neither_prompt_nor_change_a_queue(machine, busy, nam
     prompt = busy.prompt("the user's")["id"]
     agent = ScriptedProcess(machine, "bash" if name == "row" else name)
     if name == "row":
-        machine.row("none", *agent.command)
+        machine.start_row("none", *agent.command)
     with ExitStack() as stack:
         if name != "row":
             stack.callback(stack.enter_context(subprocess.Popen(agent.command)).kill)
@@ -64,7 +64,7 @@ def test_agents_command_can_neither_prompt_nor_change_a_queue(machine, busy, nam
 def test_agents_command_cannot_type_into_another_agent(machine, started_as):
     program = machine.write(".local/bin/pi", "#!/bin/bash\necho listening; while read -r _; do :; done")
     program.chmod(0o755)
-    row = machine.row(started_as)
+    row = machine.start_row(started_as)
     if started_as == "none":
         row.wait_for_state("shell")
         row.type(f"{program}\r")

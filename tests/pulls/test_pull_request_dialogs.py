@@ -39,7 +39,7 @@ async def test_dialogs_when_a_pull_request_is_opened_reviewed_and_merged_then_al
     tree = shop.agent("a", {"[b]x": "x\n"})
     for number in range(12):
         shop.git("commit", "--allow-empty", "-qm", f"Step {number}.", at=tree)
-    shop.report("a")
+    shop.register_agent("a")
     shop.git("config", "sot-tui.method", "pr")
     async with joined_dashboard(comm_home, (50, 20), reads_git=True) as opened:
         screen = Dashboard(opened)
@@ -85,7 +85,7 @@ async def test_dialogs_when_a_pull_request_is_opened_reviewed_and_merged_then_al
 
 async def test_dialog_when_the_check_is_cancelled_or_the_push_refused_then_nothing_is_pushed(shop, github, comm_home):
     shop.agent("a")
-    shop.report("a")
+    shop.register_agent("a")
     shop.git("config", "sot-tui.method", "pr")
     shop.git("config", "sot-tui.check", "echo pid $$; exec sleep 600")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
@@ -117,7 +117,7 @@ async def test_merge_key_when_a_pull_request_is_known_but_no_remote_is_on_github
     shop, github, comm_home
 ):
     shop.agent("a")
-    shop.report("a")
+    shop.register_agent("a")
     shop.git("config", "sot-tui.method", "pr")
     async with joined_dashboard(comm_home, (120, 40), reads_git=True) as opened:
         screen = Dashboard(opened)

@@ -205,7 +205,7 @@ def test_daemon_when_a_check_fails_then_it_is_a_need_and_after_the_merge_github_
         return machine.ask("tui.fleet")["agents"][0]
 
     tree = push(shop, "a")
-    shop.report("a")
+    shop.register_agent("a")
     pull = github.open_pull("wt/a")
     describe(tree)
     machine.start()
@@ -216,10 +216,10 @@ def test_daemon_when_a_check_fails_then_it_is_a_need_and_after_the_merge_github_
     assert (need["kind"], need["title"]) == ("feedback", "PR #1: lint failed")
     (listed,) = machine.list_json()["agents"]
     assert (listed["needs_you"], listed["git"]["pull_request"]["new_feedback"]) == ("feedback", 1)
-    shop.report("a", state="working")
+    shop.register_agent("a", state="working")
     until(lambda: line()["needs_you"] is None, line)
 
-    shop.report("a")
+    shop.register_agent("a")
     github.squash(pull)
     let_a_minute_pass()
     until(lambda: line()["summary"] == "PR #1 merged", line)

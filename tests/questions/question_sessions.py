@@ -26,10 +26,16 @@ class QuestionSession:
         joined = self.run("join", "--name", name)
         assert joined.returncode == 0, joined
 
-    def run(self, *args, given=""):
+    def run(self, *args, stdin_text=""):
         environ = {**os.environ, "SOT_COMM_SELF_FILE": str(self.folder / "self.txt")}
         return self._run(
-            [COMMAND, *args], cwd=self.folder, env=environ, input=given, capture_output=True, text=True, check=False
+            [COMMAND, *args],
+            cwd=self.folder,
+            env=environ,
+            input=stdin_text,
+            capture_output=True,
+            text=True,
+            check=False,
         )
 
     def ask(self, to, text="which branch?", choices=("main", "v2")):
@@ -42,9 +48,9 @@ class QuestionSession:
         reply = json.loads(result.stdout)
         return result.returncode, reply["outcome"], reply["text"]
 
-    def stop(self):
+    def run_stop_hook(self):
         """Run the Stop hook and return its output, which says why the turn may not end yet."""
-        return self.run("hook", "stop", given=json.dumps({"session_id": self.name})).stdout
+        return self.run("hook", "stop", stdin_text=json.dumps({"session_id": self.name})).stdout
 
 
 def delegate_work(folder, name, pace):
@@ -69,7 +75,7 @@ def delegate_work(folder, name, pace):
         size, starts = inbox.exists() and inbox.stat().st_size, random.random() < 1 / pace / 2
         if size != seen or starts:
             seen = size
-            session.run("hook", "prompt", given=json.dumps({"session_id": name, "prompt": "go"}))
+            session.run("hook", "prompt", stdin_text=json.dumps({"session_id": name, "prompt": "go"}))
             for question_id, route in re.findall(r"\[question (\w+).*\] route(.*)", session.run("poll").stdout):
                 if route:
                     delegate(route.split())
@@ -78,7 +84,7 @@ def delegate_work(folder, name, pace):
             if starts:
                 chain = random.sample([other for other in NAMES if other != name], random.randint(1, 3))
                 delegate(chain + [name] * (random.random() < 0.3))
-            while "waiting for your answer" in session.stop():
+            while "waiting for your answer" in session.run_stop_hook():
                 pass
         time.sleep(1)
 

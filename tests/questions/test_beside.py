@@ -40,7 +40,7 @@ def test_snooze_when_the_asker_asks_something_new_then_it_ends(machine, phone):
     asker = QuestionSession(machine.folder, "asker")
     asker.ask("@operator")
     phone.wait_for_push("which branch?")
-    assert machine.do("set_aside", handle="asker")["good"]
+    assert machine.run_engine_command("set_aside", handle="asker")["good"]
     asker.ask("@operator", "which port?")
     phone.wait_for_push("which port?")
 
@@ -66,7 +66,7 @@ def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, 
             notifies("before-the-daemon")
             phone.wait_for_push("plain")
             start_daemon(machine)
-            machine.do("set_away", away=True)
+            machine.run_engine_command("set_away", away=True)
             claude.ask()
             phone.wait_for_push("make clean")
             notifies(claude.id)

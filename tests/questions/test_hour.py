@@ -39,7 +39,7 @@ def test_crew_when_some_are_killed_then_every_wait_ends_and_every_asker_hears(ma
     (machine.folder / "over").touch()
     assert [one.wait() for one in running.values()] == [0] * 10
     for one in [question_sessions.QuestionSession(machine.folder, name) for name in question_sessions.NAMES]:
-        while one.stop():
+        while one.run_stop_hook():
             pass
 
     waits = [line.split(" ", 4) for line in (machine.folder / "waits").read_text().splitlines()]

@@ -70,7 +70,7 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
         )
 
     start_daemon(machine)
-    machine.do("set_away", away=True)
+    machine.run_engine_command("set_away", away=True)
     first, old = claude.ask(), phone.wait_for_push("make clean")
     assert button_labels(old) == ["Allow…", "No"]
     notifies(claude.id)
@@ -99,7 +99,7 @@ def test_unknown_command_when_allowed_then_only_the_confirming_push_answers_even
     machine, phone, claude
 ):
     start_daemon(machine)
-    machine.do("set_away", away=True)
+    machine.run_engine_command("set_away", away=True)
     hook, first = run_request(claude, "npm publish"), phone.wait_for_push("npm publish")
     phone.tap(first, "Allow…")
     second = phone.wait_for_push("Really allow")
@@ -119,7 +119,7 @@ def test_unknown_command_when_allowed_then_only_the_confirming_push_answers_even
 def test_one_tap_when_the_own_list_has_changed_since_the_push_then_it_allows_nothing(machine, phone, claude):
     config = machine.write("../config/sot/tui.toml", 'phone_allow = ["just test *"]')
     start_daemon(machine)
-    machine.do("set_away", away=True)
+    machine.run_engine_command("set_away", away=True)
     hook, push = run_request(claude, "just test -v"), phone.wait_for_push("just test")
     config.write_text("")
     phone.tap(push, "Yes")
@@ -165,8 +165,8 @@ def test_dashboard_when_hung_up_while_away_then_a_daemon_keeps_pushing(machine, 
 
 def test_keys_when_answers_are_forged_foreign_or_repeated_then_only_the_true_one_is_typed(machine, phone):
     start_daemon(machine)
-    machine.do("set_away", away=True)
-    row = machine.row(
+    machine.run_engine_command("set_away", away=True)
+    row = machine.start_row(
         "none", sys.executable, "-c", DIALOG.replace("input()", "print('then', sys.stdin.read(1)); input()")
     )
     before = phone.wait_for_push("1. Yes")

@@ -65,9 +65,9 @@ def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
 def test_turn_when_it_ends_without_an_answer_then_one_reminder_and_the_asker_is_told_once(pair):
     a, b = pair
     name = a.ask("@b")
-    assert "New sot-comm mail" in b.stop()
-    assert f"sot-tui answer {name}" in b.stop()
-    assert b.stop() == b.stop() == ""
+    assert "New sot-comm mail" in b.run_stop_hook()
+    assert f"sot-tui answer {name}" in b.run_stop_hook()
+    assert b.run_stop_hook() == b.run_stop_hook() == ""
     assert a.wait("@b", name) == (1, "unanswered", "its turn ended without an answer")
     assert a.run("poll").stdout.count("without an answer") == 1
     b.run("answer", name, "1")
@@ -100,7 +100,9 @@ def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no
     terminal.answer("2 more waiting", "1")
     terminal.wait_for_text("1 more waiting")
     terminal.send("rneither\r")
-    assert machine.do("send", to="asker", text=f"@asker wrote:\n> [question {names[2]}] …\n> (To…\n\n2\n")["good"]
+    assert machine.run_engine_command(
+        "send", to="asker", text=f"@asker wrote:\n> [question {names[2]}] …\n> (To…\n\n2\n"
+    )["good"]
     assert [asker.wait("@operator", name)[2] for name in names] == ["main", "neither", "v2"]
     terminal.wait_for_text("Nobody needs you")
     assert machine.list_json()["counts"]["mail"] == 0

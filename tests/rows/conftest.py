@@ -3,6 +3,6 @@
 from __future__ import annotations
 
 from tests.preloaded import forked_subprocesses
-from tests.rows.real_rows import supervised
+from tests.rows.real_rows import start_row_manager
 
-__all__ = ["forked_subprocesses", "supervised"]
+__all__ = ["forked_subprocesses", "start_row_manager"]

@@ -32,7 +32,7 @@ class RowManagerFactory(Protocol):
 
 
 @pytest.fixture
-def supervised(comm_home: Path) -> Iterator[RowManagerFactory]:
+def start_row_manager(comm_home: Path) -> Iterator[RowManagerFactory]:
     """Return a factory for running `RowManager`s. Each one's log is collected in its `log_lines`."""
     home = CommHome(str(comm_home))
     ensure_comm_home(home)

@@ -18,7 +18,7 @@ from tests.rows.real_rows import until
 pytestmark = pytest.mark.e2e
 
 
-@pytest.mark.usefixtures("supervised")
+@pytest.mark.usefixtures("start_row_manager")
 async def test_row_when_its_container_clears_the_conversation_then_it_stays_one_line_and_resumes_the_new_one(comm_home):
     project, script = comm_home.parent / "api", comm_home.parent / "in-container"
     project.mkdir()

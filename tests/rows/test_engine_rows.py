@@ -30,10 +30,10 @@ def last_seen(home: Path, handle: str) -> str:
 
 
 async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outlive_it(
-    supervised: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
+    start_row_manager: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """LIV-04, DEL-04: while a row is starting or ready, its daemon refreshes `last_seen` once a minute."""
-    del supervised  # it ends what this test starts
+    del start_row_manager  # it ends what this test starts
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     project = comm_home.parent / "api"
     project.mkdir()
@@ -60,10 +60,10 @@ async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outl
 
 
 async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
-    supervised: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
+    start_row_manager: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Duties that write the registry rest while a recover dialog is open: every writer reclaims a dead lock."""
-    del supervised
+    del start_row_manager
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     monkeypatch.setattr("sot_tui.engine.liveness.TICK_SECS", 0.05)
     project = comm_home.parent / "api"
@@ -86,10 +86,10 @@ async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
 
 
 async def test_engine_when_a_stamp_fails_then_the_log_says_so_with_the_handles(
-    supervised: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
+    start_row_manager: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """LIV-06: the warning is repeated every minute that stamping fails."""
-    del supervised
+    del start_row_manager
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     project = comm_home.parent / "api"
     project.mkdir()

@@ -48,9 +48,9 @@ ASKS = ("/bin/sh", "-c", ASKING)
 
 
 @pytest.fixture(autouse=True)
-def ended_rows(supervised: RowManagerFactory, monkeypatch: pytest.MonkeyPatch) -> None:
+def ended_rows(start_row_manager: RowManagerFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Have every row ended that a test starts."""
-    del supervised
+    del start_row_manager
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     monkeypatch.setenv("SOT_COMM_TEST_HOST", "box")
 

@@ -50,9 +50,9 @@ Small().run()
 
 
 @pytest.fixture(autouse=True)
-def ended_rows(supervised: RowManagerFactory, monkeypatch: pytest.MonkeyPatch) -> None:
+def ended_rows(start_row_manager: RowManagerFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Have every row ended that a test starts."""
-    del supervised
+    del start_row_manager
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     monkeypatch.setenv("PS1", "$ ")
 

@@ -86,9 +86,9 @@ def agent_of(capsule: int) -> int:
 
 
 async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires_words(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project, name="api-box", task="say hi")
         assert row.phase is TerminalPhase.READY
         assert row.id.startswith("ws-api-")
@@ -109,9 +109,9 @@ async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires
 
 
 async def test_text_when_typed_with_enter_then_the_agent_has_the_line(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         await shows(rows, row, "up")
         assert await rows.type_input("api", b"hello", enter=True) == TerminalInputResult(5, "sent")
@@ -121,14 +121,14 @@ async def test_text_when_typed_with_enter_then_the_agent_has_the_line(
 
 
 async def test_create_when_something_speaks_against_it_then_nothing_changes(
-    supervised: RowManagerFactory, project: Path, comm_home: Path
+    start_row_manager: RowManagerFactory, project: Path, comm_home: Path
 ) -> None:
     """Each refusal has its own message and comes before any change of state."""
     file = project.parent / "file"
     file.write_text("")
     other = project.parent / "other"
     other.mkdir()
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         existing = {"workspace_id": row.id, "slug": "api", "label": "api"}
         cases = {
@@ -188,12 +188,12 @@ async def test_create_when_something_speaks_against_it_then_nothing_changes(
 
 
 async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     broken = project / "broken"
     broken.write_text("#!/no/such/interpreter\n")
     broken.chmod(0o755)
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         said = await rows.create_terminal(NewTerminalSpec("api", str(project), command=(str(broken),)))
         assert isinstance(said, TerminalRequestRefused)
         assert said.code == "capsule_spawn_failed"
@@ -204,10 +204,10 @@ async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(
 
 
 async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_gone(
-    supervised: RowManagerFactory, project: Path, comm_home: Path
+    start_row_manager: RowManagerFactory, project: Path, comm_home: Path
 ) -> None:
     """This covers the local host's entries that point to the row, and the entry under the row's stored name."""
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project, name="api-box")
         entry = {"host": "BOX", "last_seen": ""}
         agents = {
@@ -231,10 +231,10 @@ async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_g
 
 
 async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_why(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """A capsule ends only when its agent's end is on disk: on a full one its row is not removed, and says why."""
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         rows.end_secs = 1.0
         row = await made(rows, project)
         (draft,) = (f"{path}/run.json.draft" for path in Path(folder_of(row), "voyages").iterdir())
@@ -250,9 +250,9 @@ async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_w
 
 
 async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         rows.end_secs = 1.0
         row = await made(rows, project)
         lock = Path(folder_of(row), "supervisor.lock")
@@ -265,8 +265,10 @@ async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(
         assert rows.find_terminal("api") is not None
 
 
-async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: RowManagerFactory, project: Path) -> None:
-    async with supervised() as rows:
+async def test_row_when_its_agent_ends_then_it_stays_and_says_how(
+    start_row_manager: RowManagerFactory, project: Path
+) -> None:
+    async with start_row_manager() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"), name="api-box")
         await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
@@ -287,20 +289,20 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(supervised: Ro
 
 
 async def test_end_when_told_once_then_no_later_engine_tells_it_anew(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """An end is told once, by the engine that sees it first; one that starts later finds it as it is."""
     told = "agent 'api' has ended: it exited with 3"
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"))
         await rows.type_input("api", b"3\r", enter=False)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.log_lines.count(told) == 1  # type: ignore[attr-defined]  # of the test's
     for _ in range(2):
-        async with supervised() as rows:
+        async with start_row_manager() as rows:
             await until(lambda: now(rows).phase is TerminalPhase.ENDED)
             assert not [words for words in rows.log_lines if "has ended" in words]  # type: ignore[attr-defined]  # as above
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert isinstance(await rows.restart_agent("api"), Row)
         await runs_anew(rows, row.run)
@@ -310,9 +312,9 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(
 
 
 async def test_end_when_no_engine_saw_it_then_the_next_one_tells_it_with_its_age(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "sleep 600"))
     folder = Path(paths.row_folder(os.environ, row.id))
     os.kill(agent_of(capsules(row)[0]), signal.SIGKILL)
@@ -320,13 +322,13 @@ async def test_end_when_no_engine_saw_it_then_the_next_one_tells_it_with_its_age
     await until(lambda: json.loads(record.read_text())["ended"] is not None)
     await until(lambda: capsules(row) == [])
     record.write_text(json.dumps(json.loads(record.read_text()) | {"ended": time.time() - 7200}))
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.log_lines == ["agent 'api' has ended: it was ended by signal 9, 2h ago"]  # type: ignore[attr-defined]
 
 
-async def test_agent_when_killed_then_the_row_says_by_what(supervised: RowManagerFactory, project: Path) -> None:
-    async with supervised() as rows:
+async def test_agent_when_killed_then_the_row_says_by_what(start_row_manager: RowManagerFactory, project: Path) -> None:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         os.kill(agent_of(capsules(row)[0]), signal.SIGKILL)
         await until(lambda: now(rows).phase is TerminalPhase.ENDED)
@@ -334,22 +336,22 @@ async def test_agent_when_killed_then_the_row_says_by_what(supervised: RowManage
 
 
 async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         await rows.type_input("api", b"before", enter=True)
         await shows(rows, row, "got before")
         (capsule,) = capsules(row)
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         again = rows.find_terminal("api")
         assert again is not None
         assert (again.phase, again.run, capsules(row)) == (TerminalPhase.READY, row.run, [capsule])
         assert "got before" in await text(rows, again)
 
 
-async def test_capsule_when_killed_then_its_run_is_resumed(supervised: RowManagerFactory, project: Path) -> None:
-    async with supervised(crash_pauses=(0.1, 0.1, 0.1, 0.1, 0.1)) as rows:
+async def test_capsule_when_killed_then_its_run_is_resumed(start_row_manager: RowManagerFactory, project: Path) -> None:
+    async with start_row_manager(crash_pauses=(0.1, 0.1, 0.1, 0.1, 0.1)) as rows:
         row = await made(rows, project)
         (capsule,) = capsules(row)
         agent = agent_of(capsule)
@@ -361,10 +363,10 @@ async def test_capsule_when_killed_then_its_run_is_resumed(supervised: RowManage
 
 
 async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_again(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """A box that has no thread left, say: the row's watch goes on, and nobody has to find out by its silence."""
-    async with supervised(crash_pauses=(0.1, 0.1, 0.1, 0.1, 0.1)) as rows:
+    async with start_row_manager(crash_pauses=(0.1, 0.1, 0.1, 0.1, 0.1)) as rows:
         row = await made(rows, project)
         start = rows._starting
 
@@ -380,13 +382,13 @@ async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_ag
 
 
 async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_at_the_start(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
     for capsule in capsules(row):
         os.kill(capsule, signal.SIGKILL)
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         again = rows.find_terminal("api")
         assert again is not None
         assert again.phase is TerminalPhase.READY
@@ -394,23 +396,23 @@ async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_
 
 
 async def test_run_when_it_ended_while_no_daemon_ran_then_is_not_started_again(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
     os.kill(agent_of(capsules(row)[0]), signal.SIGTERM)
     await until(lambda: capsules(row) == [])
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         again = rows.find_terminal("api")
         assert again is not None
         assert (again.phase, again.ended, again.run) == (TerminalPhase.ENDED, "it was ended by signal 15", row.run)
 
 
 async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """After five restarts in 60 s, the row is left in its terminal state."""
-    async with supervised(crash_pauses=(0.05, 0.05)) as rows:
+    async with start_row_manager(crash_pauses=(0.05, 0.05)) as rows:
         row = await made(rows, project)
         run = row.run
         for _ in range(2):
@@ -444,10 +446,10 @@ def lives(pid: int) -> bool:
 
 @pytest.mark.parametrize("how", ["end", "destroy"])
 async def test_end_when_the_agent_has_outlived_its_capsule_then_it_is_over_once_the_agent_is(
-    supervised: RowManagerFactory, project: Path, how: str
+    start_row_manager: RowManagerFactory, project: Path, how: str
 ) -> None:
     """Not proved dead is alive: that no capsule holds the row says nothing of an agent that ignores its hangup."""
-    async with supervised(crash_pauses=(60.0,)) as rows:
+    async with start_row_manager(crash_pauses=(60.0,)) as rows:
         row = await made(rows, project, command=STUBBORN)
         await shows(rows, row, "up")
         agent = await orphaned(rows, row)
@@ -455,7 +457,7 @@ async def test_end_when_the_agent_has_outlived_its_capsule_then_it_is_over_once_
         said = await (rows.stop_agent("api", "for the test") if how == "end" else rows.stop_and_remove_terminal("api"))
         assert not lives(agent)
         assert not isinstance(said, TerminalRequestRefused), said
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         assert capsules(row) == []
         if how == "end":
             assert (now(rows).phase, now(rows).ended) == (TerminalPhase.ENDED, "it has ended (for the test)")
@@ -479,9 +481,9 @@ def other() -> Iterator[subprocess.Popen[bytes]]:
 
 
 async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_nobody_claims_it(
-    supervised: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
+    start_row_manager: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
 ) -> None:
-    async with supervised(crash_pauses=(0.1,)) as rows:
+    async with start_row_manager(crash_pauses=(0.1,)) as rows:
         row = await made(rows, project)
         why = outlived_by(row, other.pid)
         for asked, words in (
@@ -499,9 +501,9 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
 
 
 async def test_row_when_its_agent_does_not_end_then_it_is_not_given_up(
-    supervised: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
+    start_row_manager: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
 ) -> None:
-    async with supervised(crash_pauses=()) as rows:
+    async with start_row_manager(crash_pauses=()) as rows:
         row = await made(rows, project)
         why = outlived_by(row, other.pid)
         await until(lambda: f"agent 'api': {why}" in rows.log_lines)  # type: ignore[attr-defined]
@@ -512,10 +514,10 @@ async def test_row_when_its_agent_does_not_end_then_it_is_not_given_up(
 
 
 async def test_row_when_it_is_given_up_then_no_agent_is_left_of_it(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """A row that is given up holds its handle no more."""
-    async with supervised(crash_pauses=()) as rows:
+    async with start_row_manager(crash_pauses=()) as rows:
         row = await made(rows, project, command=STUBBORN)
         await shows(rows, row, "up")
         agent = agent_of(capsules(row)[0])
@@ -526,13 +528,13 @@ async def test_row_when_it_is_given_up_then_no_agent_is_left_of_it(
 
 @pytest.mark.parametrize("how", ["end", "destroy"])
 async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_the_same(
-    supervised: RowManagerFactory, project: Path, how: str
+    start_row_manager: RowManagerFactory, project: Path, how: str
 ) -> None:
     """A daemon answers as soon as the rows are loaded; many of them are looked at a few at a time."""
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
     assert capsules(row)
-    async with supervised(begins=False) as rows:
+    async with start_row_manager(begins=False) as rows:
         await rows.load_saved_terminals()
         assert (now(rows).phase, now(rows).run) == (TerminalPhase.STOPPED, "")
         said = await (rows.stop_agent("api", "for the test") if how == "end" else rows.stop_and_remove_terminal("api"))
@@ -543,9 +545,9 @@ async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_
 
 
 async def test_capsule_when_it_does_not_answer_then_is_unreachable_and_never_replaced(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         (capsule,) = capsules(row)
         os.kill(capsule, signal.SIGSTOP)
@@ -557,14 +559,14 @@ async def test_capsule_when_it_does_not_answer_then_is_unreachable_and_never_rep
 
 
 async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         await rows.stop_agent("api", "for the test")
     pointer = Path(folder_of(row)) / "drawer.voyage"
     pointer.write_text("01890a5d-ac96-774b-bcce-b302099a8057\n")
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         again = rows.find_terminal("api")
         assert again is not None
         assert again.phase is TerminalPhase.FOREIGN
@@ -576,14 +578,14 @@ async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(
 
 
 async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         await rows.stop_agent("api", "for the test")
     pointer = Path(folder_of(row)) / "drawer.voyage"
     pointer.write_bytes(b"\xff\xff")
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         again = rows.find_terminal("api")
         assert again is not None
         assert again.phase is TerminalPhase.UNREACHABLE
@@ -591,13 +593,13 @@ async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(
 
 
 async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_once(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         await rows.stop_agent("api", "for the test")
     (Path(folder_of(row)) / "voyages" / row.run / "run.json").write_bytes(b"{")
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         assert now(rows).phase is TerminalPhase.UNREACHABLE
         await until(lambda: rows.log_lines)  # type: ignore[attr-defined]
         await asyncio.sleep(2.5)  # one look and more
@@ -610,12 +612,12 @@ async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_
 
 
 async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_more(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """DEL-06, DEL-07: a handle belongs to whichever row declared it last."""
     two = project.parent / "two"
     two.mkdir()
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         first, second = await made(rows, project, name="h"), await made(rows, two, label="two")
         assert await rows.assign_mail_address(first.id, "h") is None
         assert rows.find_row_id_by_handle("h") == first.id
@@ -630,18 +632,18 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
         assert await rows.assign_mail_address(first.id, "a/b") == TerminalRequestRefused(
             "bad_handle", 'invalid handle: "a/b"'
         )
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         assert rows.find_row_id_by_handle("h") == second.id
 
 
 async def test_row_when_its_label_is_made_again_after_it_never_ran_then_keeps_its_id(
-    supervised: RowManagerFactory, project: Path
+    start_row_manager: RowManagerFactory, project: Path
 ) -> None:
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         row = await made(rows, project)
         await rows.stop_agent("api", "for the test")
     (Path(folder_of(row)) / "drawer.voyage").unlink()
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         assert now(rows).phase is TerminalPhase.STOPPED
         again = await made(rows, project, task="new")
         assert (again.id, again.task) == (row.id, "new")

@@ -36,14 +36,14 @@ def _submitted(row: Row) -> list[str]:
 
 
 async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_message_says_rung(
-    supervised: RowManagerFactory,
+    start_row_manager: RowManagerFactory,
     comm_home: Path,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capfd: pytest.CaptureFixture[str],
 ) -> None:
     """WAK-06: waking is the daemon's job. If unread mail causes no wake, the nav and `explain` say why."""
-    del supervised  # it ends what this test starts
+    del start_row_manager  # it ends what this test starts
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     monkeypatch.setenv("PATH", f"{install_scripted_agents(tmp_path / 'bin')}:{os.environ['PATH']}")
     project = tmp_path / "api"

@@ -161,18 +161,18 @@ class Awake:
 
 
 @pytest.fixture
-async def awake(supervised: RowManagerFactory, comm_home: Path, tmp_path: Path) -> AsyncIterator[Awake]:
+async def awake(start_row_manager: RowManagerFactory, comm_home: Path, tmp_path: Path) -> AsyncIterator[Awake]:
     """Return what makes rows with scripted agents and wakes them."""
-    async with _awake(supervised, comm_home, tmp_path) as made:
+    async with _awake(start_row_manager, comm_home, tmp_path) as made:
         yield made
 
 
 @asynccontextmanager
-async def _awake(supervised: RowManagerFactory, comm_home: Path, tmp_path: Path) -> AsyncIterator[Awake]:
+async def _awake(start_row_manager: RowManagerFactory, comm_home: Path, tmp_path: Path) -> AsyncIterator[Awake]:
     programs = install_scripted_agents(tmp_path / "bin")
     base = tmp_path / "projects"
     base.mkdir()
-    async with supervised(environ={"PATH": f"{programs}:{os.environ['PATH']}"}) as rows:
+    async with start_row_manager(environ={"PATH": f"{programs}:{os.environ['PATH']}"}) as rows:
         home = CommHome(str(comm_home))
         mounts.write_lock_manager_file_if_hub(home, named_hub=False)
         made = Awake(home, rows, base)

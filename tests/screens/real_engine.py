@@ -123,7 +123,7 @@ class OpenDashboard(NamedTuple):
         await self.until(lambda: text in self.widget_text("#top"), text)
         await self.pilot.click("#top", offset=(self.widget_text("#top").index(text), 0))
 
-    async def act(self, way, key, label=""):
+    async def trigger_action(self, way, key, label=""):
         """Trigger an action by key or by mouse. The mouse clicks the hint `label`, or else the key in the help."""
         if way == "keys":
             await self.pilot.press(key)

@@ -42,7 +42,7 @@ async def test_line_when_selected_then_its_whole_text_is_below_and_can_be_copied
             await (opened.pilot.press(key) if way == "keys" else opened.click_list_line(lines, str(row + 1)))
             await opened.until(lambda words=words: words in opened.widget_text("#events-detail"))  # type: ignore[misc]
             assert lines.selected_key == str(row + 1)
-        await opened.act(way, "y", "copy")
+        await opened.trigger_action(way, "y", "copy")
         await opened.until(lambda: opened.app.clipboard.startswith(FAILED))
         assert opened.widget_text("#message") == "Copied the line (if your terminal allows it)"
 
@@ -54,7 +54,7 @@ async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_lea
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         lines = await open_events(opened)
-        await opened.act(way, "slash", "filter")
+        await opened.trigger_action(way, "slash", "filter")
         assert isinstance(opened.app.focused, Input)
         await opened.pilot.press(*"kind:mail")
         await opened.until(lambda: list(lines.line_keys) == ["3"])
@@ -66,16 +66,16 @@ async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_lea
             assert list(lines.line_keys) == ["3"], "a click on a line leaves the filter standing"
             await opened.pilot.click("#filter-count")
         await opened.until(lambda: list(lines.line_keys) == ["1", "2", "3"])
-        await opened.act(way, "slash", "filter")
+        await opened.trigger_action(way, "slash", "filter")
         await opened.pilot.press(*"nothing has this")
         await opened.until(lambda: not lines.line_keys)
         await opened.pilot.press("enter")
         if way == "keys":  # the key line offers no copy where no line is
             await opened.pilot.press("y")
             await opened.until(lambda: opened.widget_text("#message") == "No line is selected")
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: len(lines.line_keys) == 3, "one step at a time")
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 

@@ -70,7 +70,7 @@ async def test_help_when_opened_then_is_of_this_screen_and_closes_again(
         # What is clicked: the words in the frame that say how it is closed, and then beside the frame.
         for close in ("escape", "enter"):
             before = entry(home, "ready")
-            await opened.act(way, "question_mark", "help")
+            await opened.trigger_action(way, "question_mark", "help")
             await wait_for_screen(opened, HelpScreen)
             assert title in opened.screen_text()
             frame = opened.app.screen.query_one("#help").region
@@ -91,7 +91,7 @@ async def test_palette_when_a_handle_is_chosen_then_it_is_selected_in_the_nav(co
         opened.nav.select("aa")
         await opened.pilot.press("l")
         await wait_for_screen(opened, LocksScreen)
-        await opened.act(way, "ctrl+p")
+        await opened.trigger_action(way, "ctrl+p")
         await choose(opened, way, "@bb")
         await opened.until(lambda: opened.app.screen is opened.nav)
         await opened.until(lambda: opened.lines.selected_key == "bb")
@@ -103,7 +103,7 @@ async def test_palette_when_left_then_nothing_is_done(comm_home: Path, way: str)
     home = put_entries(comm_home, aa=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         before = entry(home, "aa")
-        await opened.act(way, "ctrl+p")
+        await opened.trigger_action(way, "ctrl+p")
         await opened.until(lambda: isinstance(opened.app.screen, CommandPalette))
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click(offset=(2, 55)))
         await opened.until(lambda: opened.app.screen is opened.nav)
@@ -114,7 +114,7 @@ async def test_palette_when_left_then_nothing_is_done(comm_home: Path, way: str)
 async def test_end_when_asked_for_then_the_app_ends_well(comm_home: Path, way: str) -> None:
     put_entries(comm_home, aa=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
-        await opened.act(way, "q", "quit")
+        await opened.trigger_action(way, "q", "quit")
         await opened.until(lambda: opened.app._exit)
         assert opened.app.return_code == 0
 

@@ -137,11 +137,11 @@ async def test_locks_when_the_dead_holders_is_chosen_then_recover_is_reached_and
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await die_with_the_lock(opened, home)
-        await opened.act(way, "l")
+        await opened.trigger_action(way, "l")
         await wait_for_screen(opened, LocksScreen)
         lines = opened.app.screen.query_one("#locks", LineList)
         await opened.until(lambda: "is gone" in opened.screen_text())
-        await opened.act(way, "ctrl+r", "clear lock")
+        await opened.trigger_action(way, "ctrl+r", "clear lock")
         await wait_for_screen(opened, LockRecoveryDialog)
         await (opened.pilot.press("ctrl+r") if way == "keys" else opened.pilot.click("#recover-go"))
         await wait_for_screen(opened, LocksScreen)
@@ -151,7 +151,7 @@ async def test_locks_when_the_dead_holders_is_chosen_then_recover_is_reached_and
         await opened.pilot.press("ctrl+r")
         why = "The address book is not locked"
         await opened.until(lambda: opened.widget_text("#message") == why)
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 

@@ -22,7 +22,7 @@ def box(comm_home):
 
 
 def mail(box, *texts):
-    box.mail(
+    box.write_inbox(
         b"".join(frames.encode_frame("beta-box", "alpha-box", "b", text, "2026-01-01T00:00:00Z") for text in texts)
     )
 

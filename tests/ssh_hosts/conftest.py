@@ -19,12 +19,12 @@ why_unsupported = cache(virtual_network.why_unsupported)
 
 
 @pytest.fixture
-def rig() -> Iterator[virtual_network.VirtualNetwork]:
+def network() -> Iterator[virtual_network.VirtualNetwork]:
     """Return a virtual network that has no hosts yet."""
     if why_unsupported():
         pytest.skip(f"cannot create virtual hosts here: {why_unsupported()}")
     folder = Path(tempfile.mkdtemp(prefix="sot-", dir="/tmp"))
-    rig = virtual_network.VirtualNetwork(folder)
-    yield rig
-    rig.end()
+    network = virtual_network.VirtualNetwork(folder)
+    yield network
+    network.end()
     shutil.rmtree(folder, ignore_errors=True)

@@ -58,9 +58,9 @@ class Three(NamedTuple):
 
 
 @pytest.fixture
-def three(rig: VirtualNetwork) -> Three:
+def three(network: VirtualNetwork) -> Three:
     """Return the three boxes, all daemons up and both links."""
-    hub, lab, desk = rig.make("hub", "lab", "desk")
+    hub, lab, desk = network.make("hub", "lab", "desk")
     if not mounts.identify_file_locking_system(CommHome(str(lab.comm))).startswith("local "):
         pytest.skip(f"a box files what it is offered on a disk of its own alone, and {lab.folder} lies on none")
     daemons = {}
@@ -165,13 +165,15 @@ def test_send_when_the_linked_daemon_is_frozen_then_it_may_still_be_filed_and_is
     assert words_of(three.lab, "api-lab").count("late") <= 1
 
 
-def test_send_when_the_cable_is_cut_then_it_may_still_be_filed_and_is_not(rig: VirtualNetwork, three: Three) -> None:
-    rig.disconnect(three.lab)
+def test_send_when_the_cable_is_cut_then_it_may_still_be_filed_and_is_not(
+    network: VirtualNetwork, three: Three
+) -> None:
+    network.disconnect(three.lab)
     said = three.hub.send("api-lab", "nobody hears this")
     assert said == "FAILED -> @api-lab: the daemon on lab did not answer within 3s; @api-lab may still be filed"
     assert not three.lab.inbox("api-lab")
     assert three.hub.send("api-desk", "fine") == "filed -> @api-desk"
-    rig.reconnect(three.lab)
+    network.reconnect(three.lab)
     until_the_lab_files(three)
 
 

@@ -28,9 +28,9 @@ daemon = true
 
 
 @pytest.fixture
-def boxes(rig: VirtualNetwork) -> tuple[VirtualHost, VirtualHost]:
+def boxes(network: VirtualNetwork) -> tuple[VirtualHost, VirtualHost]:
     """Return a hub and a guest on its comm home; the guest has no daemon yet."""
-    hub, wing = rig.make("hub", "wing", sharing=("wing",))
+    hub, wing = network.make("hub", "wing", sharing=("wing",))
     for box in (hub, wing):
         box.topology(TOPOLOGY)
     hub.daemon()
@@ -67,7 +67,7 @@ def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_don
 ) -> None:
     hub, wing = boxes
     daemon = wing.daemon()
-    row = wing.row("shop")
+    row = wing.start_row("shop")
     wing.type(row, "sot-tui status done built; echo over there $((40 + 2))")
     until(lambda: state(hub, "shop-wing") == "done", "it is done")
     dashboard.wait_for_text("✓ shop built")
@@ -111,7 +111,7 @@ def test_row_of_another_box_when_no_list_says_how_then_it_says_so(
 ) -> None:
     hub, wing = boxes
     wing.daemon()
-    wing.row("ant")
+    wing.start_row("ant")
     hub.topology("")
     (hub.folder / "config/sot/hosts.toml").unlink()
     dashboard.until(lambda: dashboard.has_text(" ant "), "it is listed")

@@ -29,7 +29,7 @@ _CLONE_NEWNET = 0x40000000
 
 class LaptopShell(Terminal):
     def __init__(self, laptop):
-        self._socket, self._tmux = str(laptop.rig.folder / "tmux"), "tmux"
+        self._socket, self._tmux = str(laptop.network.folder / "tmux"), "tmux"
         variables = [f"{name}={value}" for name, value in laptop.env.items()]
         shell = laptop.nsenter_command("env", "-i", *variables, "TERM=tmux-256color", "PS1=shell> ", "bash", "--norc")
         self.tmux("-f", "/dev/null", "new-session", "-d", "-x", "120", "-y", "40", shlex.join(shell))
@@ -39,7 +39,7 @@ class FlakyLink:
     """The link between laptop and server. A cut loses either everything, or only what the server sends."""
 
     def __init__(self, laptop, server, screen, seed):
-        self._rig, self._laptop, self._server, self._screen = laptop.rig, laptop, server, screen
+        self._rig, self._laptop, self._server, self._screen = laptop.network, laptop, server, screen
         self._random = random.Random(seed)
         self.fates = []
 
@@ -139,10 +139,10 @@ def set_up_server(server, api):
 
 
 @pytest.fixture
-def world(rig):
+def world(network):
     if shutil.which("claude") is None:
         pytest.skip("claude is not installed here, so it was not driven")
-    laptop, server = rig.make("laptop", "atlas")
+    laptop, server = network.make("laptop", "atlas")
     for box, other in ((laptop, server), (server, laptop)):
         assert box.run("mount", "-t", "tmpfs", "none", str(other.folder))[0] == 0
     calls = {

@@ -65,9 +65,9 @@ def _relay(box: VirtualHost) -> str:
 
 
 @pytest.fixture
-def sharing(rig: VirtualNetwork) -> Sharing:
+def sharing(network: VirtualNetwork) -> Sharing:
     """Return the boxes; the daemons of hub and guest are up, the guest's way to the hub stands (`tunnel`)."""
-    hub, wing, lab = rig.make("hub", "wing", "lab", sharing=("wing",))
+    hub, wing, lab = network.make("hub", "wing", "lab", sharing=("wing",))
     daemons = {}
     for box in (hub, wing):
         box.topology(TOPOLOGY)
@@ -170,10 +170,10 @@ def check_to_a_linked_box(sharing: Sharing) -> None:
 
 @pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.torture)])
 def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_refuses(
-    rig: VirtualNetwork, rounds: int
+    network: VirtualNetwork, rounds: int
 ) -> None:
     """RT1-14: both believe they are the hub, and the exclusive create lets just one win."""
-    hub, wing = rig.make("hub", "wing", sharing=("wing",))
+    hub, wing = network.make("hub", "wing", sharing=("wing",))
     for _ in range(rounds):
         outs = [box.start("sotd", "run", stdout=-1, stderr=-2) for box in (hub, wing)]
         record = hub.path(hub.comm / "inbox-lock-manager")

@@ -103,22 +103,22 @@ for _ in range(count):
 
 
 @contextmanager
-def mounted(rig: VirtualNetwork, how: str) -> Iterator[tuple[VirtualHost, VirtualHost]]:
+def mounted(network: VirtualNetwork, how: str) -> Iterator[tuple[VirtualHost, VirtualHost]]:
     """Give two boxes that have mounted the first one's export as their comm home; skip where that is refused.
 
     Both name the server by the same address, so the mount has the same identity on both.
     """
-    server, client = rig.make("server", "client")
+    server, client = network.make("server", "client")
     on: list[VirtualHost] = []
     try:
-        (rig.folder / "export").mkdir(mode=0o700)
-        code, _, err = server.run("sh", "-c", _EXPORTING, "sh", str(rig.folder / "export"))
+        (network.folder / "export").mkdir(mode=0o700)
+        code, _, err = server.run("sh", "-c", _EXPORTING, "sh", str(network.folder / "export"))
         if code:
             pytest.skip(f"nothing can be exported here: {' '.join(err.split())}")
         until(lambda: server.run("cat", "/proc/fs/nfsd/v4_end_grace")[1].strip() == "Y", "the grace is over", 120)
         for box in (server, client):
             box.comm.mkdir(mode=0o700)
-            code, _, err = box.run("mount", "-t", "nfs", "-o", f"{how},hard", source(rig), str(box.comm))
+            code, _, err = box.run("mount", "-t", "nfs", "-o", f"{how},hard", source(network), str(box.comm))
             if code:
                 pytest.skip(f"no NFS can be mounted here: {' '.join(err.split())}")
             on.append(box)
@@ -131,9 +131,9 @@ def mounted(rig: VirtualNetwork, how: str) -> Iterator[tuple[VirtualHost, Virtua
         server.run("rpc.nfsd", "0")
 
 
-def source(rig: VirtualNetwork) -> str:
+def source(network: VirtualNetwork) -> str:
     """Return what is mounted: `<server>:<export>`."""
-    return f"{rig.boxes[0].address}:{rig.folder}/export"
+    return f"{network.boxes[0].address}:{network.folder}/export"
 
 
 def options(box: VirtualHost) -> frozenset[str]:
@@ -168,16 +168,16 @@ def run_together(processes: list[subprocess.Popen[bytes]], seconds: float) -> No
     "appends", [APPENDS, pytest.param(5000, marks=[pytest.mark.torture, pytest.mark.timeout(7200)])]
 )
 def test_appends_when_two_clients_write_one_inbox_then_each_line_is_there_once_and_is_read_once(
-    rig: VirtualNetwork, appends: int
+    network: VirtualNetwork, appends: int
 ) -> None:
     """RT1-08: both clients compute `nfs4 <server>:<export>`, which matches the record, so both append."""
-    with mounted(rig, "vers=4.2") as (server, client):
+    with mounted(network, "vers=4.2") as (server, client):
         server.daemon()
         record = server.path(server.comm / "inbox-lock-manager").read_text(encoding="utf-8").splitlines()[0]
-        assert record == f"nfs4 {source(rig)}"
+        assert record == f"nfs4 {source(network)}"
         for box in (server, client):
             assert "local_lock=none" in options(box)
-        shown = rig.folder / "shown"
+        shown = network.folder / "shown"
         run_together(
             [
                 begun(client, _READING, str(shown), str(4 * appends), PATIENCE_S),
@@ -189,7 +189,7 @@ def test_appends_when_two_clients_write_one_inbox_then_each_line_is_there_once_a
             ],
             7000,
         )
-        lines = (rig.folder / "export/inbox/reader.jsonl").read_bytes()
+        lines = (network.folder / "export/inbox/reader.jsonl").read_bytes()
         found = [json.loads(line)["msg"] for line in lines.splitlines()]
         for name in ("server-a", "server-b", "client-a", "client-b"):
             assert [msg for msg in found if msg.startswith(name)] == [f"{name} {n}" for n in range(appends)]
@@ -197,20 +197,20 @@ def test_appends_when_two_clients_write_one_inbox_then_each_line_is_there_once_a
         assert shown.read_bytes() == lines
 
 
-def test_registry_when_two_clients_change_it_at_the_same_time_then_no_change_is_lost(rig: VirtualNetwork) -> None:
-    with mounted(rig, "vers=4.2") as (server, client):
+def test_registry_when_two_clients_change_it_at_the_same_time_then_no_change_is_lost(network: VirtualNetwork) -> None:
+    with mounted(network, "vers=4.2") as (server, client):
         server.join("api")
         run_together([begun(box, _CHANGING, box.name, str(CHANGES)) for box in (server, client)], 800)
-        entry = json.loads((rig.folder / "export/registry.json").read_bytes())["agents"]["api-server"]
+        entry = json.loads((network.folder / "export/registry.json").read_bytes())["agents"]["api-server"]
         assert (entry["server"], entry["client"], entry["together"]) == (CHANGES, CHANGES, 2 * CHANGES)
-        assert not (rig.folder / "export/registry.lock").exists()
+        assert not (network.folder / "export/registry.lock").exists()
 
 
 def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_finds_no_fault(
-    rig: VirtualNetwork,
+    network: VirtualNetwork,
 ) -> None:
     """LAY-22: hosts that mount the same comm home exchange mail through its files alone."""
-    with mounted(rig, "vers=4.2") as (server, client):
+    with mounted(network, "vers=4.2") as (server, client):
         server.daemon()
         server.join("api")
         client.join("shop")  # it has no daemon
@@ -219,14 +219,14 @@ def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_fi
         for box, words in ((server, "over there"), (client, "and back")):
             assert words in box.run("sot-tui", "poll")[1]
             told = box.run("sot-tui", "doctor", "--json")[1]
-            assert f"nfs4, {source(rig)} mounted on {box.comm}" in told
+            assert f"nfs4, {source(network)} mounted on {box.comm}" in told
             assert "this machine can tell when a lock's holder has died" in told
             assert '"level": "FAULT"' not in told
 
 
-def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(rig: VirtualNetwork) -> None:
+def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(network: VirtualNetwork) -> None:
     """NFSv3 with `nolock` is what the kernel lists as `local_lock=all`."""
-    with mounted(rig, "vers=3,nolock") as (server, _):
+    with mounted(network, "vers=3,nolock") as (server, _):
         assert "local_lock=all" in options(server)
         server.daemon()
         machine = (server.folder / "machine-id").read_text(encoding="ascii").strip()
@@ -236,11 +236,11 @@ def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(rig: Virt
 
 
 def test_mount_when_local_locks_were_asked_of_version_4_then_what_the_kernel_made_of_it_counts(
-    rig: VirtualNetwork,
+    network: VirtualNetwork,
 ) -> None:
     """It drops the option: the locks of NFSv4 are always the server's, so both boxes append."""
-    with mounted(rig, "vers=4.2,local_lock=all") as (server, _):
+    with mounted(network, "vers=4.2,local_lock=all") as (server, _):
         local = "local_lock=all" in options(server)
         server.daemon()
         record = server.path(server.comm / "inbox-lock-manager").read_text(encoding="utf-8").splitlines()[0]
-        assert record.startswith("none@") if local else record == f"nfs4 {source(rig)}"
+        assert record.startswith("none@") if local else record == f"nfs4 {source(network)}"

@@ -23,8 +23,8 @@ def add(laptop, host):
     assert (code, out[:5]) == (0, "Added"), err
 
 
-def test_server_behind_a_jump_host_is_reached_by_one_connection_that_forwards_nothing(rig):
-    laptop, gate, atlas = rig.make("laptop", "gate", "atlas")
+def test_server_behind_a_jump_host_is_reached_by_one_connection_that_forwards_nothing(network):
+    laptop, gate, atlas = network.make("laptop", "gate", "atlas")
     with (laptop.folder / "ssh/ssh_config").open("a") as config:
         config.write(
             "Host atlas\nProxyJump gate\nForwardAgent yes\nRemoteForward 2222 localhost:22\nRequestTTY force\n"
@@ -40,15 +40,15 @@ def test_server_behind_a_jump_host_is_reached_by_one_connection_that_forwards_no
     assert ":2222" not in atlas.run("ss", "-Htln")[1]
     assert "ssh-" not in atlas.run("ss", "-Hxl")[1], "sshd has made no socket for a forwarded agent"
 
-    rig.disconnect(atlas)
+    network.disconnect(atlas)
     assert list_there(laptop) == ("lost", [])
-    rig.reconnect(atlas)
+    network.reconnect(atlas)
     until(lambda: list_there(laptop) == ("connected", ["work@atlas"]), "the server is back", 120)
 
 
-def test_key_with_the_documented_forced_command_serves_the_list_and_nothing_else(rig):
-    laptop, atlas = rig.make("laptop", "atlas")
-    keys = rig.key.with_suffix(".pub")
+def test_key_with_the_documented_forced_command_serves_the_list_and_nothing_else(network):
+    laptop, atlas = network.make("laptop", "atlas")
+    keys = network.key.with_suffix(".pub")
     keys.write_text(f'restrict,command="sot-tui machine serve" {keys.read_text()}')
     add(laptop, "atlas")
     assert laptop.run("sot-tui", "spawn", f"atlas:{atlas.project}", "--agent", "none")[0] == 0

@@ -73,7 +73,7 @@ class VirtualHost:
 
     def __init__(self, network: VirtualNetwork, name: str, number: int) -> None:
         """`number` is the last part of its IP address."""
-        self.rig, self.name, self.address = network, name, f"{_NET}.{number}"
+        self.network, self.name, self.address = network, name, f"{_NET}.{number}"
         self.folder = network.folder / name
         self.comm = self.folder / "comm"
         self.env = {
@@ -105,19 +105,19 @@ class VirtualHost:
         ssh = self.folder / "ssh"
         _run_checked("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", self.name, "-f", str(ssh / "host"))
         known = [
-            f"{box.name} {(box.folder / 'ssh/host.pub').read_text()}" for box in self.rig.boxes if box.has_host_key
+            f"{box.name} {(box.folder / 'ssh/host.pub').read_text()}" for box in self.network.boxes if box.has_host_key
         ]
-        for box in self.rig.boxes:
+        for box in self.network.boxes:
             if box.has_host_key:
                 (box.folder / "ssh/known").write_text("".join(known), encoding="ascii")
         variables = " ".join(f'{name}="{value}"' for name, value in self.env.items())
         (ssh / "sshd_config").write_text(
-            f"HostKey {ssh}/host\nAuthorizedKeysFile {self.rig.key}.pub\nStrictModes no\nPidFile none\n"
+            f"HostKey {ssh}/host\nAuthorizedKeysFile {self.network.key}.pub\nStrictModes no\nPidFile none\n"
             f"PermitRootLogin yes\nPasswordAuthentication no\nUsePAM no\nUseDNS no\nSetEnv {variables}\n",
             encoding="ascii",
         )
         (ssh / "ssh_config").write_text(
-            f"IdentityFile {self.rig.key}\nIdentitiesOnly yes\nUserKnownHostsFile {ssh}/known\n"
+            f"IdentityFile {self.network.key}\nIdentitiesOnly yes\nUserKnownHostsFile {ssh}/known\n"
             "StrictHostKeyChecking yes\nKexAlgorithms curve25519-sha256\n",  # the default costs far more CPU
             encoding="ascii",
         )
@@ -239,7 +239,7 @@ class VirtualHost:
         (ssh,) = (child for child in children if Path(f"/proc/{child}/comm").read_bytes() == b"ssh\n")
         os.kill(int(ssh), signal.SIGKILL)
 
-    def row(self, project: str) -> str:
+    def start_row(self, project: str) -> str:
         """Start a shell terminal, run `sot-tui join` in it, and return the terminal's id."""
         root = self.folder / "work" / project
         root.mkdir(exist_ok=True)

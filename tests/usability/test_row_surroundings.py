@@ -20,10 +20,10 @@ from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.work import project_environment
 from tests.e2e.cli_sandbox import CliSandbox
 from tests.e2e.test_sotd import Daemons, asked
-from tests.rows.real_rows import DEADLINE_S, find_capsules_under, supervised, until
+from tests.rows.real_rows import DEADLINE_S, find_capsules_under, start_row_manager, until
 from tests.rows.test_row_commands import project
 
-__all__ = ["supervised"]
+__all__ = ["start_row_manager"]
 DASHBOARD = """
 import asyncio, os, sys
 from sot_tui.comm.home import get_current_comm_home
@@ -57,7 +57,7 @@ def program(path, text):
     return str(path)
 
 
-@pytest.mark.usefixtures("supervised")
+@pytest.mark.usefixtures("start_row_manager")
 def test_row_when_a_verb_then_a_dashboard_starts_it_then_it_has_their_environment_and_the_named_folder(comm_home):
     box, package = CliSandbox(comm_home.parent), project(comm_home, "mono") / "packages/api"
     package.mkdir(parents=True)
@@ -79,14 +79,16 @@ def test_row_when_a_verb_then_a_dashboard_starts_it_then_it_has_their_environmen
         daemons.close()
 
 
-async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_folder_are_kept(supervised, tmp_path):
+async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_folder_are_kept(
+    start_row_manager, tmp_path
+):
     (tmp_path / "api").mkdir()
-    async with supervised(environ={"LOGIN": "first"}) as rows:
+    async with start_row_manager(environ={"LOGIN": "first"}) as rows:
         assert (await rows.create_terminal(NewTerminalSpec("a", str(tmp_path), folder="/usr"))).code == "no_such_path"
         row = await rows.create_terminal(
             NewTerminalSpec("a", str(tmp_path), command=("cat",), folder=f"{tmp_path}/api")
         )
-    async with supervised(environ={"LOGIN": "second"}, crash_pauses=(0.0,)) as rows:
+    async with start_row_manager(environ={"LOGIN": "second"}, crash_pauses=(0.0,)) as rows:
         os.kill(agent()[0], signal.SIGKILL)
         await until(
             lambda: (
@@ -169,10 +171,12 @@ def test_environment_when_tools_were_activated_for_one_project_then_only_that_pr
     assert project_environment.strip_other_project_variables(active, "/src/web") == active
 
 
-async def test_row_when_systemd_runs_then_a_scope_is_asked_for_by_pid_and_a_refusal_stops_nothing(supervised, tmp_path):
+async def test_row_when_systemd_runs_then_a_scope_is_asked_for_by_pid_and_a_refusal_stops_nothing(
+    start_row_manager, tmp_path
+):
     (Path(os.environ["XDG_RUNTIME_DIR"]) / "bus").touch()
     program(tmp_path / "busctl", f'echo "$@" >>{tmp_path}/calls; exit 1')
-    async with supervised(environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as rows:
+    async with start_row_manager(environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as rows:
         row = await rows.create_terminal(NewTerminalSpec("a", str(tmp_path), command=("cat",)))
         pid = agent()[0]
     new, old = (tmp_path / "calls").read_text().splitlines()

@@ -3,10 +3,10 @@
 import asyncio
 
 from sot_tui.engine.client import CreateRow, OpenShell, ResumeRow, StopAgentTerminal
-from tests.rows.real_rows import supervised, until
+from tests.rows.real_rows import start_row_manager, until
 from tests.rows.test_row_commands import SHELL, ended_rows, engine_on, project, started
 
-__all__ = ["ended_rows", "supervised"]
+__all__ = ["ended_rows", "start_row_manager"]
 
 
 async def size(engine, row):

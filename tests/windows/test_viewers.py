@@ -27,7 +27,7 @@ def stopped(terminal):
 
 @pytest.mark.parametrize("stall", [blocked, stopped])
 def test_viewer_when_it_stalls_then_the_row_and_another_viewer_go_on(machine, open_dashboard, stall):
-    row = machine.row("none", "sh", "-c", FLOOD)
+    row = machine.start_row("none", "sh", "-c", FLOOD)
     until(lambda: "waiting" in row.text())
     stalled, other = open_dashboard(), open_dashboard()
     for terminal in (stalled, other):

@@ -196,7 +196,7 @@ def test_tree_when_at_most_one_agent_is_above_then_it_acts_as_its_handle(trees: 
 
 def test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_nothing(trees: Trees) -> None:
     """SUB-12: a nested agent and its children get no handle, and their hooks leave the comm home untouched."""
-    trees.box.mail(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
+    trees.box.write_inbox(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
     top = trees.plain("init")
     trees.writers_each = max(trees.writers_each, 6)  # all of them, between the two trees
     codex, claude = trees.plain("codex", "exec"), trees.plain("claude", "-p")
@@ -230,7 +230,7 @@ VERBS = (
 @pytest.mark.parametrize("row", ["", ROW], ids=["an agent inside an agent", "a row it is not shown to run in"])
 def test_tree_when_refused_then_no_verb_of_it_changes_anything(trees: Trees, row: str) -> None:
     """SUB-12, ROW-05: after a refusal, no verb touches mail, the registry, rows or git."""
-    trees.box.mail(b'{"from":"b","to":"alpha-box","msg":"secret"}\n')
+    trees.box.write_inbox(b'{"from":"b","to":"alpha-box","msg":"secret"}\n')
     subprocess.run(["git", "init", "-q", str(trees.box.work)], check=True)
     before, work = trees.snapshot(), sorted(trees.box.work.rglob("*"))
     levels = (trees.plain("init"), trees.plain("claude"), *([] if row else [trees.plain("codex", "exec")]))

@@ -72,7 +72,7 @@ def test_status_when_written_then_the_registry_was_flushed_before_it_took_its_pl
 def test_poll_when_it_moves_the_cursor_then_that_was_flushed_before_it_took_its_place(
     joined: CliSandbox, tmp_path: Path
 ) -> None:
-    joined.mail(b'{"from":"beta-box","to":"alpha-box","repo":"r","msg":"m","ts":"2026-05-29T18:04:00Z"}\n')
+    joined.write_inbox(b'{"from":"beta-box","to":"alpha-box","repo":"r","msg":"m","ts":"2026-05-29T18:04:00Z"}\n')
     lines = calls(joined, tmp_path, "poll")
     draft = r"read/\.alpha-box\.cursor\.\d+\.\d+"
     flushed = at(lines, rf"f(data)?sync\(\d+<[^>]*{draft}>\) += 0", at(lines, rf"write\(\d+<[^>]*{draft}>"))

@@ -103,7 +103,7 @@ def test_turn_when_it_runs_its_course_then_each_hook_stamps_and_only_a_hold_spea
     answered = {"tool_name": "AskUserQuestion", "tool_use_id": "t"}
     assert run(hooked, "heartbeat", answered) == (0, b"", b"")
     assert entry(hooked)["state"] == "working"
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     code, out, err = run(hooked, "stop")
     assert (code, json.loads(out), err) == (0, {"decision": "block", "reason": HELD}, b"")
     assert out.count(b"\n") == 1
@@ -162,7 +162,7 @@ def test_failure_when_it_ends_a_turn_then_it_is_blocked_with_the_error_and_not_d
 def test_mail_when_it_holds_a_turn_then_it_is_a_note_only_where_that_is_asked_for_and_understood(
     hooked, event, given, key
 ):
-    hooked.mail(b'{"from":"beta-box","to":"alpha-box","repo":"b","msg":"hi","ts":"2026-01-02T03:04:05Z"}\n')
+    hooked.write_inbox(b'{"from":"beta-box","to":"alpha-box","repo":"b","msg":"hi","ts":"2026-01-02T03:04:05Z"}\n')
     said = run(hooked, event, GOOD[given])[1]
     assert (next(iter(json.loads(said))), b"New sot-comm mail" in said) == (key, True)
 
@@ -230,7 +230,7 @@ def test_hooks_when_the_registry_is_unreadable_then_the_turn_goes_on_and_it_is_n
 ) -> None:
     registry = hooked.comm / "registry.json"
     registry.write_text(text)
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     assert b"once the registry can be read" in run(hooked, "stop")[1]  # mail holds it, once
     for event in EVENTS:
         code, out, err = run(hooked, event)
@@ -260,7 +260,7 @@ def test_hooks_when_the_registry_is_locked_then_the_turn_goes_on_and_mail_still_
     for event in ("prompt", "blocked", "heartbeat", "permission"):
         code, out, _ = run(hooked, event)
         assert (code, out) == (0, b""), event
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     assert json.loads(run(hooked, "stop")[1])["reason"] == HELD
     assert run(hooked, "stop", {"stop_hook_active": True})[0] == 0
 
@@ -274,21 +274,21 @@ def test_hooks_when_the_comm_home_cannot_be_written_then_the_turn_goes_on(hooked
                 below.unlink()
             path.rmdir()
         path.write_text("in the way")
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     for event in EVENTS:
         assert run(hooked, event)[0] == 0, event
 
 
 @pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-", ">/dev/full"])
 def test_hooks_when_a_stream_is_closed_or_full_then_they_end_well(hooked: CliSandbox, closed: str) -> None:
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     for event in EVENTS:
         code, _, err = run(hooked, event, streams=closed)
         assert code == 0, (event, err)
 
 
 def test_hold_when_nobody_could_hear_it_then_the_next_turn_end_is_held(hooked: CliSandbox) -> None:
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     command = ["sh", "-c", '"$0" hook stop >&-', COMMAND]
     assert fed(hooked, command, GOOD["stop"]).returncode == 0
     assert json.loads(run(hooked, "stop")[1])["reason"] == HELD
@@ -303,7 +303,7 @@ def test_hook_when_its_words_are_wrong_then_its_code_is_not_the_one_that_holds_a
 
 
 def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: CliSandbox) -> None:
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     hooked.env["SOT_COMM_HOOKS"] = "off"
     before = listing(hooked.comm)
     for event in EVENTS:
@@ -317,7 +317,7 @@ def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: CliSandb
 @pytest.mark.parametrize("row", ["", "ws-stray-1"])
 def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(hooked: CliSandbox, row: str) -> None:
     """SUB-14: below two agents, or in an unproven row, hooks leave the comm home untouched."""
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     hooked.comm.joinpath("state", "askq-t.marker").touch()
     before = listing(hooked.comm)
     for event in EVENTS:
@@ -339,7 +339,7 @@ def test_hooks_when_nobody_has_joined_on_the_box_then_no_comm_home_is_made(box: 
 def test_hook_when_the_session_left_its_project_then_it_still_speaks_for_it(hooked: CliSandbox) -> None:
     elsewhere = hooked.work.parent / "elsewhere"
     elsewhere.mkdir()
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     env = {**hooked.env, "CLAUDE_PROJECT_DIR": str(hooked.work)}
     _, out, _ = run(hooked, "stop", None, cwd=elsewhere, env=env)
     assert json.loads(out)["reason"] == HELD
@@ -349,7 +349,7 @@ def test_hook_when_the_session_left_its_project_then_it_still_speaks_for_it(hook
 
 
 def test_hooks_when_sixteen_run_at_once_then_each_ends_well_and_the_registry_is_whole(hooked: CliSandbox) -> None:
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     events = [event for event in EVENTS if event != "session-start"] * 3
     running = [start(hooked, event) for event in events[:16]]
     ended = [(process.wait(timeout=60), process.stdout.read() if process.stdout else b"") for process in running]
@@ -366,7 +366,7 @@ def test_hooks_when_sixteen_run_at_once_then_each_ends_well_and_the_registry_is_
 
 @pytest.mark.stress
 def test_hooks_when_killed_at_any_instant_then_no_mail_is_lost_and_the_registry_is_whole(hooked: CliSandbox) -> None:
-    hooked.mail(MAIL)
+    hooked.write_inbox(MAIL)
     for number in range(60):
         event = EVENTS[1 + number % 6]
         process = start(hooked, event)
@@ -530,7 +530,7 @@ def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: 
     end = {"hook_event_name": "Stop", "session_id": "s", "last_assistant_message": "first"}
     with ntfy.serving() as topic:
         hooked.env["STEWARD_NTFY_URL"] = topic.url
-        hooked.mail(MAIL)
+        hooked.write_inbox(MAIL)
         code, out, err = run(hooked, "stop", end, "--notify")
         assert (code, json.loads(out)["decision"], err) == (0, "block", b"")
         assert not topic.requests
@@ -540,7 +540,7 @@ def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: 
         assert topic.bodies == ["SITREP: all is built"]
         assert entry(hooked)["state"] == "done"
         hooked.env["SOT_COMM_HOOKS"] = "off"
-        hooked.mail(MAIL * 2)  # which would hold it
+        hooked.write_inbox(MAIL * 2)  # which would hold it
         assert run(hooked, "stop", {**end, "last_assistant_message": "off"}, "--notify") == (0, b"", b"")
         assert topic.bodies[1:] == ["off"]
         del hooked.env["SOT_COMM_HOOKS"]

@@ -155,7 +155,7 @@ def test_list_when_a_dead_process_holds_the_lock_then_the_lock_needs_you(joined:
 def test_list_when_an_inbox_is_being_written_then_its_number_is_null(joined: CliSandbox) -> None:
     import fcntl
 
-    joined.mail(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
+    joined.write_inbox(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
     with open(joined.comm / "inbox" / "alpha-box.lock", "w+b") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         found = asked(joined, "list")
@@ -266,7 +266,7 @@ def levels(box: CliSandbox, code: int = 0) -> dict[str, tuple[str, str | None]]:
 def test_look_when_taken_then_nothing_is_made_stamped_or_written(box: CliSandbox, verb: str, there: str) -> None:
     if there == "a comm home":
         box.join()
-        box.mail(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
+        box.write_inbox(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
     before = tree(box)
     assert box.run(verb)[0] == 0
     assert box.run(verb, "--json")[0] == 0

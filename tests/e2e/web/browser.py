@@ -57,7 +57,7 @@ class Browser:
                 if match:
                     self.screen.resize(int(match[2]), int(match[1]))
 
-    async def do(self, method: str, **params: object) -> Any:
+    async def call_devtools(self, method: str, **params: object) -> Any:
         self.last_id += 1
         number = self.last_id
         await self.websocket.send_json({"id": number, "method": method, "params": params})
@@ -82,7 +82,9 @@ class Browser:
                 await asyncio.sleep(CLICK_GAP_SECS)
 
     async def evaluate(self, expression: str) -> Any:
-        return (await self.do("Runtime.evaluate", expression=expression, returnByValue=True))["result"].get("value")
+        return (await self.call_devtools("Runtime.evaluate", expression=expression, returnByValue=True))["result"].get(
+            "value"
+        )
 
     async def until_true(self, expression: str) -> None:
         """Wait until a JavaScript expression is truthy."""
@@ -95,8 +97,10 @@ class Browser:
 
     async def emulate_phone(self, height: int = 750) -> None:
         """Emulate a touch screen that is 390 px wide. An on-screen keyboard makes it shorter."""
-        await self.do("Emulation.setTouchEmulationEnabled", enabled=True)
-        await self.do("Emulation.setDeviceMetricsOverride", width=390, height=height, deviceScaleFactor=1, mobile=True)
+        await self.call_devtools("Emulation.setTouchEmulationEnabled", enabled=True)
+        await self.call_devtools(
+            "Emulation.setDeviceMetricsOverride", width=390, height=height, deviceScaleFactor=1, mobile=True
+        )
 
     async def bounding_box(self, element: str) -> dict[str, float]:
         return await self.evaluate(f"{element}.getBoundingClientRect().toJSON()")
@@ -117,7 +121,7 @@ class Browser:
         now = time.time()
         await asyncio.gather(
             *(
-                self.do("Input.dispatchTouchEvent", type=kind, touchPoints=points, timestamp=now)
+                self.call_devtools("Input.dispatchTouchEvent", type=kind, touchPoints=points, timestamp=now)
                 for kind, points in steps
             )
         )
@@ -143,14 +147,16 @@ class Browser:
     async def compose(self, *stages: str) -> None:
         """Change the word being composed, as Android's keyboards do, without any key event."""
         for text in stages:
-            await self.do("Input.imeSetComposition", text=text, selectionStart=len(text), selectionEnd=len(text))
+            await self.call_devtools(
+                "Input.imeSetComposition", text=text, selectionStart=len(text), selectionEnd=len(text)
+            )
 
     async def _click(self, row: int) -> None:
         box = "JSON.stringify(document.querySelector('.xterm-screen').getBoundingClientRect())"
-        bounds = json.loads((await self.do("Runtime.evaluate", expression=box))["result"]["value"])
+        bounds = json.loads((await self.call_devtools("Runtime.evaluate", expression=box))["result"]["value"])
         x, y = bounds["left"] + 100, bounds["top"] + (row + 0.5) * bounds["height"] / self.screen.lines
         for kind in ("mousePressed", "mouseReleased"):
-            await self.do("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+            await self.call_devtools("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
 
 @asynccontextmanager
@@ -181,11 +187,11 @@ async def browser(address: str, folder: Path, *, phone: bool = False) -> AsyncIt
             async with session.ws_connect(page["webSocketDebuggerUrl"], max_msg_size=0) as websocket:
                 opened = Browser(websocket)
                 event_reader = asyncio.create_task(opened.read_events())
-                await opened.do("Network.enable")
+                await opened.call_devtools("Network.enable")
                 if phone:
-                    await opened.do("Emulation.setFocusEmulationEnabled", enabled=True)
+                    await opened.call_devtools("Emulation.setFocusEmulationEnabled", enabled=True)
                     await opened.emulate_phone()
-                await opened.do("Page.navigate", url=address)
+                await opened.call_devtools("Page.navigate", url=address)
                 yield opened
                 event_reader.cancel()
     finally:

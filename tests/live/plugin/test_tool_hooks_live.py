@@ -31,7 +31,7 @@ class LoggedSession:
         api.calls["peek at the mail"] = bash("sot-tui poll")
         machine.start()
         command = f"sot-tui join; claude {' '.join(arguments)}"
-        self.terminal = machine.row("claude") if place == "row" else machine.start_in_tmux(command)
+        self.terminal = machine.start_row("claude") if place == "row" else machine.start_in_tmux(command)
         self.terminal.wait_for_state("idle")
         until(lambda: self.log.exists() and "hook watch] finished" in self.log.read_text(), self.terminal.text)
 
@@ -73,10 +73,10 @@ def test_tool_hooks_when_run_either_way_then_they_guard_announce_and_close_dialo
     session.terminal.submit_prompt("go on")
     session.terminal.wait_for_request("touch one")
     until(lambda: machine.entry(handle).get("dialog"))
-    session.terminal.reply("touch one", "Yes")
+    session.terminal.answer_request("touch one", "Yes")
     until(lambda: not machine.entry(handle).get("dialog"), session.terminal.text)
     until(lambda: len(api.script) == 1)
-    machine.mail(handle)
+    machine.send_mail(handle)
     (machine.project / "go").touch()
     session.wait_for_result(NOTICE)
     session.wait_for_result(REFUSAL)

@@ -81,11 +81,12 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
     terminal = open_dashboard(120, 40)
     until(lambda: machine.ask("ping"))
     agent = AgentInRow(
-        machine, machine.do("create_row", label="", root=str(shop), agent="claude", worktree="coupons")["row"]
+        machine,
+        machine.run_engine_command("create_row", label="", root=str(shop), agent="claude", worktree="coupons")["row"],
     )
     agent.wait_for_state("idle")
     until(lambda: agent.line()["session"], agent.text)
-    assert machine.do("send_prompt", to=f"row:{agent.id}", text=TASK)["good"]
+    assert machine.run_engine_command("send_prompt", to=f"row:{agent.id}", text=TASK)["good"]
     wait_for_commit("wip")
     terminal.wait_for_text("1 needs you")
     terminal.press("g")

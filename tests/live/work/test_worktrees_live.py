@@ -16,7 +16,7 @@ def test_claude_when_it_works_in_its_own_worktree_then_changes_and_merge_follow_
     api, worktree = set_up("claude"), machine.project / ".claude/worktrees/tax"
     machine.write(".claude/settings.json", {"permissions": {"allow": ["Bash", "EnterWorktree"]}})
     commit(machine.project, cart="1\n")
-    row = machine.row("none", "claude", "--permission-mode", "default", *["--worktree", "tax"] * (how == "flag"))
+    row = machine.start_row("none", "claude", "--permission-mode", "default", *["--worktree", "tax"] * (how == "flag"))
     row.wait_for_state("idle")
     api.script += [ToolCall("EnterWorktree", {"name": "tax"})] * (how == "tool")
     api.script += [ToolCall("Bash", {"command": "sot-tui poll && echo 1 >tax.py"})]
@@ -29,9 +29,9 @@ def test_claude_when_it_works_in_its_own_worktree_then_changes_and_merge_follow_
         return [file["path"] for file in json.loads(machine.run("changes", "@Api-box", "--json"))["files"]]
 
     assert changed() == ["tax.py"]
-    assert machine.do("end_row", row=row.id, remove=False)["good"]
+    assert machine.run_engine_command("end_row", row=row.id, remove=False)["good"]
     assert changed() == ["tax.py"]
-    assert machine.do("resume_row", row=row.id)["good"]
+    assert machine.run_engine_command("resume_row", row=row.id)["good"]
     row.wait_for_text("add the tax")
     until(lambda: row.line()["session"], row.text)
     assert changed() == ["tax.py"]

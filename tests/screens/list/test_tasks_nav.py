@@ -124,7 +124,7 @@ async def test_done_when_cleared_by_its_key_then_only_there_and_where_there_is_n
     home = put_entries(comm_home, aa=DONE, bb=DONE, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "bb")
-        await opened.act(way, "d", "mark seen")
+        await opened.trigger_action(way, "d", "mark seen")
         await opened.until(lambda: "done" not in entry(home, "bb"))
         await opened.until(lambda: opened.widget_text("#message") == "Marked bb as seen")
         assert entry(home, "aa")["done"] is True
@@ -143,7 +143,7 @@ async def test_mail_when_opened_then_its_done_is_viewed_and_another_boxs_is_not(
             if how == "a double click":
                 await opened.click_line(handle, times=2)
             else:
-                await opened.act("mouse" if how == "the key line" else "keys", how, "messages")
+                await opened.trigger_action("mouse" if how == "the key line" else "keys", how, "messages")
             await wait_for_screen(opened, InboxScreen)
             screen = opened.app.screen
             assert isinstance(screen, InboxScreen)
@@ -163,7 +163,7 @@ async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobo
         needed = list(opened.lines.line_keys[:2])
         seen = []
         for _ in range(3):
-            await opened.act(way, "space", "who needs you")
+            await opened.trigger_action(way, "space", "who needs you")
             await opened.pilot.pause()
             seen.append(opened.lines.selected_key)
         assert set(needed) == {"asks", "ready"}
@@ -180,11 +180,11 @@ async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(com
     home = put_entries(comm_home, asks=BLOCKED, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "asks")
-        await opened.act(way, "z", "snooze")
+        await opened.trigger_action(way, "z", "snooze")
         await opened.until(lambda: list(snoozes.read_snoozes(home, os.environ).by_handle) == ["asks"])
         await opened.until(lambda: "Nobody needs you" in opened.widget_text("#top"))
         await opened.until(lambda: opened.widget_text("#message") == "Snoozed asks until something changes")
-        await opened.act(way, "z", "snooze")
+        await opened.trigger_action(way, "z", "snooze")
         await opened.until(lambda: not snoozes.read_snoozes(home, os.environ).by_handle)
         await opened.until(lambda: "1 needs you" in opened.widget_text("#top"))
         await opened.until(lambda: opened.widget_text("#message") == "asks needs you again")
@@ -226,14 +226,14 @@ async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_a
         await choose(opened, "gone")
         before = (comm_home / "registry.json").read_bytes()
         for no in ("escape", "enter") if way == "keys" else ("#confirm-no",):
-            await opened.act(way, "x", "remove")
+            await opened.trigger_action(way, "x", "remove")
             await wait_for_screen(opened, ConfirmDialog)
             assert all(words in opened.screen_text() for words in ("Remove gone?", "off the list", "Its messages"))
             assert opened.app.focused is opened.app.screen.query_one("#confirm-no", Button)
             await (opened.pilot.press(no) if way == "keys" else opened.pilot.click(no))
             await opened.until(lambda: opened.app.screen is opened.nav)
             assert (comm_home / "registry.json").read_bytes() == before
-        await opened.act(way, "x", "remove")
+        await opened.trigger_action(way, "x", "remove")
         await wait_for_screen(opened, ConfirmDialog)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not is_listed(home, "gone"))
@@ -255,7 +255,7 @@ async def test_copy_when_asked_then_the_handle_goes_to_the_clipboard_and_it_is_s
     put_entries(comm_home, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
-        await opened.act(way, "y")
+        await opened.trigger_action(way, "y")
         said = "Copied busy (if your terminal allows it)"
         await opened.until(lambda: opened.widget_text("#message") == said)
         assert opened.app.clipboard == "busy"
@@ -279,13 +279,13 @@ async def test_screen_when_it_is_opened_then_shows_what_it_is_for_and_leads_back
     put_entries(comm_home, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
-        await opened.act(way, key, label)
+        await opened.trigger_action(way, key, label)
         await wait_for_screen(opened, kind)
         await opened.until(lambda: words in opened.screen_text(), words)
         if way == "mouse" and kind is ComposeScreen:
             await opened.pilot.click("#compose-close")
         else:
-            await opened.act(way, "escape", "back")
+            await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert opened.lines.selected_key == "busy"
         assert opened.app.window_state.drafts.list_unsent() == [], "nothing was written, so nothing is kept"
@@ -295,7 +295,7 @@ async def test_palette_when_used_by_the_mouse_alone_then_does_what_is_clicked(co
     home = put_entries(comm_home, asks=BLOCKED, ready=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "ready")
-        await opened.act("mouse", "ctrl+p")
+        await opened.trigger_action("mouse", "ctrl+p")
         await opened.until(lambda: isinstance(opened.app.screen, CommandPalette))
         await opened.until(lambda: "mark seen  (d)" in opened.screen_text())
         rows = opened.screen_text().split("\n")

@@ -120,10 +120,10 @@ async def test_message_when_gone_into_then_scrolls_and_one_step_back_is_the_inde
         else:
             await opened.pilot._post_mouse_events([MouseScrollDown], "#letter-text", offset=(3, 3))
         await opened.until(lambda: reader.scroll_offset.y > 0)
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: index(opened).has_focus)
         assert isinstance(opened.app.screen, InboxScreen)
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
@@ -156,7 +156,7 @@ async def test_reply_when_sent_then_quotes_what_is_answered_and_is_filed(comm_ho
         mail_to(opened.home, ME, "which branch?")
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).line_keys) == 1)
-        await opened.act(way, "r", "reply")
+        await opened.trigger_action(way, "r", "reply")
         await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"main")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
@@ -173,7 +173,7 @@ async def test_search_when_a_hit_is_opened_then_in_its_inbox_and_nothing_is_move
     mail_to(home, "bob", "schema v4", "numbers")
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
-        await opened.act(way, "slash", "search")
+        await opened.trigger_action(way, "slash", "search")
         await wait_for_screen(opened, MailSearchScreen)
         await opened.pilot.press(*"schema from:bob")
         await opened.until(lambda: len(index(opened).line_keys) == 1 and "1 found" in opened.widget_text("#mail-title"))
@@ -184,10 +184,10 @@ async def test_search_when_a_hit_is_opened_then_in_its_inbox_and_nothing_is_move
         await wait_for_screen(opened, InboxScreen)
         await opened.until(lambda: body(opened) == "schema v3")
         assert "Messages to anna" in opened.widget_text("#mail-title")
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await wait_for_screen(opened, MailSearchScreen)
         assert opened.app.screen.query_one("#search-words", Input).value == "schema from:bob"
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await wait_for_screen(opened, InboxScreen)
         assert not list((comm_home / "read").iterdir())
 
@@ -204,7 +204,7 @@ async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).line_keys) == 2)
-        await opened.act(way, "t", "threads")
+        await opened.trigger_action(way, "t", "threads")
         await wait_for_screen(opened, ThreadListScreen)
         await opened.until(lambda: list(index(opened).line_keys) == ["bob", "anna"])
         await (opened.pilot.press("G", "enter") if way == "keys" else click_row(opened, 1, times=2))
@@ -215,9 +215,9 @@ async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_
             return [line[2:].split("  ")[0].strip() for line in visible_index_lines(opened)]
 
         await opened.until(lambda: heads() == ["● anna", "○ → anna"])
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await wait_for_screen(opened, ThreadListScreen)
-        await opened.act(way, "t", "threads")
+        await opened.trigger_action(way, "t", "threads")
         await wait_for_screen(opened, InboxScreen)
 
 
@@ -231,7 +231,7 @@ async def test_sent_when_opened_then_each_message_says_whether_its_reader_has_re
     mark_all_read(home, "anna")
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, ME)
-        await opened.act(way, "s", "sent")
+        await opened.trigger_action(way, "s", "sent")
         await wait_for_screen(opened, SentMessagesScreen)
         await opened.until(lambda: len(index(opened).line_keys) == 2)
         assert [line[2] for line in visible_index_lines(opened)] == ["○", "✓"]
@@ -240,7 +240,7 @@ async def test_sent_when_opened_then_each_message_says_whether_its_reader_has_re
         assert body(opened) == "to anna"
         await (opened.pilot.press("g") if way == "keys" else click_row(opened, 0))
         await opened.until(lambda: "Delivered, not read yet" in opened.widget_text("#letter-head"))
-        await opened.act(way, "s", "sent")
+        await opened.trigger_action(way, "s", "sent")
         await wait_for_screen(opened, InboxScreen)
 
 
@@ -249,7 +249,7 @@ async def test_broadcast_when_begun_in_the_mail_then_asks_and_files_a_copy_for_e
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "anna")
-        await opened.act(way, "b", "to all")
+        await opened.trigger_action(way, "b", "to all")
         await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"green")
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
@@ -265,15 +265,15 @@ async def test_compose_when_begun_in_the_mail_then_a_new_message_and_back(comm_h
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "anna")
-        await opened.act(way, "c", "new message")
+        await opened.trigger_action(way, "c", "new message")
         await wait_for_screen(opened, ComposeScreen)
         assert opened.app.screen.query_one("#compose-to", Input).value == ""
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#compose-close"))
         await wait_for_screen(opened, InboxScreen)
-        await opened.act(way, "u", "drafts")
+        await opened.trigger_action(way, "u", "drafts")
         await wait_for_screen(opened, DraftsScreen)
         await opened.until(lambda: "No drafts" in opened.screen_text())
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await wait_for_screen(opened, InboxScreen)
 
 
@@ -287,7 +287,7 @@ async def test_copy_when_asked_then_the_message_goes_to_the_clipboard_inert(comm
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).line_keys) == 1)
-        await opened.act(way, "y", "copy")
+        await opened.trigger_action(way, "y", "copy")
         await opened.until(lambda: opened.app.clipboard == "one␛[2J\ntwo")
         assert opened.widget_text("#message").startswith("Copied 11 characters")
 
@@ -314,7 +314,7 @@ async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_leaves_n
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).line_keys) == 1)
-        await opened.act(way, "o", "editor")
+        await opened.trigger_action(way, "o", "editor")
         await opened.until(lambda: opened.widget_text("#message") == "An editor cannot be opened from this window")
         assert list((comm_home.parent / "state").rglob("message.txt")) == []
 

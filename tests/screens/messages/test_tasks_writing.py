@@ -45,7 +45,7 @@ async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_th
 ) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
-        await opened.act(way, "c")
+        await opened.trigger_action(way, "c")
         await wait_for_screen(opened, ComposeScreen)
         known = opened.app.screen.query_one("#compose-known", LineList)
         await opened.until(lambda: list(known.line_keys) == ["anna", "bob"])
@@ -87,7 +87,7 @@ async def test_message_when_sent_by_the_button_with_keys_alone_then_is_filed(com
 async def test_message_when_it_cannot_be_sent_then_says_why_and_stays_as_it_is(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=STALE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
-        await opened.act(way, "c")
+        await opened.trigger_action(way, "c")
         await wait_for_screen(opened, ComposeScreen)
         for typed, said in (
             ("", "Not sent: choose a recipient first"),
@@ -112,7 +112,7 @@ async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_aga
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("anna")
-        await opened.act(way, "r", "write")
+        await opened.trigger_action(way, "r", "write")
         await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"half")
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#compose-close"))
@@ -132,7 +132,7 @@ async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_aga
         await wait_for_screen(opened, DraftsScreen)
         await opened.until(lambda: "No drafts" in opened.screen_text())
         assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["half and half"]
-        await opened.act(way, "escape", "back")
+        await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert opened.widget_text("#top").strip() == "Nobody needs you"
 
@@ -146,11 +146,11 @@ async def test_not_sent_when_tried_again_then_is_refused_or_filed_and_only_then_
         await wait_for_screen(opened, DraftsScreen)
         assert "FAILED -> @anna: no live session holds @anna" in opened.widget_text("#letter-head")
         opened.app.window_state.last_outcome = None
-        await opened.act(way, "ctrl+s", "send again")
+        await opened.trigger_action(way, "ctrl+s", "send again")
         await opened.until(lambda: opened.widget_text("#message") == "FAILED -> @anna: no live session holds @anna")
         assert len(index(opened).line_keys) == 1
         put_entries(comm_home, anna=IDLE)
-        await opened.act(way, "ctrl+s", "send again")
+        await opened.trigger_action(way, "ctrl+s", "send again")
         await opened.until(lambda: opened.widget_text("#message") == "Delivered to @anna")
         await opened.until(lambda: not index(opened).line_keys)
         assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["hi"]
@@ -167,12 +167,12 @@ async def test_not_sent_when_deleted_then_no_keeps_it_and_yes_takes_it_off_the_d
         await opened.pilot.press("u")
         await wait_for_screen(opened, DraftsScreen)
         await opened.until(lambda: len(drafts(comm_home)) == 1)
-        await opened.act(way, "D", "delete")
+        await opened.trigger_action(way, "D", "delete")
         await wait_for_screen(opened, ConfirmDialog)
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#confirm-no"))
         await wait_for_screen(opened, DraftsScreen)
         assert len(drafts(comm_home)) == 1
-        await opened.act(way, "delete", "delete")
+        await opened.trigger_action(way, "delete", "delete")
         await wait_for_screen(opened, ConfirmDialog)
         await (opened.pilot.press("left", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
         await opened.until(lambda: not drafts(comm_home))
@@ -185,7 +185,7 @@ async def test_broadcast_when_answered_no_then_nothing_is_filed_and_yes_files_a_
 ) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
-        await opened.act(way, "b")
+        await opened.trigger_action(way, "b")
         await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"green")
         for yes in (False, True):
@@ -215,7 +215,7 @@ async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_the_text
         await opened.pilot.press("r")
         await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press("x")
-        await opened.act(way, "ctrl+o", "editor")
+        await opened.trigger_action(way, "ctrl+o", "editor")
         await opened.until(lambda: "An editor cannot be opened" in opened.screen_text())
         assert compose_area(opened).text == "x"
         assert list((comm_home.parent / "state").rglob("message.txt")) == []

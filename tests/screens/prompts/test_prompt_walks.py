@@ -28,7 +28,9 @@ class Agents:
 
     def start(self, name):
         until(lambda: self._machine.ask("ping"))
-        made = self._machine.do("create_row", label="", root=str(self._project.work), agent="pi", worktree=name)
+        made = self._machine.run_engine_command(
+            "create_row", label="", root=str(self._project.work), agent="pi", worktree=name
+        )
         assert made["good"], made
         row = AgentInRow(self._machine, made["row"])
         row.wait_for_state("working" if self.busy.exists() else "idle")

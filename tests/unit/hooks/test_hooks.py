@@ -64,12 +64,12 @@ def test_prompt_when_it_is_the_notice_of_a_hold_then_the_turn_that_runs_goes_on(
     """WAK-15: the turn continues across the notice that holds it."""
     session.register(floor="user", note="n")
     session.write_transcript()
-    session.mail("peer")
+    session.write_inbox("peer")
     session.assert_turn_continues()
     before = session.own_entry
     assert session.prompt(notice) == ""
     assert session.own_entry == before
-    assert session.scratch(f"stop-feedback-{KEY}.jsonl")
+    assert session.read_scratch_file(f"stop-feedback-{KEY}.jsonl")
 
 
 def test_prompt_when_the_session_is_no_agent_yet_then_its_join_finds_the_turn_running(
@@ -131,7 +131,7 @@ def test_question_when_asked_then_it_stands_and_the_turn_rests(
 def test_answer_when_it_is_to_the_question_then_the_turn_goes_on_as_the_users(session: JoinedSession) -> None:
     session.register(floor="machine")
     ask(session, {"questions": [{"question": "q?"}]}, tool_use_id="toolu/1 x")
-    assert session.scratch("askq-toolu_1_x.marker") == ""
+    assert session.read_scratch_file("askq-toolu_1_x.marker") == ""
     before = session.own_entry
     assert (
         hook_events.record_question_answered(session.home, session.who_am_i(), session.event(tool_use_id="toolu_2"))
@@ -145,7 +145,7 @@ def test_answer_when_it_is_to_the_question_then_the_turn_goes_on_as_the_users(se
     )
     assert (session.own_entry["floor"], session.own_entry["state"]) == ("user", "working")
     assert "question" not in session.own_entry
-    assert session.scratch("askq-toolu_1_x.marker") is None
+    assert session.read_scratch_file("askq-toolu_1_x.marker") is None
 
 
 def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
@@ -156,7 +156,7 @@ def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
     here = session.who_am_i()
     Path(session.home.registry_path).write_text("broken")
     assert hook_events.record_question_answered(session.home, here, session.event(tool_use_id="t")).startswith("FAILED")
-    assert session.scratch("askq-t.marker") == ""
+    assert session.read_scratch_file("askq-t.marker") == ""
 
 
 # -- a dialog ---------------------------------------------------------------------------------------------------------
@@ -195,11 +195,18 @@ def test_heartbeat_when_a_turn_runs_then_its_stamp_is_renewed_after_a_minute(
     session: JoinedSession, entry: dict[str, Any], stamped: bool
 ) -> None:
     age = entry.pop("age", None)
-    old = entry.pop("status_at", None) if age is None else session.ago(age)
-    session.write_registry({"h": session.entry(last_seen=session.ago(3600), note="n", **entry) | {"status_at": old}})
+    old = entry.pop("status_at", None) if age is None else session.timestamp_ago(age)
+    session.write_registry(
+        {"h": session.entry(last_seen=session.timestamp_ago(3600), note="n", **entry) | {"status_at": old}}
+    )
     before = session.own_entry
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=False)
-    now = {"last_seen": session.ago(0), "status_at": session.ago(0), "state": "working", "summary": "n"}
+    now = {
+        "last_seen": session.timestamp_ago(0),
+        "status_at": session.timestamp_ago(0),
+        "state": "working",
+        "summary": "n",
+    }
     assert session.own_entry == ({**before, **now} if stamped else before)
 
 
@@ -259,7 +266,7 @@ def greet(session: FakeSession, source: str) -> str:
 def test_start_when_joined_outside_a_row_then_the_session_is_told_who_it_is(
     session: JoinedSession, source: str
 ) -> None:
-    session.register(dialog="d", stop_at=session.ago(0), note="n")
+    session.register(dialog="d", stop_at=session.timestamp_ago(0), note="n")
     assert greet(session, source).startswith("You are @h on sot-comm")
     gone = source not in {"clear", "compact"}
     assert ({"dialog", "stop_at"} & set(session.own_entry) == set()) is gone

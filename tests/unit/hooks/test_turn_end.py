@@ -23,36 +23,36 @@ def session(comm_home: Path) -> JoinedSession:
 
 
 def test_turn_when_a_batch_waits_then_it_is_held_once_and_a_new_batch_holds_it_again(session: JoinedSession) -> None:
-    session.mail("peer", "peer")
+    session.write_inbox("peer", "peer")
     assert session.assert_turn_continues() == MAIL
-    assert session.scratch(f"mail-{KEY}.tick") == "2"
+    assert session.read_scratch_file(f"mail-{KEY}.tick") == "2"
     assert session.assert_turn_ends(held_before=True) == ()
-    session.mail("peer", "peer", "peer")
+    session.write_inbox("peer", "peer", "peer")
     assert session.assert_turn_continues() == MAIL
     assert session.assert_turn_ends() == ()
 
 
 def test_turn_when_the_inbox_is_shorter_than_it_was_then_what_waits_is_new(session: JoinedSession) -> None:
-    session.mail("peer", "peer", "peer")
+    session.write_inbox("peer", "peer", "peer")
     session.assert_turn_continues()
-    session.mail("peer")
+    session.write_inbox("peer")
     assert session.assert_turn_continues() == MAIL
 
 
 def test_turn_when_nothing_remembers_then_a_torn_memory_counts_as_none(session: JoinedSession) -> None:
-    session.mail("peer")
+    session.write_inbox("peer")
     scratch.write_file(session.home, f"mail-{KEY}.tick", "")
     assert session.assert_turn_continues() == MAIL
 
 
 def test_turn_when_another_session_of_the_handle_ends_one_then_it_is_held_for_itself(session: JoinedSession) -> None:
-    session.mail("peer")
+    session.write_inbox("peer")
     session.assert_turn_continues()
     assert session.assert_turn_continues(session="other") == MAIL
 
 
 def test_turn_when_the_agent_gives_no_id_then_it_is_held_but_not_twice_in_a_row(session: JoinedSession) -> None:
-    session.mail("peer")
+    session.write_inbox("peer")
     assert session.assert_turn_continues(session="") == MAIL
     assert session.assert_turn_ends(session="", held_before=True) == ()
     assert not Path(session.home.state_folder).exists()
@@ -64,9 +64,9 @@ def test_turn_when_held_as_often_as_the_agent_allows_then_it_ends_stamped(sessio
     session.register(floor="user")
     session.write_transcript("SITREP: all done")
     for count in range(1, cap + 1):
-        session.mail(*["peer"] * count)
+        session.write_inbox(*["peer"] * count)
         session.assert_turn_continues(held_before=count > 1, hold_limit=cap)
-    session.mail(*["peer"] * (cap + 1))
+    session.write_inbox(*["peer"] * (cap + 1))
     assert session.assert_turn_ends(held_before=True, hold_limit=cap) == ()
     assert (session.own_entry["state"], session.own_entry["summary"]) == ("done", "all done")
 
@@ -75,7 +75,7 @@ def test_turn_when_held_as_often_as_the_agent_allows_then_it_ends_stamped(sessio
 def test_turn_when_the_agent_knows_no_bound_then_every_new_batch_holds_it(session: JoinedSession, cap: int) -> None:
     session.write_transcript()
     for count in range(1, 12):
-        session.mail(*["peer"] * count)
+        session.write_inbox(*["peer"] * count)
         session.assert_turn_continues(held_before=True, hold_limit=cap)
 
 
@@ -89,12 +89,12 @@ def test_cap_when_said_then_it_is_read_as_the_agent_reads_it(said: str, cap: int
 
 def test_count_of_holds_when_an_earlier_turn_was_broken_off_then_it_starts_anew(session: JoinedSession) -> None:
     session.write_transcript()
-    session.mail("peer")
+    session.write_inbox("peer")
     session.assert_turn_continues(hold_limit=1)
-    session.mail("peer", "peer")
+    session.write_inbox("peer", "peer")
     assert session.assert_turn_continues(held_before=False, hold_limit=1) == MAIL
     session.prompt("go on")
-    session.mail("peer", "peer", "peer")
+    session.write_inbox("peer", "peer", "peer")
     assert session.assert_turn_continues(held_before=True, hold_limit=1) == MAIL
 
 
@@ -110,7 +110,7 @@ class _Full(Disk):
 def test_turn_when_nothing_can_be_remembered_then_it_is_held_once_and_not_for_ever(session: JoinedSession) -> None:
     """With a full disk the turn goes on: an agent without a bound of its own would be held without end."""
     session.register(floor="user")
-    session.mail("peer")
+    session.write_inbox("peer")
     session.home = session.home._replace(disk=_Full())
     assert session.assert_turn_continues() == MAIL
     assert session.assert_turn_ends(held_before=True) == ()
@@ -130,9 +130,9 @@ def test_turn_when_only_a_part_can_be_remembered_then_nothing_of_it_stays_and_th
     session: JoinedSession,
 ) -> None:
     Path(session.home.inbox_lock_path("h")).mkdir()
-    session.share_locks()
+    session.enable_inbox_locks()
     session.register()
-    session.mail("peer")
+    session.write_inbox("peer")
     session.home = session.home._replace(disk=_FullForMail())
     assert session.assert_turn_ends(held_before=True) == ()
     assert not [name for name in os.listdir(session.home.state_folder) if "tick" in name]
@@ -142,7 +142,7 @@ def test_turn_when_an_earlier_one_was_held_and_never_ended_then_its_notices_are_
     session: JoinedSession,
 ) -> None:
     stop_feedback.record_stop_hook_notice(session.home, KEY, "of an earlier turn")
-    session.mail("peer")
+    session.write_inbox("peer")
     assert session.assert_turn_continues() == MAIL
     assert stop_feedback.read_stop_hook_notices(session.home, KEY) == [MAIL]
 
@@ -152,7 +152,7 @@ def test_running_when_a_turn_was_begun_then_it_is_its_own_session_s_alone_until_
     turns.record_turn_start(home, slot, "", "user")
     assert turns.get_running_turn(home, slot, "") is None
     turns.record_turn_start(home, slot, KEY, "machine")
-    assert turns.get_running_turn(home, slot, KEY) == turns.RunningTurn("machine", session.ago(0))
+    assert turns.get_running_turn(home, slot, KEY) == turns.RunningTurn("machine", session.timestamp_ago(0))
     assert turns.get_running_turn(home, slot, "other") is None
     assert turns.get_running_turn(home, slot, "") is None
     turns.record_turn_end(home, slot)
@@ -160,11 +160,11 @@ def test_running_when_a_turn_was_begun_then_it_is_its_own_session_s_alone_until_
 
 
 def test_hold_when_it_could_not_be_told_then_nothing_is_remembered_of_it(session: JoinedSession) -> None:
-    session.mail("peer")
+    session.write_inbox("peer")
     turn = turn_end.TurnEndEvent(KEY, held_before=False, transcript="", last_message="")
     hold = session.check(turn)
     assert isinstance(hold, turn_end.ContinueTurnDecision)
-    assert session.scratch(f"mail-{KEY}.tick") is None
+    assert session.read_scratch_file(f"mail-{KEY}.tick") is None
     turn_end.discard_unsent_notice_files(session.home, hold)
     assert list(Path(session.home.state_folder).iterdir()) == []
     assert session.assert_turn_continues() == MAIL
@@ -181,8 +181,8 @@ LOCK += "none is lost"
 def faulty(session: JoinedSession) -> JoinedSession:
     """Return a session whose inbox lock cannot be opened."""
     Path(session.home.inbox_lock_path("h")).mkdir()
-    session.share_locks()
-    session.mail()
+    session.enable_inbox_locks()
+    session.write_inbox()
     return session
 
 
@@ -190,7 +190,7 @@ def test_fault_when_it_lasts_then_it_holds_one_turn_and_is_named_in_every_block(
     """RDR-09: whenever the hook holds a turn, its message mentions the lock fault."""
     assert faulty.assert_turn_continues() == LOCK
     assert faulty.assert_turn_ends() == ()
-    faulty.mail("peer")
+    faulty.write_inbox("peer")
     assert faulty.assert_turn_continues() == f"{LOCK}\n{MAIL}"
     assert faulty.assert_turn_ends() == ()
 
@@ -200,7 +200,7 @@ def test_fault_when_it_is_over_then_the_next_one_is_told_anew(faulty: JoinedSess
     lock = Path(faulty.home.inbox_lock_path("h"))
     lock.rmdir()
     assert faulty.assert_turn_ends() == ()
-    assert faulty.scratch(f"lock-fault-h.{KEY}.tick") is None
+    assert faulty.read_scratch_file(f"lock-fault-h.{KEY}.tick") is None
     lock.unlink()
     lock.mkdir()
     assert faulty.assert_turn_continues() == LOCK
@@ -239,17 +239,17 @@ def test_turn_when_it_passes_then_its_marker_and_its_stop_are_one_stamp(
     assert (session.own_entry["state"], session.own_entry["summary"]) == state
     assert not {"floor", "dialog", "stop_at"} & set(session.own_entry)
     assert ("done" in session.own_entry) is (state[0] == "done")
-    assert session.own_entry["last_seen"] == session.own_entry["status_at"] == session.ago(0)
+    assert session.own_entry["last_seen"] == session.own_entry["status_at"] == session.timestamp_ago(0)
 
 
 def test_turn_when_it_is_held_then_only_the_mark_is_stamped(session: JoinedSession) -> None:
     """WAK-15: a report marker does not get past unread mail; it takes effect once the turn may end."""
     session.register(floor="user", note="n")
     session.write_transcript("SITREP: done")
-    session.mail("peer")
+    session.write_inbox("peer")
     before = session.own_entry
     session.assert_turn_continues()
-    assert session.own_entry == {**before, "stop_at": session.ago(0)}
+    assert session.own_entry == {**before, "stop_at": session.timestamp_ago(0)}
     session.assert_turn_ends(held_before=True)
     assert (session.own_entry["state"], session.own_entry["summary"]) == ("done", "done")
 
@@ -269,11 +269,11 @@ def test_turn_when_it_passes_then_what_was_kept_for_it_is_gone(session: JoinedSe
     session.prompt("go")
     slot = session.who_am_i().self_file
     assert turns.get_running_turn(session.home, slot, KEY)
-    session.mail("peer")
+    session.write_inbox("peer")
     session.assert_turn_continues()
-    assert session.scratch(f"stop-feedback-{KEY}.jsonl")
+    assert session.read_scratch_file(f"stop-feedback-{KEY}.jsonl")
     session.assert_turn_ends(held_before=True)
-    assert session.scratch(f"stop-feedback-{KEY}.jsonl") is None
+    assert session.read_scratch_file(f"stop-feedback-{KEY}.jsonl") is None
     assert turns.get_running_turn(session.home, slot, KEY) is None
 
 

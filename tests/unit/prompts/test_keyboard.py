@@ -15,9 +15,9 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
 from sot_tui.wake.prompt import read_screen_lines
-from tests.rows.real_rows import DEADLINE_S, install_scripted_agents, supervised, until
+from tests.rows.real_rows import DEADLINE_S, install_scripted_agents, start_row_manager, until
 
-__all__ = ["supervised"]
+__all__ = ["start_row_manager"]
 
 RULE = "─" * 120
 BOX = f"\x1b[?2004h\x1b[2J\x1b[H{RULE}\r\n❯\u00a0\r\n{RULE}\x1b[2;3H"
@@ -70,9 +70,9 @@ class Terminal:
 
 
 @pytest.fixture
-async def terminal(supervised, tmp_path, monkeypatch):
+async def terminal(start_row_manager, tmp_path, monkeypatch):
     monkeypatch.setattr(keyboard, "START_SECS", 0.0)
-    async with supervised() as rows:
+    async with start_row_manager() as rows:
         yield Terminal(rows, tmp_path)
 
 
