@@ -37,9 +37,9 @@ class FakeRowSupervisor:
     """If present, every change is refused with this value."""
     listeners: list[Callable[[str, Row], None]] = field(default_factory=list)
 
-    def add(self, slug: str, **more: object) -> Row:
+    def add(self, slug: str, **fields: object) -> Row:
         row = Row(f"ws-{slug}-1", slug, slug, f"/src/{slug}", 1, phase=TerminalPhase.READY)
-        row = replace(row, **more)  # type: ignore[arg-type]  # the keys are fields of Row
+        row = replace(row, **fields)  # type: ignore[arg-type]  # the keys are fields of Row
         self.rows[row.id] = row
         return row
 
@@ -53,21 +53,19 @@ class FakeRowSupervisor:
         return row.agent_handle or row.agent_name
 
     def find_row_id_by_handle(self, handle: str) -> str:
-        held = (
+        holders = (
             row.id for row in self.list_rows() if row.phase not in FINAL_PHASES and self.get_mail_address(row) == handle
         )
-        return next(held, "")
+        return next(holders, "")
 
-    async def create_terminal(self, wanted: NewTerminalSpec) -> Row | TerminalRequestRefused:
+    async def create_terminal(self, spec: NewTerminalSpec) -> Row | TerminalRequestRefused:
         if self.refusal:
             return self.refusal
-        if not os.path.isdir(wanted.root):
-            return TerminalRequestRefused("no_such_path", f"project_root does not exist: {wanted.root}")
-        slug = names.slugify(wanted.label)
-        agent = wanted.agent or ("claude" if wanted.autostart_claude else "none")
-        row = self.add(
-            slug, label=wanted.label, root=wanted.root, agent=agent, agent_name=wanted.agent_name, task=wanted.task
-        )
+        if not os.path.isdir(spec.root):
+            return TerminalRequestRefused("no_such_path", f"project_root does not exist: {spec.root}")
+        slug = names.slugify(spec.label)
+        agent = spec.agent or ("claude" if spec.autostart_claude else "none")
+        row = self.add(slug, label=spec.label, root=spec.root, agent=agent, agent_name=spec.agent_name, task=spec.task)
         self.notify_listeners("created", row)
         return row
 

@@ -136,9 +136,9 @@ class OtherMachine:
 
     def signal_sessions(self, number):
         """Signal its ssh sessions. SIGSTOP simulates a connection that hangs without an error at either end."""
-        sessions, own = self.folder / "sessions", self.pids()
+        sessions, running = self.folder / "sessions", self.pids()
         for pid in map(int, sessions.read_text().split() if sessions.exists() else ()):
-            if pid in own:
+            if pid in running:
                 with suppress(ProcessLookupError):
                     os.killpg(pid, number)
 

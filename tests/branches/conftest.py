@@ -24,11 +24,11 @@ class ScriptedRepository:
         self.sh("git init -qb main --template=; seq 30 >long; echo '*.o' >.gitignore; save one 1")
 
     def sh(self, script, at="shop"):
-        done = subprocess.run(
+        result = subprocess.run(
             ["sh", "-c", SHELL_FUNCTIONS + script], cwd=self.parent / at, capture_output=True, text=True, check=False
         )
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout.strip()
+        assert result.returncode == 0, result.stdout + result.stderr
+        return result.stdout.strip()
 
     def add_origin(self):
         """Publish main to a bare `origin`, and clone that as a colleague's checkout `team`."""

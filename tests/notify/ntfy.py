@@ -36,7 +36,7 @@ class ScriptedNtfy:
 
     @property
     def bodies(self) -> list[str]:
-        return [got.body for got in self.requests]
+        return [request.body for request in self.requests]
 
 
 @contextmanager

@@ -43,8 +43,8 @@ class PluginSession:
         print(json.dumps(message, separators=(",", ":")), file=self.process.stdin, flush=True)
 
     def set_status(self, status, reason="", ending=""):
-        written = {"sessionId": self.id, "cwd": str(self.machine.project), "status": status}
-        draft = self.machine.write(".claude/sessions/draft", written | {"statusUpdatedAt": int(time.time() * 1000)})
+        session = {"sessionId": self.id, "cwd": str(self.machine.project), "status": status}
+        draft = self.machine.write(".claude/sessions/draft", session | {"statusUpdatedAt": int(time.time() * 1000)})
         draft.rename(draft.with_name(f"{self.process.pid}.json"))
         if self.plugin:
             turn = {"number": self.turns, "reason": reason, "ending": ending}
@@ -69,8 +69,8 @@ class PluginSession:
         until(lambda: message["id"] in read_stored_prompts(self.machine)["delivered"])
         return message["text"]
 
-    def prompt(self, text, **more):
-        return self.machine.run_engine_command("send_prompt", to=self.line, text=text, **more)
+    def prompt(self, text, **fields):
+        return self.machine.run_engine_command("send_prompt", to=self.line, text=text, **fields)
 
     def queue(self):
         lines = self.machine.ask("tui.fleet").get("sessions", ())

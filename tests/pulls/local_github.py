@@ -28,9 +28,9 @@ _NOW = "2026-01-01T00:00:00Z"
 
 
 def git(folder, *args):
-    done = subprocess.run(["git", *map(str, args)], cwd=folder, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done
-    return done.stdout.strip()
+    result = subprocess.run(["git", *map(str, args)], cwd=folder, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result
+    return result.stdout.strip()
 
 
 def job_log(command, output):
@@ -203,8 +203,8 @@ class LocalGitHub:
     def _answer_PullRequestList(self, variables, query):  # noqa: N802  (the operation's name)
         def page(branch):
             pulls = [pull for pull in reversed(self.pulls) if branch in {None, pull.branch}]
-            found = _first(pulls, variables["limit"])
-            return found | {"nodes": [self._describe(pull, *sizes) for pull in found["nodes"]]}
+            connection = _first(pulls, variables["limit"])
+            return connection | {"nodes": [self._describe(pull, *sizes) for pull in connection["nodes"]]}
 
         if variables["owner"] != PROJECT:
             raise GraphQLError("NOT_FOUND", f"Could not resolve to a Repository with the name '{variables['owner']}'.")

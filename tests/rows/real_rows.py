@@ -77,7 +77,7 @@ def kill_capsules_under(folder: str) -> None:
 def _agent_session_pids(capsule: int) -> list[int]:
     """Return the pids in the POSIX session of the agent that a terminal host process started."""
     with suppress(OSError):
-        agents = {int(argument) for argument in Path(f"/proc/{capsule}/task/{capsule}/children").read_text().split()}
+        agents = {int(child) for child in Path(f"/proc/{capsule}/task/{capsule}/children").read_text().split()}
         return [pid for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))) if _session_id(pid) in agents]
     return []
 

@@ -152,8 +152,8 @@ def run_writers(path: str, name: str, wait: RegistryLockTimeout, reclaimers: lis
     children += [fork(partial(write_and_report, f"{name}.{number}")) for number in range(WRITER_COUNT)]
     os.close(writer)
     ended = dict(os.wait() for _ in children)  # reap in any order, because a zombie still holds its pid
-    with open(reader, encoding="utf-8") as error:
-        answers = [json.loads(line) for line in error]
+    with open(reader, encoding="utf-8") as pipe:
+        answers = [json.loads(line) for line in pipe]
     assert [ended[child] for child in children] == [signal.SIGKILL] * len(reclaimers) + [0] * WRITER_COUNT
     return answers
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 
 
-def record(kind, content, **more):
+def record(kind, content, **fields):
     stamp = "2026-05-29T14:31:00.000Z"
-    return json.dumps({"type": kind, "message": {"content": content}, "timestamp": stamp, **more}).encode() + b"\n"
+    return json.dumps({"type": kind, "message": {"content": content}, "timestamp": stamp, **fields}).encode() + b"\n"
 
 
 def prompt(text):
