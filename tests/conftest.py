@@ -39,10 +39,10 @@ for _number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
     if signal.getsignal(_number) is signal.SIG_IGN:
         signal.signal(_number, signal.default_int_handler if _number == signal.SIGINT else signal.SIG_DFL)
 
-_SAID_BY_A_SESSION = ("SOT_", "COMM_", "CLAUDE", "CODEX", "STEWARD_")
+_AGENT_SESSION_PREFIXES = ("SOT_", "COMM_", "CLAUDE", "CODEX", "STEWARD_")
 
 
-def _in_memory():
+def _find_memory_folder():
     """Return /dev/shm, where files are much faster, if it is writable, allows exec and has room. Otherwise None."""
     try:
         stats = os.statvfs("/dev/shm")
@@ -52,7 +52,7 @@ def _in_memory():
     return "/dev/shm" if fits and os.access("/dev/shm", os.W_OK) else None
 
 
-_MEMORY = _in_memory()
+_MEMORY_FOLDER = _find_memory_folder()
 _GC_THRESHOLDS = (3_000_000, 2, 2)
 gc.set_threshold(*_GC_THRESHOLDS)
 
@@ -75,31 +75,31 @@ def pytest_runtest_logfinish():
 
 
 @pytest.fixture(autouse=True)
-def _away_from_home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+def private_folder(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """Give the test its own home folders, on a path short enough for a socket (107 bytes at most)."""
     for name in list(os.environ):
-        if name.startswith(_SAID_BY_A_SESSION):
+        if name.startswith(_AGENT_SESSION_PREFIXES):
             monkeypatch.delenv(name)
     # Put the tested commands first on PATH, as after `make install`, so that messages name them without a path.
     monkeypatch.setenv("PATH", os.path.dirname(sys.executable), prepend=os.pathsep)
     folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-", dir="/tmp")))
     monkeypatch.setenv("SOT_COMM_HOME", str(folder / "comm"))
-    for name, below in (
+    for name, subfolder in (
         ("HOME", "home"),
         ("XDG_CONFIG_HOME", "config"),
         ("XDG_STATE_HOME", "state"),
         ("XDG_RUNTIME_DIR", "run"),
     ):
-        (folder / below).mkdir(mode=0o700)
-        monkeypatch.setenv(name, str(folder / below))
+        (folder / subfolder).mkdir(mode=0o700)
+        monkeypatch.setenv(name, str(folder / subfolder))
     yield folder
     shutil.rmtree(folder, ignore_errors=True)
 
 
 @pytest.fixture
-def comm_home(_away_from_home: Path) -> Path:
+def comm_home(private_folder: Path) -> Path:
     """Return the path of this test's comm home, which does not exist yet."""
-    return _away_from_home / "comm"
+    return private_folder / "comm"
 
 
 @pytest.fixture
@@ -109,7 +109,7 @@ def tmp_path(request: pytest.FixtureRequest) -> Iterator[Path]:
     It is in memory, except for torture tests. The comm home is always on disk, because sessions do not append to an
     inbox directly on tmpfs.
     """
-    base = None if request.node.get_closest_marker("torture") else _MEMORY
+    base = None if request.node.get_closest_marker("torture") else _MEMORY_FOLDER
     folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-test-", dir=base)))
     yield folder
     shutil.rmtree(folder, ignore_errors=True)

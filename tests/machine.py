@@ -19,7 +19,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import as_json, scan
 from sot_tui.wire import client, endpoints
-from tests import preloaded
+from tests.forking import preloaded
 
 DEADLINE_SECS = 60.0
 

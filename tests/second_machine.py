@@ -23,7 +23,7 @@ from sot_tui.engine.machines import ssh_connection
 from sot_tui.engine.machines.client import RemoteEngineClient
 from sot_tui.wire import client
 from sot_tui.wire.machines import stored
-from tests import preloaded
+from tests.forking import preloaded
 from tests.machine import DEADLINE_SECS, until
 
 BIN = os.path.dirname(sys.executable)

@@ -13,10 +13,10 @@ from contextlib import contextmanager
 import pytest
 
 from sot_tui.base import paths
-from tests import preloaded
 from tests.answers.scripted_claude import SILENT, ScriptedClaude, ScriptedProcess, answer_socket_path
 from tests.e2e.cli_sandbox import COMMAND
 from tests.e2e.verbs.test_verbs_process import beneath
+from tests.forking import preloaded
 from tests.machine import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="the door needs /proc")]

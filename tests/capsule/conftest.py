@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.capsule.process import CapsuleRow
-from tests.preloaded import forked_subprocesses
+from tests.forking.preloaded import forked_subprocesses
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

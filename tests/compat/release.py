@@ -16,8 +16,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
-from tests.e2e import forks
-from tests.e2e.cli_sandbox import COMMAND
+from tests.forking import preloaded
 
 DATA = Path(__file__).with_name("data")
 OLD_HOME, OLD_MACHINE = "/home/fixture/home", "f" * 32
@@ -70,7 +69,7 @@ def run(line, project="Work", stdin_text="", *, both=False, **variables):
         env.update([args.pop(0).split("=", 1)])
     folder = home / "src" / project
     if args[0] == "sot-tui":
-        code, out, err = forks.run([COMMAND, *args[1:]], stdin_text.encode(), folder, env)
+        code, out, err = preloaded.run_sot_tui(args[1:], body=stdin_text.encode(), cwd=folder, env=env)
     else:
         result = subprocess.run(args, input=stdin_text.encode(), cwd=folder, env=env, capture_output=True, check=False)
         code, out, err = result.returncode, result.stdout, result.stderr

@@ -29,7 +29,7 @@ from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, Fleet, ServiceFailure
 from tests.compat.release import run
 from tests.compat.test_old_client import HELLO, connection
-from tests.e2e import forks
+from tests.forking import preloaded
 from tests.in_process_daemon import daemon
 from tests.machine import until as wait
 from tests.screens.real_engine import put_entries
@@ -121,7 +121,7 @@ async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_na
                 assert "sotd restart" in (await window.run_command(SnoozeWaitingAgent("a"))).sentence
             finally:
                 await window.close()
-            _, out, _ = await asyncio.to_thread(forks.run, ["sot-tui", "doctor"], None, "/", environ())
+            _, out, _ = await asyncio.to_thread(preloaded.run_sot_tui, ["doctor"], cwd="/", env=environ())
             assert b"sotd restart" in out
     assert json_values.encode_command(SnoozeWaitingAgent("a")) == {"handle": "a"}
 

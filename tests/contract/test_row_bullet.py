@@ -28,8 +28,8 @@ SELF_FILE = "h\nrepo=alpha\nroot={root}\n"
 
 
 @pytest.fixture
-def session(_away_from_home: Path) -> FakeSession:
-    return FakeSession(_away_from_home / "s")
+def session(private_folder: Path) -> FakeSession:
+    return FakeSession(private_folder / "s")
 
 
 @pytest.fixture

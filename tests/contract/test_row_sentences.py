@@ -29,8 +29,8 @@ NO_RULING: dict[str, object] = {
 
 
 @pytest.fixture
-def session(_away_from_home: Path) -> FakeSession:
-    return FakeSession(_away_from_home / "s")
+def session(private_folder: Path) -> FakeSession:
+    return FakeSession(private_folder / "s")
 
 
 @pytest.fixture

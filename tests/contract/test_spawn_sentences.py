@@ -67,9 +67,9 @@ class Daemon(ScriptedDaemon):
 
 
 @pytest.fixture
-def session(_away_from_home: Path) -> FakeSession:
+def session(private_folder: Path) -> FakeSession:
     """Have a session that is joined as @me."""
-    found = FakeSession(_away_from_home / "s").write_self_file("me\nrepo=alpha\nroot={root}\n")
+    found = FakeSession(private_folder / "s").write_self_file("me\nrepo=alpha\nroot={root}\n")
     found.home = found.home._replace(clock=JumpingClock(NOW))
     return found.write_registry({"me": None})
 
@@ -492,9 +492,9 @@ def test_probe_when_its_name_makes_no_handle_then_refused(session: FakeSession, 
 
 
 @pytest.fixture
-def here(_away_from_home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def here(private_folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Join as @me in a project, outside any row."""
-    project = _away_from_home / "alpha"
+    project = private_folder / "alpha"
     project.mkdir()
     monkeypatch.chdir(project)
     monkeypatch.setenv("SOT_SELF_HOST", "box-a")

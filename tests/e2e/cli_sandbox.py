@@ -15,7 +15,7 @@ from typing import Any
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
-from tests.e2e import forks
+from tests.forking import preloaded
 
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 
@@ -37,12 +37,12 @@ class CliSandbox:
         self, *args: str | bytes, body: bytes | None = None, real: bool = False, **options: Any
     ) -> tuple[int, bytes, bytes]:
         """Run a command in a fork of a preloaded process. With `real` or other Popen options, start a new process."""
-        if real or options.keys() - {"cwd", "env", "streams"}:
+        if real or options.keys() - {"cwd", "env", "redirections"}:
             process = self.start(*args, **({"stdin": subprocess.PIPE} if body is not None else {}), **options)
             out, err = process.communicate(body, timeout=60)
             code = process.returncode
         else:
-            code, out, err = forks.run([COMMAND, *args], body, **{"cwd": self.work, "env": self.env, **options})
+            code, out, err = preloaded.run_sot_tui(args, body=body, **{"cwd": self.work, "env": self.env, **options})
         for stream in (out, err):
             assert b"Traceback" not in (stream or b""), stream
         return code, out, err

@@ -23,7 +23,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.screens.terminal.question import READ_SECS
 from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
 from sot_tui.wire import daemon_lock
-from tests import forked_dashboard
+from tests.forking import dashboard as forked_dashboard
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -22,10 +22,9 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
-from tests import preloaded
 from tests.control_client import hello, request
-from tests.e2e import forks
 from tests.e2e.test_sotd import SOTD, asked, heard, until
+from tests.forking import preloaded
 from tests.ssh_hosts.virtual_network import send_until_filed
 
 if TYPE_CHECKING:
@@ -95,7 +94,7 @@ class There:
         )
 
     def run(self, *words: str) -> tuple[int, str, str]:
-        code, out, err = forks.run([COMMAND, *words], None, self.work, self.env)
+        code, out, err = preloaded.run_sot_tui(words, cwd=self.work, env=self.env)
         assert b"Traceback" not in err, err
         return code, out.decode(), err.decode()
 

@@ -29,9 +29,9 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.hand_over import DAEMON_START_SECS
 from sot_tui.wake.prompt import WAKE_LINE
 from sot_tui.wire import daemon_lock
-from tests import preloaded
 from tests.control_client import hello, request
 from tests.e2e.terminal import Terminal
+from tests.forking import preloaded
 from tests.rows.real_rows import install_scripted_agents, kill_capsules_under
 from tests.screens.real_engine import entry, put_entries
 

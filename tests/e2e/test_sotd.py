@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.wire.client import NOT_LISTENING
-from tests import preloaded
 from tests.control_client import hello, request
+from tests.forking import preloaded
 from tests.test_imports import HEAVY
 
 if TYPE_CHECKING:

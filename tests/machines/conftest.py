@@ -4,9 +4,9 @@ import subprocess
 
 import pytest
 
-from tests import preloaded
 from tests.answers.scripted_claude import ScriptedClaude
 from tests.e2e.cli_sandbox import COMMAND
+from tests.forking import preloaded
 from tests.second_machine import other_machines
 
 __all__ = ["other_machines"]

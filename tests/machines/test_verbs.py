@@ -15,7 +15,7 @@ from sot_tui.base import about, paths
 from sot_tui.base.errors import UsageError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire.machines import installing, ssh, stored
-from tests import preloaded
+from tests.forking import preloaded
 from tests.machine import until
 from tests.second_machine import BIN
 

@@ -20,6 +20,6 @@ def topic() -> Iterator[ntfy.ScriptedNtfy]:
 
 
 @pytest.fixture
-def short_tmp_path(_away_from_home: Path) -> Path:
+def short_tmp_path(private_folder: Path) -> Path:
     """Return the temporary folder that holds the test's home. Its path is short enough for a Unix socket."""
-    return _away_from_home
+    return private_folder

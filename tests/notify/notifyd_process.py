@@ -14,8 +14,8 @@ from pathlib import Path
 from threading import Thread
 
 from sot_tui.notify import socket_lines as frames
-from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
+from tests.forking import preloaded
 
 ANSWERS = {frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected")}
 ACCEPTED, DUPLICATE, REJECTED = (frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected"))

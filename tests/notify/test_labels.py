@@ -21,9 +21,9 @@ from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.labels import SessionLabelStore, SessionLabelStoreError, SessionLabelUpdatePlan, hash_string_pair
 from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
 from tests.faults.disks import FailingDisk, record_steps
+from tests.forking import preloaded
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, write_summary_program
 
 if TYPE_CHECKING:

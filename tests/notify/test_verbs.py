@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.notify import socket_lines as frames
-from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
+from tests.forking import preloaded
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon, answering
 from tests.screens.real_engine import put_entries

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
+from tests.forking import preloaded
 from tests.machine import until
 
 pytestmark = pytest.mark.e2e

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sot_tui.engine.client import PROMPT_CHARS
-from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
+from tests.forking import preloaded
 from tests.machine import until
 from tests.prompts.conftest import read_stored_prompts
 

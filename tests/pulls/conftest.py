@@ -1,7 +1,7 @@
 import pytest
 
+from tests.forking.preloaded import forked_subprocesses
 from tests.merging.conftest import box, machine, project
-from tests.preloaded import forked_subprocesses
 from tests.pulls.local_github import github
 
 __all__ = ["box", "forked_subprocesses", "github", "machine", "project"]

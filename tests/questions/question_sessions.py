@@ -12,7 +12,7 @@ import sys
 import time
 from pathlib import Path
 
-from tests import preloaded
+from tests.forking import preloaded
 
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 NAMES = [f"s{number}" for number in range(10)]

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import client, hook, settings
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests import preloaded
+from tests.forking import preloaded
 from tests.machine import until
 from tests.questions.conftest import read_event_log, start_daemon
 from tests.questions.question_sessions import COMMAND, QuestionSession

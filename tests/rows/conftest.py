@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.preloaded import forked_subprocesses
+from tests.forking.preloaded import forked_subprocesses
 from tests.rows.real_rows import start_row_manager
 
 __all__ = ["forked_subprocesses", "start_row_manager"]

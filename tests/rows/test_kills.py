@@ -25,8 +25,8 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from tests import preloaded
 from tests.control_client import hello, request
+from tests.forking import preloaded
 from tests.rows.real_rows import find_capsules_under, kill_capsules_under
 
 if TYPE_CHECKING:

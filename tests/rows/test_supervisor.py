@@ -29,8 +29,8 @@ SHELL = ("/bin/sh", "-c", "stty -echo; echo up; while read line; do echo got $li
 
 
 @pytest.fixture
-def project(_away_from_home: Path) -> Path:
-    folder = _away_from_home / "src" / "api"
+def project(private_folder: Path) -> Path:
+    folder = private_folder / "src" / "api"
     folder.mkdir(parents=True)
     return folder
 

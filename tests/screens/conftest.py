@@ -1,7 +1,7 @@
-"""Pictures of the screens: `assert app.export_screenshot(simplify=True) == svg` inside `run_test`.
+"""Snapshots of the screens: `assert app.export_screenshot(simplify=True) == svg` inside `run_test`.
 
-The files lie in the top-level `snapshots/<test module>/`. Of the snapshot plug-in only the file format is used: as a
-plug-in it would import Textual before `tests/conftest.py` has set what Textual reads when it is imported.
+They are stored in the top-level `snapshots/<test module>/`. We use only the snapshot plug-in's file format: loaded as a
+plug-in, it would import Textual before `tests/conftest.py` has set Textual's environment variables.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ SNAPSHOTS = Path(__file__).parents[2] / "snapshots"
 
 @pytest.fixture
 def one_time_zone(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """A person reads the clock of where they are; a picture is of one place."""
+    """Use UTC, because screens show local time and snapshots must be the same everywhere."""
     monkeypatch.setenv("TZ", "UTC")
     time.tzset()
     yield
@@ -37,34 +37,32 @@ def one_time_zone(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     time.tzset()
 
 
-class Picture(SVGImageExtension):
-    """A screen as SVG, one file a snapshot."""
+class SvgSnapshot(SVGImageExtension):
+    """Stores each snapshot as one SVG file."""
 
     @classmethod
     def dirname(cls, *, test_location: PyTestLocation) -> str:
-        """Return the folder of a test module's pictures."""
         return str(SNAPSHOTS / test_location.basename)
 
 
-class PlainText(SingleFileSnapshotExtension):
-    """A screen as the text it shows, which can be read in a diff."""
+class TextSnapshot(SingleFileSnapshotExtension):
+    """Stores each snapshot as plain text, which is readable in a diff."""
 
     _file_extension = "txt"
     _write_mode = WriteMode.TEXT
 
     @classmethod
     def dirname(cls, *, test_location: PyTestLocation) -> str:
-        """Return the folder of a test module's texts."""
         return str(SNAPSHOTS / test_location.basename)
 
 
 @pytest.fixture
 def svg(snapshot: SnapshotAssertion) -> SnapshotAssertion:
-    """Return what a screen's picture is compared with."""
-    return snapshot.use_extension(Picture)
+    """Return the stored SVG snapshot to compare a screen with."""
+    return snapshot.use_extension(SvgSnapshot)
 
 
 @pytest.fixture
 def txt(snapshot: SnapshotAssertion) -> SnapshotAssertion:
-    """Return what a screen's text is compared with."""
-    return snapshot.use_extension(PlainText)
+    """Return the stored text snapshot to compare a screen with."""
+    return snapshot.use_extension(TextSnapshot)

@@ -22,8 +22,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.clock import format_timestamp
-from tests import preloaded
 from tests.control_client import hello, request
+from tests.forking import preloaded
 
 if TYPE_CHECKING:
     from collections.abc import Callable

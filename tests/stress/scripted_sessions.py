@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.comm import inbox
 from sot_tui.comm.home import CommHome
 from sot_tui.wake.prompt import WAKE_LINE
-from tests import preloaded
 from tests.e2e.cli_sandbox import COMMAND
+from tests.forking import preloaded
 from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:

@@ -17,8 +17,8 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from tests import preloaded
 from tests.control_client import hello, request
+from tests.forking import preloaded
 
 pytestmark = [pytest.mark.mail, pytest.mark.stress]
 

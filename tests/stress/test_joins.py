@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import preloaded
+from tests.forking import preloaded
 
 COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 SESSIONS = 40

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.e2e.cli_sandbox import COMMAND
-from tests.e2e.forks import holding
+from tests.forking.preloaded import open_filled_stdin
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -110,7 +110,7 @@ class Trees:
         self.lay(levels, command)
         top = levels[0]
         start = ["bash", "-c", f"exec -a {shlex.quote(top[0])} bash {shlex.join(top[1:])}"]
-        with holding(INPUT.encode()) as stdin:
+        with open_filled_stdin(INPUT.encode()) as stdin:
             ran = subprocess.run(
                 [*self.before, *start],
                 cwd=self.box.work,

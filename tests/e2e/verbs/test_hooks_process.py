@@ -14,8 +14,8 @@ import pytest
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.base import process_proof
 from tests.e2e.cli_sandbox import COMMAND, CliSandbox
-from tests.e2e.forks import holding
 from tests.e2e.verbs.test_verbs_process import beneath
+from tests.forking.preloaded import open_filled_stdin
 from tests.notify import ntfy
 
 pytestmark = pytest.mark.e2e
@@ -51,13 +51,13 @@ def run(box: CliSandbox, event: str, given: object = None, *words: str, **more: 
 
 
 def start(box: CliSandbox, event: str) -> subprocess.Popen[bytes]:
-    with holding(json.dumps(GOOD[event]).encode()) as stdin:
+    with open_filled_stdin(json.dumps(GOOD[event]).encode()) as stdin:
         return box.start("hook", event, stdin=stdin)
 
 
 def fed(box: CliSandbox, command: list[str], given: object, **environ: str) -> subprocess.CompletedProcess[bytes]:
     """Run a command line that leads to the installed command, with a hook's input."""
-    with holding(json.dumps(given).encode()) as stdin:
+    with open_filled_stdin(json.dumps(given).encode()) as stdin:
         return subprocess.run(
             command, stdin=stdin, cwd=box.work, env=box.env | environ, capture_output=True, check=False
         )
@@ -283,7 +283,7 @@ def test_hooks_when_the_comm_home_cannot_be_written_then_the_turn_goes_on(hooked
 def test_hooks_when_a_stream_is_closed_or_full_then_they_end_well(hooked: CliSandbox, closed: str) -> None:
     hooked.write_inbox(MAIL)
     for event in EVENTS:
-        code, _, err = run(hooked, event, streams=closed)
+        code, _, err = run(hooked, event, redirections=closed)
         assert code == 0, (event, err)
 
 

@@ -1,7 +1,7 @@
 """Every verb against everything that can be wrong: one sentence, the right code, no traceback, and an end.
 
 The rows are the verbs, the columns what is wrong with the words, the streams, the input, the comm home or the disk.
-Each cell is a process, most of them forks (`forks.py`).
+Each cell is a process, most of them forks (`tests/forking`).
 What is particular to one verb stands in that verb's own tests.
 """
 
@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import pytest
 
 from sot_tui import cli
-from tests.e2e import forks
 from tests.e2e.cli_sandbox import COMMAND, CliSandbox
+from tests.forking import preloaded
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -66,7 +66,7 @@ def run(
 ) -> Ran:
     if not around:
         return Ran(verb, *box.run(verb, *words, body=given, **more))
-    with forks.holding(given) as stdin:
+    with preloaded.open_filled_stdin(given) as stdin:
         ran = subprocess.run(
             [*around, COMMAND, verb, *words], cwd=box.work, env=box.env, stdin=stdin, capture_output=True, check=False,
             timeout=60,
@@ -80,7 +80,7 @@ def run_all(box: CliSandbox, words: list[str | bytes] | None = None, **more: Any
     def one(verb: str) -> Ran:
         return run(box, verb, [*WORDS.get(verb, [])] if words is None else words, **more)
 
-    # Forks go one by one: each that ran beside another would need a loaded process of its own.
+    # A fork is so quick that running several at once gains nothing.
     with ThreadPoolExecutor(AT_ONCE if more.keys() & {"around", "real"} else 1) as pool:
         return [*pool.map(one, [verb for verb in VERBS if verb not in LAST]), *map(one, LAST)]
 
@@ -157,7 +157,7 @@ STREAMS = {
 @pytest.mark.parametrize("streams", STREAMS.values(), ids=STREAMS)
 def test_verbs_when_a_stream_is_closed_or_full_then_they_end_well(full: CliSandbox, streams: str) -> None:
     shell = ("sh", "-c", f'exec "$@" {streams}', "sh")  # once with Python's own start, which has to do without them too
-    for ran in run_all(full, around=shell) if streams == STREAMS["all closed"] else run_all(full, streams=streams):
+    for ran in run_all(full, around=shell) if streams == STREAMS["all closed"] else run_all(full, redirections=streams):
         check(ran, heard="2>" not in streams)
         if ran.verb in {"poll", "list", "context", "info", "doctor"} and ">&-" in streams.replace("2>&-", ""):
             assert ran.code == 1, ran  # what was asked for could not be shown

@@ -15,7 +15,7 @@ from sot_tui.engine import liveness
 from sot_tui.engine.client import ClearStaleRegistryLock, MarkTurnSeen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
-from tests.e2e import forks
+from tests.forking import preloaded
 from tests.screens.real_engine import hold_lock, kill, put_entries
 from tests.unit.engine.test_clients import DONE, environ, served, until
 
@@ -85,7 +85,7 @@ async def test_dead_lock_when_a_window_is_open_then_it_stays_until(comm_home, th
             case "command":
                 await window.run_command(MarkTurnSeen("anna"))
             case "session":
-                await asyncio.to_thread(forks.run, ["sot-tui", "join"], None, comm_home.parent, environ())
+                await asyncio.to_thread(preloaded.run_sot_tui, ["join"], cwd=comm_home.parent, env=environ())
             case "removed":
                 os.unlink(home.registry_lock_path)
             case "five minutes":

@@ -47,8 +47,8 @@ def test_skill_when_read_by_an_agent_then_it_opens_with_a_name_and_what_it_is_fo
 
 
 @pytest.fixture
-def place(_away_from_home: Path) -> tuple[CommHome, Path]:
-    return CommHome(str(_away_from_home / "comm")), _away_from_home / "home/.claude/skills/sot-comm/SKILL.md"
+def place(private_folder: Path) -> tuple[CommHome, Path]:
+    return CommHome(str(private_folder / "comm")), private_folder / "home/.claude/skills/sot-comm/SKILL.md"
 
 
 def test_skill_when_installed_then_stands_and_when_uninstalled_then_is_gone(place: tuple[CommHome, Path]) -> None:

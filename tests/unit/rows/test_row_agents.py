@@ -20,14 +20,14 @@ ROW = Row("ws-api-1", "api", "api", "/src/api", 1, agent="claude", agent_name="a
 
 
 @pytest.fixture
-def programs(_away_from_home: Path) -> dict[str, str]:
+def programs(private_folder: Path) -> dict[str, str]:
     """Return an environment whose PATH holds a claude and a codex."""
-    folder = _away_from_home / "bin"
+    folder = private_folder / "bin"
     folder.mkdir()
     for name in ("claude", "codex"):
         (folder / name).write_text("#!/bin/sh\n")
         (folder / name).chmod(0o755)
-    return {"PATH": f"relative:{folder}", "HOME": str(_away_from_home / "home")}
+    return {"PATH": f"relative:{folder}", "HOME": str(private_folder / "home")}
 
 
 HOME = CommHome("/nowhere")

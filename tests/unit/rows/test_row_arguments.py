@@ -33,12 +33,12 @@ TRANSCRIPTS = {
 
 
 @pytest.fixture
-def environ(_away_from_home):
-    folder = _away_from_home / "bin"
+def environ(private_folder):
+    folder = private_folder / "bin"
     folder.mkdir()
     for name in catalog.BUILT_IN:
         write(folder / name, "#!/bin/sh\n").chmod(0o755)
-    return {"PATH": str(folder), "HOME": str(_away_from_home / "home")}
+    return {"PATH": str(folder), "HOME": str(private_folder / "home")}
 
 
 def write(path, text, at=None):

@@ -1,7 +1,12 @@
-"""The fork server behind `preloaded.py`. It takes requests on standard input, a socket, until that is closed."""
+"""The fork server behind `preloaded.py` and `dashboard.py`: imports the product once, and forks for each request.
+
+Requests arrive on standard input, a socket, until that is closed. With the argument `dashboard`, it imports the
+dashboard instead of the commands and the daemon. The two are kept apart because a larger process forks more slowly.
+"""
 
 import atexit
 import ctypes
+import fcntl
 import functools
 import gc
 import importlib
@@ -13,18 +18,19 @@ import signal
 import socket
 import struct
 import sys
+import termios
 import time
 from contextlib import suppress
 from pathlib import Path
 
 MAIN_MODULES = ("sot_tui.engine.merges.worker", "sot_tui.engine.pulls.worker", "sot_tui.engine.rows.capsule")
 MAX_REQUEST_BYTES = 100_000
-LATE_LIBRARIES = ("watchfiles", "anyio._backends._asyncio")
+_LATE_LIBRARIES = ("watchfiles", "anyio._backends._asyncio")
 _COMMAND_PACKAGES = ("base", "comm", "agents", "wire", "work", "fleet", "session", "setup", "hooks", "notify", "verbs")
 _PR_SET_NAME, _PR_SET_MM, _PR_SET_MM_MAP = 15, 35, 14
 
 
-def set_proc_identity(argv, environ, name):
+def _set_proc_identity(argv, environ, name):
     """Make /proc show these arguments, variables and name for this process. This form of prctl needs no privilege."""
     libc = ctypes.CDLL(None, use_errno=True)
     libc.sbrk.restype = libc.malloc.restype = ctypes.c_size_t
@@ -44,18 +50,24 @@ def set_proc_identity(argv, environ, name):
     libc.prctl(_PR_SET_NAME, os.fsencode(name))
 
 
-def _import_product():
+def _import_commands_and_daemon():
     from sot_tui.base import lean_imports, preload
 
     lean_imports.import_terminal_libraries()
     preload.import_reachable_modules = functools.cache(preload.import_reachable_modules)  # a fork need not search again
     for module in ("sot_tui.engine.daemon", *MAIN_MODULES):
         preload.import_reachable_modules(module)
-    for module in LATE_LIBRARIES:
-        importlib.import_module(module)
     package = Path(importlib.import_module("sot_tui.sotd").__file__).parent
     for file in (package / "cli.py", *(f for name in _COMMAND_PACKAGES for f in (package / name).rglob("[a-z]*.py"))):
         importlib.import_module(".".join(file.relative_to(package.parent).with_suffix("").parts))
+
+
+def _import_dashboard():
+    from sot_tui.base import lean_imports, preload
+
+    lean_imports.import_dashboard_libraries()
+    preload.import_reachable_modules("sot_tui.screens.launch")
+    preload.import_modules_one_by_one = lambda _root: iter(())  # a fork need not search the sources again
 
 
 def _enter_namespaces(pid, *kinds):
@@ -82,7 +94,7 @@ def _serve(server):
             if not message:
                 os._exit(0)
             request = json.loads(message)
-            if request["namespaces_of"]:
+            if request.get("namespaces_of"):
                 _enter_namespaces(request["namespaces_of"], "pid")
             if not (pid := os.fork()):
                 server.close()
@@ -90,62 +102,123 @@ def _serve(server):
                     os.close(pidfd)
                     os.close(status)
                 return request, descriptors
-            if request["namespaces_of"]:
+            if request.get("namespaces_of"):
                 _enter_namespaces("self", "pid")
             children[os.pidfd_open(pid)] = pid, descriptors.pop()
             for stream in descriptors:
                 os.close(stream)
 
 
-def _run_in_fork(request, descriptors):
-    """Take on the requested identity, report the pid, run the program and return its exit code."""
+def _open_streams(descriptors, redirections):
+    """Apply shell redirections such as `<&- 2>/dev/full`, and open the streams as Python does: a closed one is None."""
+    for number, descriptor in enumerate(descriptors):
+        os.dup2(descriptor, number)
+        os.close(descriptor)
+    for number, (name, operator) in enumerate((("stdin", "<"), ("stdout", ">"), ("stderr", "2>"))):
+        target = next((word.removeprefix(operator) for word in redirections.split() if word.startswith(operator)), "")
+        stream = None
+        if target == "&-":
+            os.close(number)
+        else:
+            if target:
+                with open(target, "wb") as file:
+                    os.dup2(file.fileno(), number)
+            old, buffering = getattr(sys, name), 1 if number == 2 or os.isatty(number) else -1
+            stream = os.fdopen(number, old.mode, buffering, "utf-8", old.errors, closefd=False)
+        setattr(sys, name, stream)
+        setattr(sys, f"__{name}__", stream)
+
+
+def _fork_below_pane_shell(environ, status):
+    """Return in a child of a process that leads the terminal's session and acts as `PROGRAM; echo ended with $?; cat`.
+
+    It is that process whose pid is reported.
+    """
+    if os.fork():
+        os._exit(0)  # as below tmux, whatever runs the tests is no ancestor
+    os.setsid()
+    fcntl.ioctl(0, termios.TIOCSCTTY, 0)
+    _set_proc_identity(["sh"], environ, "sh")
+    if not (child := os.fork()):
+        return
+    try:
+        for number in (signal.SIGINT, signal.SIGQUIT):
+            signal.signal(number, signal.SIG_IGN)
+        os.write(status, b"pid %d" % os.getpid())
+        os.close(status)
+        code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+        os.write(1, b"ended with %d\n" % (128 - code if code < 0 else code))
+        os.execvp("cat", ["cat"])
+    finally:
+        os._exit(0)
+
+
+def _take_on_identity(request, descriptors):
+    """Give this fork the requested streams, session, namespaces, folder, environment and name, and report its pid."""
     argv, status = request["argv"], descriptors.pop()
-    for number, name in enumerate(("stdin", "stdout", "stderr")):
-        os.dup2(descriptors[number], number)
-        os.close(descriptors[number])
-        old = getattr(sys, name)
-        setattr(sys, name, os.fdopen(number, old.mode, 1 if number == 2 else -1, "utf-8", old.errors, closefd=False))
-    if request["new_session"]:
+    if request.get("in_pane"):
+        _open_streams(descriptors, "")
+        _fork_below_pane_shell(request["env"], status)
+    if request.get("new_session"):
         os.setsid()
     pid = int(os.readlink("/proc/self"))  # as the tests see it, even in another pid namespace
-    if request["namespaces_of"]:
+    if request.get("namespaces_of"):
         _enter_namespaces(request["namespaces_of"], "net", "uts", "mnt")
     os.chdir(request["cwd"])
     os.umask(request["umask"])
     os.environ.clear()
     os.environ.update(request["env"])
     time.tzset()
-    is_module = argv[1] == "-E"
-    sys.argv = [sys.executable, *argv[5:]] if is_module else argv
-    set_proc_identity(argv if is_module else [sys.executable, *argv], request["env"], os.path.basename(sys.argv[0]))
-    os.write(status, b"pid %d" % pid)
+    full_argv = argv if argv[0] == sys.executable else [sys.executable, *argv]
+    _set_proc_identity(full_argv, request["env"], os.path.basename(argv[0]))
+    if not request.get("in_pane"):
+        _open_streams(descriptors, request.get("redirections", ""))
+        os.write(status, b"pid %d" % pid)
     os.close(status)
-    gc.enable()
-    if is_module:
-        del sys.modules[argv[4]]
-        runpy.run_module(argv[4], run_name="__main__", alter_sys=True)
-        return 0
-    return sys.modules["sot_tui.sotd" if argv[0].endswith("/sotd") else "sot_tui.cli"].main()
+
+
+def _run_program(argv):
+    """Run one of our commands, `python -m MODULE` or `python SCRIPT`, and return its exit code."""
+    if argv[0] != sys.executable:
+        sys.argv = argv
+        return sys.modules["sot_tui.sotd" if argv[0].endswith("/sotd") else "sot_tui.cli"].main()
+    sys.argv = argv[3:] if argv[1:3] == ["-E", "-P"] else argv[1:]
+    if sys.argv[0] == "-m":
+        del sys.argv[0]
+        if sys.argv[0] in MAIN_MODULES:
+            del sys.modules[sys.argv[0]]
+        runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
+    else:
+        runpy.run_path(sys.argv[0], run_name="__main__")
+    return 0
 
 
 def _exit_without_teardown(code):
     """Exit once Python has joined the threads. Freeing every module would copy all of the server's memory."""
-    for stream in (sys.stdout, sys.stderr):
+    for stream in filter(None, (sys.stdout, sys.stderr)):
         with suppress(OSError, ValueError):
             stream.flush()
     os._exit(code)
 
 
 def _main():
+    is_dashboard = sys.argv[1:] == ["dashboard"]
     gc.disable()
     signal.signal(signal.SIGINT, signal.default_int_handler)
     os.close(os.pidfd_open(os.getpid()))  # if this or the next line fails, the tests start their processes normally
-    set_proc_identity(sys.orig_argv, os.environ, os.path.basename(sys.argv[0]))
-    _import_product()
+    _set_proc_identity(sys.orig_argv, os.environ, os.path.basename(sys.argv[0]))
+    (_import_dashboard if is_dashboard else _import_commands_and_daemon)()
+    for module in _LATE_LIBRARIES:
+        importlib.import_module(module)
     gc.freeze()
     server = socket.socket(fileno=os.dup(0))
     server.send(b"!")
-    atexit.register(_exit_without_teardown, _run_in_fork(*_serve(server)))
+    request, descriptors = _serve(server)
+    _take_on_identity(request, descriptors)
+    if is_dashboard:  # it turns garbage collection on itself, and tests watch how it exits
+        sys.exit(_run_program(request["argv"]))
+    gc.enable()
+    atexit.register(_exit_without_teardown, _run_program(request["argv"]))
 
 
 if __name__ == "__main__":
