@@ -126,7 +126,8 @@ async def test_connection_when_its_host_leaves_then_takes_over_and_what_was_aske
             await until(lambda: third.fleet.operator in third.fleet.agents, "the join")
             leaving = asyncio.create_task(stack.aclose())
             await until(lambda: EngineRole.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
-            assert (await second.run_command(MarkTurnSeen("anna"))).good
+            noticed = second if second.fleet.stance is EngineRole.VIEWER else third
+            assert (await noticed.run_command(MarkTurnSeen("anna"))).good
             await leaving
             for one in (second, third):
                 await until(lambda one=one: one.fleet.stance is EngineRole.HOST, "it goes on")  # type: ignore[misc]
