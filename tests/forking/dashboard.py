@@ -34,7 +34,8 @@ def start_in_pane(pane_pid, tty, words):
         assert time.monotonic() < deadline, "the pane's placeholder keeps its terminal"
         time.sleep(0.02)
     env = dict(os.fsdecode(entry).split("=", 1) for entry in (pane / "environ").read_bytes().split(b"\0") if entry)
-    request = {"argv": [sys.executable, *words], "env": env, "cwd": os.readlink(pane / "cwd"), "in_pane": True}
+    request = {"program": sys.executable, "argv": [sys.executable, *words], "in_pane": True}
+    request |= {"env": env, "cwd": os.readlink(pane / "cwd")}
     with open(os.open(tty, os.O_RDWR | os.O_NOCTTY), "rb") as terminal:
         status = client.request_fork(client.find_server("dashboard", env), [terminal.fileno()] * 3, **request)
     with status:

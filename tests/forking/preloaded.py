@@ -116,6 +116,7 @@ class _ForkedProcess(subprocess.Popen):
     def __init__(self, server, argv, request, **options):
         self._server, self._status_lock = server, threading.Lock()
         self._request = request | {
+            "program": options.get("executable", argv[0]),
             "cwd": os.path.abspath(options.get("cwd") or "."),
             "env": dict(os.environ if options.get("env") is None else options["env"]),
             "new_session": options.get("start_new_session", False),

@@ -169,19 +169,20 @@ def _take_on_identity(request, descriptors):
     os.environ.clear()
     os.environ.update(request["env"])
     time.tzset()
-    full_argv = argv if argv[0] == sys.executable else [sys.executable, *argv]
-    _set_proc_identity(full_argv, request["env"], os.path.basename(argv[0]))
+    program = request["program"]
+    full_argv = argv if program == sys.executable else [sys.executable, *argv]
+    _set_proc_identity(full_argv, request["env"], os.path.basename(program))
     if not request.get("in_pane"):
         _open_streams(descriptors, request.get("redirections", ""))
         os.write(status, b"pid %d" % pid)
     os.close(status)
 
 
-def _run_program(argv):
+def _run_program(program, argv):
     """Run one of our commands, `python -m MODULE` or `python SCRIPT`, and return its exit code."""
-    if argv[0] != sys.executable:
+    if program != sys.executable:
         sys.argv = argv
-        return sys.modules["sot_tui.sotd" if argv[0].endswith("/sotd") else "sot_tui.cli"].main()
+        return sys.modules["sot_tui.sotd" if program.endswith("/sotd") else "sot_tui.cli"].main()
     sys.argv = argv[3:] if argv[1:3] == ["-E", "-P"] else argv[1:]
     if sys.argv[0] == "-m":
         del sys.argv[0]
@@ -216,9 +217,9 @@ def _main():
     request, descriptors = _serve(server)
     _take_on_identity(request, descriptors)
     if is_dashboard:  # it turns garbage collection on itself, and tests watch how it exits
-        sys.exit(_run_program(request["argv"]))
+        sys.exit(_run_program(request["program"], request["argv"]))
     gc.enable()
-    atexit.register(_exit_without_teardown, _run_program(request["argv"]))
+    atexit.register(_exit_without_teardown, _run_program(request["program"], request["argv"]))
 
 
 if __name__ == "__main__":
