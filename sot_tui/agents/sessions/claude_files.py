@@ -10,7 +10,6 @@ from sot-tui's status line command, which stores the data that Claude Code passe
 from __future__ import annotations
 
 import json
-import os
 import re
 import sys
 import time
@@ -38,7 +37,7 @@ from sot_tui.agents.sessions.usage import (
     SessionUsage,
     compute_capped_percent,
 )
-from sot_tui.agents.transcripts.summaries import claude_log, wording
+from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREADABLE_FIELD
@@ -47,8 +46,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
     from typing import Any
 
+    from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
     from sot_tui.agents.sessions.session import CachedFileReader
-    from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
     from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
     from sot_tui.base.process_proof import ProcessInfoProvider
 
@@ -63,8 +62,6 @@ _COMMAND_DIALOG = re.compile(
 _PS_DATE = r"[A-Z][a-z]{2} [A-Z][a-z]{2} +\d+ \d\d:\d\d:\d\d \d{4}"
 _MENU_SECS = 5.0
 """A dialog that opens this soon after a slash command, the start or the end of a turn is attributed to that event."""
-_LONGEST_PROJECT = 200
-"""Claude Code shortens a longer folder name and adds a hash."""
 
 
 class _ParsedClaudeSessionFile(NamedTuple):
@@ -80,7 +77,11 @@ def usage_data_folder(environ: Mapping[str, str]) -> str:
 
 
 def read_sessions(
-    files: CachedFileReader, logs: TranscriptFollower, procs: ProcessInfoProvider, folder: str, usage_dir: str = ""
+    files: CachedFileReader,
+    transcripts: ClaudeTranscriptReader,
+    procs: ProcessInfoProvider,
+    folder: str,
+    usage_dir: str = "",
 ) -> Iterator[Session]:
     """Yield the sessions in a Claude Code config folder, except those whose process is known to have exited."""
     running = list(_read_running_sessions(files, procs, folder))
@@ -91,8 +92,7 @@ def read_sessions(
             session = (
                 _add_usage_to_session(files, session, usage_dir, started_at) if usage_dir and session.pid else session
             )
-            path = _find_transcript(files, folder, session)
-            summary = logs.read_summary(path, claude_log.FORMAT)
+            path, summary = transcripts.read_transcript(folder, session) or ("", None)
             if summary and copies[session.id] > 1:  # a tool call in a shared transcript may be the other terminal's
                 summary = summary._replace(calls=())
             session = (
@@ -124,17 +124,6 @@ def _read_running_sessions(
             yield session._replace(elsewhere=True, attach="", place=""), started_at
         elif _process_start_times_match(procs.read_process_start_time(pid), start):
             yield session._replace(pid=pid), started_at
-
-
-def _find_transcript(files: CachedFileReader, folder: str, session: Session) -> str:
-    project = re.sub("[^A-Za-z0-9]", "-", session.folder)
-    if len(project) > _LONGEST_PROJECT:
-        start = project[:_LONGEST_PROJECT]
-        paths = (
-            f"{folder}/projects/{name}" for name in files.list_folder(f"{folder}/projects") if name.startswith(start)
-        )
-        return next(filter(os.path.exists, (f"{path}/{session.id}.jsonl" for path in paths)), "")
-    return f"{folder}/projects/{project}/{session.id}.jsonl"
 
 
 def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: str, started_at: float) -> Session:

@@ -16,6 +16,7 @@ from sot_tui.agents.doors import mail_signals
 from sot_tui.agents.report import BLOCKED, IDLE
 from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, inferred_sessions, seen_turns, tmux_panes
 from sot_tui.agents.sessions.background_commands import BackgroundCommandFinder
+from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, CachedFileReader
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
@@ -59,6 +60,7 @@ class SessionScanner:
         self._home, self._environ = home, environ
         self._extra_folders = [user_input.resolve_typed_path(folder, environ) for folder in more_folders.split(":")]
         self._files, self._logs = CachedFileReader(home.disk), TranscriptFollower(home.disk)
+        self._claude_transcripts = ClaudeTranscriptReader(self._files, self._logs)
         self._commands = BackgroundCommandFinder(home.clock)
         self._running: dict[int, tuple[str, str] | None] = {}
         """The agent key and config folder of each inspected process; None for other programs."""
@@ -123,6 +125,7 @@ class SessionScanner:
             self._scan_processes()
         self._files.evict_files_unused_in_last_scan()
         self._logs.evict_logs_unused_in_last_scan()
+        self._claude_transcripts.evict_searches_unused_in_last_scan()
         self.watched_folders, self._reached, self.error = set(), set(), ""
         sessions: list[Session] = []
         readers = {
@@ -209,7 +212,9 @@ class SessionScanner:
     def _read_claude_sessions(self, folder: str) -> Iterable[Session]:
         self.watched_folders.add(f"{folder}/{claude_files.FOLDER}")
         figures = claude_files.usage_data_folder(self._environ)
-        for session in claude_files.read_sessions(self._files, self._logs, self._home.procs, folder, figures):
+        for session in claude_files.read_sessions(
+            self._files, self._claude_transcripts, self._home.procs, folder, figures
+        ):
             report = session.report
             may_have_some = report.parts or report.kind == MENU  # the session file cannot report both at once
             commands = (
