@@ -2,7 +2,7 @@
 
 A request cannot be approved until all of it has been on the screen. Answer keys are ignored briefly after a question
 appears without any action by the user. An answer that also applies to later requests is confirmed first. After an
-answer, the next agent that needs the user is selected, except between an agent's start-up questions.
+answer, the next agent that needs the user is selected, except after a refusal or a start-up question.
 """
 
 from __future__ import annotations
@@ -189,7 +189,7 @@ class QuestionAnswerer:
             if key == TERMINAL_KEY:
                 await self._screen.action_act("open")
             elif (answer := question.answer_for_key(key)) and await self._send_answer(line, question, answer):
-                self._select_next_agent_after_answer(line, question, key)
+                self._select_next_agent_after_answer(line, question, answer)
         finally:
             self._in_flight.discard(line.key_with_machine_prefix)
             self._screen.update_key_hint_line()
@@ -263,13 +263,15 @@ class QuestionAnswerer:
             return False
         return True
 
-    def _select_next_agent_after_answer(self, line: AgentListEntry, question: AgentQuestion, key: str) -> None:
-        """Select the next agent that needs the user, unless the agent just answered has more questions."""
+    def _select_next_agent_after_answer(
+        self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
+    ) -> None:
+        """Select the next agent that needs the user, unless the user's next key is probably meant for this one."""
         from sot_tui.wake.dialog import is_startup_dialog  # noqa: PLC0415  (not in the first frame)
 
         window_state, request = self._window_state.machine_state_for_entry(line), question.request
         current = window_state.find_agent_list_entry(line.key_with_machine_prefix)
-        if current is None or key in question.unfinished:
+        if current is None or answer.key in question.unfinished:
             return
         if question.dialog and is_startup_dialog(question.dialog.lines):
             return  # another may follow within seconds, and the user's next digit is meant for that one
@@ -282,7 +284,8 @@ class QuestionAnswerer:
             for other in rules.list_answerable_requests(window_state.fleet, current.agent, window_state.now())
         ):
             return
-        self.select_next_waiting_agent(line.key_with_machine_prefix)
+        if answer.effect != DENY:  # a refusal is usually followed by a prompt that says what to do instead
+            self.select_next_waiting_agent(line.key_with_machine_prefix)
 
     def select_next_waiting_agent(self, answered: str) -> None:
         """Select the next agent that needs the user, unless the user has already moved away from the answered agent."""

@@ -165,3 +165,14 @@ async def test_trust_when_confirmed_then_the_words_name_what_is_trusted(heading,
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible and note in opened.screen_text())
         await press(opened, "1")
         await opened.until(lambda: title in opened.screen_text())
+
+
+async def test_answer_when_it_refuses_then_the_agent_stays_selected_to_be_told_what_to_do():
+    async with open_scene(NEEDS) as opened:
+        await press(opened, "j")
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        await press(opened, "0")
+        await opened.until(lambda: "ask2" in opened.widget_text("#message"))
+        await press(opened)
+        assert opened.nav.selected_entry.name == "ask2"
+        assert await visit(opened, "space") == "ask1"
