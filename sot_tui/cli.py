@@ -39,7 +39,7 @@ VERBS = {
     "hooks": "install, check or remove the agents' hooks",
     "context": "show this session's name, project and files",
     "self-audit": "find sessions registered under the wrong project",
-    "lock-clear": "clear a lock that a crash left on the list of agents",
+    "lock-clear": "unlock the address book (the list of agents) after a crash",
     "merge": "merge an agent's branch, and clean up",
     "worktree-new": "create a git worktree and start an agent in it",
     "worktree-clean": "remove worktrees that have been merged",

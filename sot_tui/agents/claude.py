@@ -27,7 +27,7 @@ TABLE = AgentDefinition(
     turn_over=r"^\d+ .* still running$",
     command_part=r"^b[a-z0-9]{8}$",
     vague="dialog open",
-    restart_advice="Restart Claude Code only to prompt or message it.",
+    restart_advice="A running Claude Code takes prompts and messages after a restart.",
     headings=(
         ("question", r"\A(?:(?:← +)?[☐☒✔] |Ask ·)"),
         ("permission", r"\A(?:Bash command|(?:Edit|Create|Overwrite|Read) file|Tool use)"),

@@ -80,8 +80,8 @@ TABLE = AgentDefinition(
     prompts_by="server",
     hook_hides_dialog=True,
     sandbox_rules="rules/sot-tui.rules",
-    doors="can be answered and prompted in any terminal. It gets messages if you start it from sot-tui, or ask it to "
-    "run sot-tui join. To answer a codex --no-daemon from here, first turn on away mode (sot-tui away on)",
+    doors="can be answered and prompted in any terminal. To get messages there, it must first run the command sot-tui "
+    "join. If you started it with --no-daemon, it can be answered only after sot-tui away on",
     closed_doors="can be answered in any terminal. It gets messages once it is idle, if you start it from sot-tui or "
     "ask it to run sot-tui join",
     without_hooks="it learns of messages only once it is idle",

@@ -56,6 +56,7 @@ _STATE_PHRASES = {
 }
 _DISPLAY_LABELS = {
     "live": "reachable",
+    "alerted by": "mail alert",
     "mail": "messages",
     "row": "terminal",
     "root": "folder",

@@ -34,7 +34,7 @@ _NEW_LINE = "Start a new line."
 _EDITOR = "Continue writing in your editor."
 _SWITCH = "Switch between the agent's terminal and its conversation."
 _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
-_RECOVER = "Clear a lock that a dead process has left on the address book."
+_RECOVER = "Unlock the address book, the file that lists all agents, after a crash."
 
 _ACTIONS = (
     UserAction(
@@ -163,7 +163,7 @@ _ACTIONS = (
     UserAction(KeyContext.AGENTS, "copy", ("y",), "", "Copy the agent's address."),
     UserAction(KeyContext.AGENTS, "events", ("e",), "", "Show the event log."),
     UserAction(KeyContext.AGENTS, "machines", ("at",), "", "Add or remove other machines, or start an agent on one."),
-    UserAction(KeyContext.AGENTS, "locks", ("l",), "", "Show which program has locked the agent list or an inbox."),
+    UserAction(KeyContext.AGENTS, "locks", ("l",), "", "Show which program has locked the address book or an inbox."),
     UserAction(
         KeyContext.AGENTS, "set_up_terminals", ("H",), "", "Set up your other terminals. Asks first.", writes=True
     ),
@@ -363,7 +363,12 @@ _ACTIONS = (
         KeyContext.HISTORY, "resume", ("enter",), "resume", "Continue this conversation in the list.", writes=True
     ),
     UserAction(
-        KeyContext.HISTORY, "fork", ("F",), "fork", "Continue in a copy; the original stays as it is.", writes=True
+        KeyContext.HISTORY,
+        "fork",
+        ("F",),
+        "resume a copy",
+        "Continue in a copy; the original stays as it is.",
+        writes=True,
     ),
     UserAction(KeyContext.HISTORY, "search", ("slash",), "search", "Change the words to look for."),
     UserAction(KeyContext.HISTORY, "pane_right", ("right",), "read", "Scroll in the conversation."),
@@ -379,7 +384,11 @@ _ACTIONS = (
     UserAction(KeyContext.HISTORY, "copy", ("y",), "copy id", "Copy the conversation's id."),
     UserAction(KeyContext.HISTORY, "tool_calls", ("O",), "tool calls", _TOOL_CALLS),
     UserAction(
-        KeyContext.HISTORY, "headless", ("full_stop",), "headless", "Show or hide runs by scripts, such as claude -p."
+        KeyContext.HISTORY,
+        "headless",
+        ("full_stop",),
+        "script runs",
+        "Show or hide runs by scripts, such as claude -p.",
     ),
     UserAction(KeyContext.HISTORY, "next_machine", ("at",), "machine", "Look on the next machine."),
     UserAction(KeyContext.HISTORY, "reload", ("R",), "", "Read the conversations again."),

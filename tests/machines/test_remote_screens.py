@@ -152,7 +152,7 @@ async def test_hooks_and_pushes_are_set_up_on_the_selected_agents_machine_only(c
             await opened.pilot.press("H")
             await sees(opened, "~/.codex")
             await opened.pilot.press("right", "enter")
-            await sees(opened, "atlas: Set up Claude Code")
+            await sees(opened, "atlas: Setup done for Claude Code")
             await opened.pilot.press("P")
             await sees(opened, "Send notifications from atlas to your phone?")
             await opened.pilot.press("right", "enter")

@@ -122,7 +122,7 @@ def test_remove_when_the_settings_file_was_empty_then_it_is_empty_again(box):
 
 def test_setup_when_done_then_it_says_for_each_agent_what_needs_a_restart(box):
     assert [line for line in box.run("setup", "--yes")[1].decode().splitlines() if "restart" in line.lower()] == [
-        "Restart Claude Code only to prompt or message it.",
+        "A running Claude Code takes prompts and messages after a restart.",
         "Codex needs no restart to be answered or prompted.",
         "Restart Gemini CLI.",
         "Restart Copilot CLI.",

@@ -92,7 +92,7 @@ def _summarize_setup_plan(plan: AgentSetupPlan, environ: Mapping[str, str]) -> t
     parts = {part for change in plan.changes for part in change.parts}
     user_home = paths.home_folder(environ)
     folders = ", ".join(paths.abbreviate_home(change.target.folder, user_home) for change in plan.changes)
-    files = (folders and f"Edits {folders}.", plan.scripts and "Adds comm-*.sh scripts.")
+    files = (folders and f"Edits {folders}.", plan.scripts and "Adds messaging scripts.")
     lines = (
         *(summary for part, summary in _CHANGE_SUMMARIES.items() if part in parts),
         ("Files", " ".join(filter(None, files))),
@@ -110,7 +110,7 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
     names = _format_agent_names([change.target for change in result.done])
-    done = [f"Set up {names}"] if names else [] if result.problems else ["Added the scripts"]
+    done = [f"Setup done for {names}"] if names else [] if result.problems else ["Added the scripts"]
     problems = (*plan.problems, *result.problems)
     messages = (*done, *problems, *result.next_steps, *plan.notes)
     return CommandOutcome(not problems, ". ".join(message.removesuffix(".") for message in messages))

@@ -106,7 +106,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def show_title(self, state: str, hidden: int = 0) -> None:
         """Update the title with the search status and the number of hidden headless (scripted) conversations."""
-        state += f" · {show.pluralize(hidden, 'headless run')} hidden" if hidden else ""
+        state += f" · {show.pluralize(hidden, 'script run')} hidden" if hidden else ""
         name = f"{self.HEADING} on {self.machine_name}" if len(self.window_state.machines) > 1 else self.HEADING
         self.set_widget_text(
             "mail-title", show.fill_markup_template(" [b]$name[/]  [$faint]$state[/]", name=name, state=state)

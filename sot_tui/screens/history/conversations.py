@@ -49,7 +49,7 @@ class ConversationHistoryScreen(HistoryBrowser):
             return
         if hidden:
             self.show_notice_in_preview(
-                f"Only headless runs match. Press {key_label_for('accept', KeyContext.MESSAGE_SEARCH)}, then "
+                f"Only runs by scripts match. Press {key_label_for('accept', KeyContext.MESSAGE_SEARCH)}, then "
                 f"{key_label_for('headless', KeyContext.HISTORY)} to show them."
             )
         elif terms:

@@ -152,7 +152,7 @@ def assess_host_name(host: str, error: str) -> DoctorFinding:
 def assess_user_address(handle: str, wanted: str, path: str) -> DoctorFinding:
     """Report the user's own address (handle). An empty `handle` means that the configured name is invalid."""
     if handle:
-        return DoctorFinding(FindingLevel.OK, "operator", f"agents send them to @{handle}")
+        return DoctorFinding(FindingLevel.OK, "operator", f"your own address is @{handle}")
     fact = (
         f"the settings name {wanted!r}, which is not a valid name ({names.HANDLE_LIMIT} of A-Z a-z 0-9 . _ - at most)"
     )

@@ -33,8 +33,8 @@ Options:
   --version         show the version
 
 sot-tui COMMAND --help explains a command.
-sotd stop stops the background service.
-Messages and the list of agents are in $SOT_COMM_HOME (default: ~/.sot-comm).
+To stop the background service, run: sotd stop
+Messages and the list of agents are in ~/.sot-comm (SOT_COMM_HOME moves it).
 """
 
 

@@ -208,7 +208,7 @@ async def test_history_when_a_script_ran_an_agent_then_that_is_hidden_until_aske
     run = write_transcript(home, agent, "/p", "observer run", soon + 100)
     run.write_text(run.read_text().replace(usual, headless))
     async with dashboard(fleet(), key) as screen:
-        await screen.sees("1 headless run hidden")
+        await screen.sees("1 script run hidden")
         await screen.sees("my own work")
         assert "observer run" not in screen.screen_text()
         await screen.pilot.press(*["enter"] * (key == "h"), "full_stop")

@@ -63,7 +63,7 @@ async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_set
         await answer(opened, "H", "enter")
         assert not list(claude.iterdir())
         await answer(opened, "H", "right", "enter")
-        assert "Set up Claude Code." in opened.widget_text("#message")
+        assert "Setup done for Claude Code." in opened.widget_text("#message")
         assert "is left alone" in opened.widget_text("#message")
     assert hooks.main(["status", "--agent", "claude"]) == 0
     assert [one.read_text() for one in broken.parent.iterdir()] == ["{"]
