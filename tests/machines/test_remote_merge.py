@@ -10,6 +10,7 @@ from sot_tui.fleet.merges import MergeState
 from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import DEADLINE_SECS, until
 from tests.machines.test_one_list import dashboard, run
+from tests.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.e2e
 
@@ -45,6 +46,31 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
         merges = opened.app.window_state.machines["atlas"].fleet.merges
         assert ([merge.state for merge in merges.values()], dict(opened.fleet.merges)) == ([MergeState.MERGED], {})
     assert await asyncio.to_thread(shell, atlas, "git show main:feature") == "1\n"
+
+
+async def test_dialog_when_marked_agents_are_on_two_machines_then_it_says_what_follows(comm_home, atlas, tmp_path):
+    await run(atlas, "join", "--name", "api")
+    (folder := tmp_path / "web").mkdir()
+    put_entries(comm_home, web={"root": str(folder), "state": "idle"})
+    async with dashboard(comm_home) as opened:
+        await opened.until(lambda: {"@atlas/api", "web"} <= set(opened.lines.line_keys))
+        for key in ("web", "@atlas/api"):
+            opened.nav.select(key)
+            await opened.pilot.press("plus")
+        await opened.pilot.press("M")
+        await opened.until(lambda: "Also marked Not in this plan" in opened.screen_text())  # nothing to confirm yet
+
+        await asyncio.to_thread(shell, atlas, f"{SET_UP}cd {folder}{SET_UP}")
+        await opened.pilot.press("R")
+        await opened.until(lambda: "Merge (y)" in opened.screen_text())
+        is_atlas_first = "On atlas: Merge" in opened.screen_text()
+        following = "web on this machine" if is_atlas_first else "api on atlas"
+        assert f"Next Once you confirm, the plan for {following}" in " ".join(opened.screen_text().split())
+        first_dialog = opened.app.screen
+        await opened.pilot.press("y")
+        await opened.until(lambda: opened.app.screen is not first_dialog and "Merge (y)" in opened.screen_text())
+        assert ("On atlas: Merge" in opened.screen_text()) != is_atlas_first
+        assert "Once you confirm" not in opened.screen_text()
 
 
 def test_commands_when_given_the_listed_name_then_they_run_there_and_merge_asks_first(atlas, laptop):

@@ -94,6 +94,25 @@ async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_
     assert project.tip("main") == before
 
 
+async def test_plan_when_a_marked_agent_is_already_queued_then_it_says_so(project, comm_home):
+    project.agent("a")
+    project.agent("b")
+    project.git("config", "sot-tui.check", "exec sleep 600")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("M")
+        await sees(opened, "Merge (y)")
+        await opened.pilot.press("y")
+        await sees(opened, "Run in background", "Checking")
+        await opened.pilot.press("z")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+        for name in "ab":
+            opened.nav.select(name)
+            await opened.pilot.press("plus")
+        await opened.pilot.press("M")
+        await sees(opened, "Merge wt/b into main", "Queued Already in the merge queue: a")
+
+
 async def test_dialog_when_leftovers_are_committed_and_rebased_onto_another_target_then_undo_takes_it_back(
     project, comm_home
 ):

@@ -88,6 +88,8 @@ class MergePreview:
     """A conflict that only arises after the branches before it in the queue have landed."""
     warning_if_committed: str = ""
     """The same, if the uncommitted work of every agent in the queue is committed first."""
+    has_edits_since_failed_check: bool = False
+    """The last check or set-up failed on this commit, and the uncommitted files have changed since."""
 
 
 @frozen
@@ -149,6 +151,8 @@ class MergeOutputTail(ResultWithErrorField):
     fix_prompt: str = ""
     """After a failure, a prompt that asks the agent to fix it. The engine never sends it by itself."""
     fault: str = ""
+    ran_without_uncommitted_files: bool = False
+    """The check or set-up failed, and the worktree had uncommitted files that it did not see."""
 
 
 @frozen

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError
@@ -27,6 +29,8 @@ from sot_tui.engine.ops import json_values
 from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.work import git
+from sot_tui.work.merge import failed_command
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
@@ -44,7 +48,26 @@ async def _run_task_in_worker(context: CommandContext, caller_pid: int, **task: 
 async def _plan_merges(context: CommandContext, command: PreviewMerges) -> MergePreviews:
     agents = [_get_agent_key_name_and_folder(context.core.fleet, key) for key in command.agents]
     previews = await _run_task_in_worker(context, command.asker, task="plan", agents=agents, into=command.into)
-    return MergePreviews(json_values.decode_value(tuple[MergePreview, ...], previews))
+    annotated = [
+        replace(preview, has_edits_since_failed_check=await _has_edits_since_failed_check(context, preview))
+        for preview in json_values.decode_value(tuple[MergePreview, ...], previews)
+    ]
+    return MergePreviews(tuple(annotated))
+
+
+async def _has_edits_since_failed_check(context: CommandContext, preview: MergePreview) -> bool:
+    """Return whether the last check or set-up failed on the branch's current commit, and files were edited since."""
+    if not (current := preview.shown) or not current.uncommitted:
+        return False
+    job = context.merges.find_last_job_in_folder(current.folder)
+    if job is None or not failed_command.is_failed_command_message(job.progress.text):
+        return False
+    earlier = job.request.shown
+    if not job.request.choices.commit_message:
+        return current.head == earlier.head and current.uncommitted != earlier.uncommitted
+    # That merge checked a commit that it made itself, on top of the head in its plan.
+    read_parents = partial(git.read_output_or_empty, current.folder, "rev-parse", f"{current.head}^@")
+    return await context.in_thread(read_parents) == earlier.head
 
 
 def _get_agent_key_name_and_folder(fleet: Fleet, key: str) -> tuple[str, str, str]:
@@ -86,7 +109,8 @@ async def _dismiss_merge(context: CommandContext, command: DismissFinishedMerge)
 @command_handler(ReadMergeOutput, rescan=False)
 async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) -> MergeOutputTail:
     job = context.merges.get_job(command.id)
-    return MergeOutputTail(job.output, job.fix_prompt)
+    left_out = failed_command.mentions_left_out_files(job.progress.text)
+    return MergeOutputTail(job.output, job.fix_prompt, ran_without_uncommitted_files=left_out)
 
 
 @command_handler(PlanMergeUndo, rescan=False)

@@ -144,6 +144,10 @@ class MergeQueue:
             raise RefusedError("That merge is no longer listed")
         return self._jobs[job_id]
 
+    def find_last_job_in_folder(self, folder: str) -> MergeJob | None:
+        """Return the most recently queued merge of the worktree at `folder`, if one is still listed."""
+        return next((job for job in reversed(self._jobs.values()) if job.request.shown.folder == folder), None)
+
     def has_pending_merge(self, repository: str) -> bool:
         return self._find_next_pending_job(repository) is not None
 

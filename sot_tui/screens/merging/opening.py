@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.github.values import CLOSED
+from sot_tui.screens.merging.other_marked import OtherMarkedAgents
 from sot_tui.screens.merging.plan_dialog import MergeDialog
 from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
@@ -26,10 +27,13 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     For a single agent whose pull request is open or merged, show the pull request dialog instead.
     """
     by_machine: dict[str, list[AgentListEntry]] = {}
+    already_queued = []
     for entry in entries:
         fleet = window_state.machine_state_for_entry(entry).fleet
         merge = find_unresolved_merge(fleet.merges, overview.identity(fleet, entry.agent))
-        if not (merge and merge.is_pending):
+        if merge and merge.is_pending:
+            already_queued.append(entry)
+        else:
             by_machine.setdefault(entry.machine, []).append(entry)
     if not by_machine:
         app.push_screen(MergeQueueDialog(window_state))
@@ -58,5 +62,11 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
             window_state.last_outcome = None  # it still explains the marks
             open_merge_dialog(app, window_state, [entry for group in others for entry in group])
 
-    dialog = MergeDialog(machine, *identities, follow=len(entries) == 1)
+    dialog = MergeDialog(
+        machine,
+        *identities,
+        follow=len(entries) == 1,
+        prefers_local=bool(others),  # going straight to a pull request would drop the other machines without a word
+        other_marked=OtherMarkedAgents(others, already_queued),
+    )
     app.push_screen(dialog, continue_with_next_machine)

@@ -30,6 +30,7 @@ from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.merging.form import MergeForm
+from sot_tui.screens.merging.other_marked import OtherMarkedAgents
 from sot_tui.screens.merging.proposal import VERBS, MergeProposal
 from sot_tui.screens.merging.target_picker import TargetBranchPicker
 from sot_tui.screens.pulls.dialog import PullRequestDialog
@@ -58,7 +59,14 @@ class MergeDialog(YesNoDialog[bool]):
     AUTO_FOCUS = "#merge-back"
     OFFERS = True
 
-    def __init__(self, window_state: WindowState, *keys: str, follow: bool = True, prefers_local: bool = False) -> None:
+    def __init__(
+        self,
+        window_state: WindowState,
+        *keys: str,
+        follow: bool = True,
+        prefers_local: bool = False,
+        other_marked: OtherMarkedAgents | None = None,
+    ) -> None:
         """Create the dialog for the agents that `keys` identify, in the order in which they are to be merged.
 
         With `follow`, a dialog that merges one agent stays open until the merge has finished.
@@ -68,6 +76,7 @@ class MergeDialog(YesNoDialog[bool]):
         super().__init__(window_state)
         self._prefers_local = prefers_local
         self._follows_merge = follow
+        self._other_marked = other_marked or OtherMarkedAgents()
         self._agents = tuple(window_state.split_key_into_machine_state_and_key(key)[1] for key in keys)
         self._into = ""
         self._proposal = MergeProposal()
@@ -88,6 +97,7 @@ class MergeDialog(YesNoDialog[bool]):
             yield self._form
             with VerticalScroll(id="merge-body", can_focus=False):
                 yield show.SanitizedTextWidget(id="merge-facts")
+            yield show.SanitizedTextWidget(id="merge-others")
             yield show.SanitizedTextWidget(id="merge-result")
             with Horizontal(id="merge-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="merge-back")
@@ -241,11 +251,20 @@ class MergeDialog(YesNoDialog[bool]):
         self._form.disabled = bool(self._busy_text)
         title_wraps = show.cell_width(title) > width
         self._plan_rows = height - _FRAME_ROWS - _GAP_ROWS * (height >= _GAPS_FROM) - title_wraps
-        self._plan_rows -= form_rows * self._form.display
+        self._plan_rows -= form_rows * self._form.display + self._show_other_marked_agents(width)
         self._show_plan_or_output(self._plan_rows - self._show_progress_error_or_warning(width))
         self._show_buttons()
 
     on_resize = refresh_on_clock_tick = _update_display
+
+    def _show_other_marked_agents(self, width: int) -> int:
+        """Name the marked agents that are not in this plan, below its scrolling part. Return the number of lines."""
+        can_confirm = self._proposal.build_merge_requests() and not self._proposal.reason_no_merge_can_start
+        will_continue = bool(self._busy_text or can_confirm) and self._proposal.method != PULL_REQUEST
+        text = self._other_marked.render(width, will_continue=will_continue)
+        self.set_widget_text("merge-others", text)
+        self.get_cached_child("merge-others", show.SanitizedTextWidget).display = bool(text)
+        return len(text.split()) if text else 0
 
     def _show_progress_error_or_warning(self, width: int) -> int:
         """Show the progress, the error or a warning below the plan, and return its number of lines."""
@@ -351,6 +370,8 @@ class MergeDialog(YesNoDialog[bool]):
             self._busy_text = output.fault or f"{merge.text or 'Waiting for earlier merges'} …"
         else:
             self._running_batch, self._busy_text, self._error = "", _PLANNING, merge.text
+            if output.ran_without_uncommitted_files:
+                self._error += f". {self._proposal.explain_how_to_include_uncommitted_files()}"
             self._fetch_merge_plans()
         self._update_display()
 

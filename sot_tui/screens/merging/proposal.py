@@ -9,6 +9,7 @@ from textual.content import Content
 
 from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
 from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
@@ -54,9 +55,12 @@ class MergeProposal:
             self.method = planned[0].default_method
             if self.method not in VERBS or (self.method == PULL_REQUEST and not self.can_offer_pull_request):
                 self.method = MERGE
-            # An agent that has only uncommitted work would otherwise be left out, whether it is alone or not.
+            # Uncommitted files may be the user's own, or scratch files, so they are left out unless the merge is
+            # pointless without them: an agent has nothing else, or has edited files since this commit failed the check.
             self.commits_leftovers = not self.has_commits or any(
-                merge.shown.uncommitted and not merge.description.has_commits for merge in self.planned_merges
+                merge.preview.has_edits_since_failed_check
+                or (merge.shown.uncommitted and not merge.description.has_commits)
+                for merge in self.planned_merges
             )
 
     @property
@@ -159,6 +163,10 @@ class MergeProposal:
             fact for merge in self.planned_merges for fact in merge.description.facts if fact[0] in _COMMAND_LABELS
         )
         return list(dict.fromkeys(facts))
+
+    def explain_how_to_include_uncommitted_files(self) -> str:
+        action = "merge again" if self.commits_leftovers else f"press {key_label_for('commit', KeyContext.MERGE)}"
+        return f"To include uncommitted files, {action}"
 
     def do_check_commands_fit_on_screen(self, width: int, rows: int) -> bool:
         """Return whether the set-up and check commands are fully visible in the merge plan's first `rows` lines."""

@@ -58,7 +58,11 @@ def _describe_finished_merge(item: _MergeQueueEntry, output: MergeOutputTail) ->
 
     The last lines come first because they usually contain the error.
     """
-    parts = ["\n".join((item.merge_status_text, *output.lines[-_LAST_LINES:]))]
+    status = [item.merge_status_text]
+    if output.ran_without_uncommitted_files:
+        key = key_label_for("merge", KeyContext.MERGE_QUEUE)
+        status.append(f'To include uncommitted files, press {key} and choose "commit first"')
+    parts = ["\n".join((*status, *output.lines[-_LAST_LINES:]))]
     if output.fix_prompt and item.merge.state is MergeState.FAILED:
         parts += [f"{key_label_for('reply', KeyContext.MERGE_QUEUE)} sends this prompt:", output.fix_prompt]
     if len(output.lines) > _LAST_LINES:

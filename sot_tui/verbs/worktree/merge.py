@@ -28,7 +28,7 @@ from sot_tui.verbs.worktree import pull_request
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import checkout
-from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
+from sot_tui.work.merge import failed_command, messages, plan as plans, steps, undo, wording
 from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStage
 
 if TYPE_CHECKING:
@@ -268,6 +268,7 @@ class _MergeCommand:
         )
         subject = f"{branch}: " if name_branch and not result.message.startswith(branch) else ""
         hints = ["--commit commits it"] * (not wording.has_work_to_merge(merge.plan, merge.options))
+        hints += ["--commit includes uncommitted files"] * failed_command.mentions_left_out_files(result.message)
         hints += ["--ask-agent asks the agent to deal with that"] * (not self._args.has_option("--ask-agent"))
         hint = f"; {', and '.join(hints)}" if hints and result.fix_prompt else ""
         code = report_failure(f"{_PREFIX} {subject}{result.message}{hint}")

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
-from sot_tui.work.merge import hooks, inspection, locking, messages, prompts, wording
+from sot_tui.work.merge import failed_command, hooks, inspection, locking, messages, prompts, wording
 from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError, run_cancellable_command
 from sot_tui.work.merge.plan import MERGE, REBASE, SQUASH
 from sot_tui.work.merge.scratch import ScratchWorktree
@@ -252,7 +252,8 @@ def _run_setup_command(context: MergeContext, plan: MergePlan, scratch: ScratchW
         code, output = run_cancellable_command(context, argv, scratch.path, scratch.environ)
     if code:
         prompt = prompts.build_failed_command_prompt(plan, f"The set-up `{plan.settings.setup}`", output)
-        raise MergeStoppedError(MergeFailureReason.SETUP, f"The set-up failed (exit {code})", prompt, output)
+        message = failed_command.describe_failed_command("set-up", code, plan.uncommitted_files)
+        raise MergeStoppedError(MergeFailureReason.SETUP, message, prompt, output)
 
 
 def _run_check_command(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
@@ -262,7 +263,7 @@ def _run_check_command(context: MergeContext, plan: MergePlan, scratch: ScratchW
     )
     if code:
         prompt = prompts.build_failed_command_prompt(plan, f"The check `{plan.settings.check}`", output)
-        message = f"The check failed (exit {code})"
+        message = failed_command.describe_failed_command("check", code, plan.uncommitted_files)
         if code == _COMMAND_NOT_FOUND and not plan.settings.setup:
             message += ". It runs in a clean checkout, so install its tools with git config sot-tui.setup"
         raise MergeStoppedError(MergeFailureReason.CHECK, message, prompt, output)

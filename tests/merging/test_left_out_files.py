@@ -1,0 +1,86 @@
+"""A failed check and the uncommitted files that it did not see: in the merge dialog, the queue and the command."""
+
+import pytest
+
+from tests.merging.test_merge_queue_dialog import mark_and_plan, sees
+from tests.screens.real_engine import joined_dashboard
+
+pytestmark = pytest.mark.usefixtures("forked_subprocesses")
+
+FAILURE = "The check failed (exit 1). It ran without 1 uncommitted file: pay.txt"
+
+
+@pytest.fixture
+def worktree(project):
+    """The worktree of agent `a`, whose committed `pay.txt` fails the project's check."""
+    project.git("config", "sot-tui.check", "seq 50; ! grep -qs broken pay.txt")
+    return project.agent("a", {"pay.txt": "broken\n"})
+
+
+async def reopen_merge_dialog(opened):
+    await opened.pilot.press("escape")
+    await opened.until(lambda: opened.app.screen is opened.nav)
+    await opened.pilot.press("M")
+
+
+@pytest.mark.parametrize("size", [(80, 24), (50, 20)])
+async def test_dialog_when_the_check_fails_without_a_file_then_it_says_how_to_include_it(
+    project, worktree, comm_home, size
+):
+    project.write(worktree, {"pay.txt": "fixed\n"})
+    async with joined_dashboard(comm_home, size) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("M")
+        await sees(opened, "● leave out", "Merge (y)")
+        await opened.pilot.press("y")
+        expected = f"{FAILURE}. To include uncommitted files, press S"
+        await opened.until(lambda: " ".join(opened.widget_text("#merge-result").split()) == expected)
+        await sees(opened, "pay.txt", "Merge (y)")
+        await reopen_merge_dialog(opened)
+        await sees(opened, "● leave out", "Merge (y)")  # nothing has changed since the user left it out
+        await opened.pilot.press("S", "y")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+    assert project.git("show", "main:pay.txt") == "fixed\n"
+
+
+@pytest.mark.parametrize("was_committed_by_merge", [False, True])
+async def test_dialog_when_files_changed_after_a_failed_check_then_commit_first_is_preselected(
+    project, worktree, comm_home, was_committed_by_merge
+):
+    if was_committed_by_merge:
+        project.git("reset", "-q", "main", at=worktree)
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("M")
+        await sees(opened, "Merge (y)")
+        await opened.pilot.press("y")
+        await sees(opened, "The check failed (exit 1)", "Merge (y)")
+        assert "uncommitted" not in opened.widget_text("#merge-result")
+
+        project.write(worktree, {"pay.txt": "fixed\n"})
+        await reopen_merge_dialog(opened)
+        await sees(opened, "● commit first", "Commits 1 uncommitted file: pay.txt")
+
+        project.save(worktree, {"other": "a commit that no check has seen\n"})
+        await reopen_merge_dialog(opened)
+        await sees(opened, "● leave out", "2 commits")
+
+
+async def test_queue_when_the_check_fails_without_a_file_then_it_says_how_to_include_it(project, worktree, comm_home):
+    project.write(worktree, {"pay.txt": "fixed\n"})
+    project.agent("b")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        await mark_and_plan(opened, "ab")
+        await opened.pilot.press("y")
+        await sees(opened, "1 merged, 1 not merged", "ran without 1 uncommitted", 'press M and choose "commit first"')
+        await opened.pilot.press("M")
+        await sees(opened, "Merge wt/a into main", "○ commit first")
+
+
+def test_command_when_the_check_fails_without_a_file_then_it_names_the_option(project, worktree):
+    assert "--commit" not in project.merge("a", code=1)
+    project.write(worktree, {"pay.txt": "fixed\n"})
+    assert f"{FAILURE}; --commit includes uncommitted files" in project.merge("a", code=1)
+    project.git("config", "sot-tui.setup", "! grep -q broken pay.txt")
+    assert f"{FAILURE.replace('check', 'set-up')}; --commit includes" in project.merge("a", code=1)
+    assert "Merged wt/a into main" in project.merge("a", "--commit")
