@@ -177,7 +177,7 @@ async def _get_resume_command(
 
 
 @command_handler(command_types.ReadRemoteScreen)
-async def _read_remote_screen(
+async def _read_agent_screen_on_other_machine(
     context: CommandContext, command: command_types.ReadRemoteScreen
 ) -> command_types.RemoteAgentScreen:
     return await context.remote.fetch_screen(context.core.fleet, command.handle, viewed=command.viewed)

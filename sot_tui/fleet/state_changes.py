@@ -81,7 +81,7 @@ class AgentStateChange(NamedTuple):
     """For a session that has ended and left the list, the last fleet that contained it."""
 
 
-def _is_state_summary_still_missing(verdict: DerivedAgentState, session: Session | None) -> bool:
+def _is_status_text_pending(verdict: DerivedAgentState, session: Session | None) -> bool:
     """Return whether an agent's new state is known, but the text that describes it has not arrived yet."""
     if verdict.summary in _UNSETTLED:
         return True
@@ -125,7 +125,7 @@ class StateChangeTracker:
                 dates.get(known_key, {}),
                 rules.get_state_with_source(fleet, agent, now),
             )
-            if _is_state_summary_still_missing(verdict, session) and now - (verdict.since or 0.0) < SETTLE_SECS:
+            if _is_status_text_pending(verdict, session) and now - (verdict.since or 0.0) < SETTLE_SECS:
                 verdict = previous or verdict._replace(state=State.SILENT)
             is_old = verdict.source == SCREEN and row is not None and row.id in self._unread_rows
             signature = (verdict.since, verdict.summary)

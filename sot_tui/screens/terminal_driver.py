@@ -392,7 +392,7 @@ class TerminalDriver(LinuxDriver):
                 self._writer_thread._queue.put_nowait(data)  # noqa: SLF001  (Textual is pinned)
 
     def close(self) -> None:
-        """Wait until the queued output is written. On exit, stop waiting if the terminal is not being read."""
+        """Flush the queued output. When the app is quitting, give up after a timeout, in case the terminal hangs."""
         thread, self._writer_thread = self._writer_thread, None
         if thread is None:
             return

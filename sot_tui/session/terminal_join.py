@@ -44,7 +44,10 @@ def join_if_unregistered(home: CommHome, environ: Mapping[str, str], cwd: str) -
 
 
 def release_auto_joined_address(home: CommHome, environ: Mapping[str, str], cwd: str) -> None:
-    """Release the address that `join_if_unregistered` registered. Unread mail stays for the project's next session."""
+    """Unregister a session that its start hook registered automatically.
+
+    Its inbox is kept, because the next session in the same project gets the same address.
+    """
     if terminal_self_files.find_private_self_file(home, environ, names.get_configured_host_name(environ, home.procs)):
         context = identity.resolve_identity(home, environ, cwd)
         is_own_slot = context.self_file.path == terminal_self_files.agent_self_file_path(home, environ, context.host)

@@ -36,7 +36,7 @@ _STRING_INTRODUCERS = {"P": "dcs", "X": "sos", "^": "pm", "_": "apc", "]": "osc"
 """The characters that start a string sequence. `k` sets the window name in screen and tmux."""
 
 
-class TokenHandler(Protocol):
+class TerminalOutputHandler(Protocol):
     """Receives the tokens that the tokenizer finds in a program's output."""
 
     def handle_text(self, text: str) -> None:
@@ -61,7 +61,7 @@ class TokenHandler(Protocol):
 class OutputTokenizer:
     """An incremental tokenizer for terminal output, which can resume in the middle of a sequence."""
 
-    def __init__(self, sink: TokenHandler) -> None:
+    def __init__(self, sink: TerminalOutputHandler) -> None:
         self._sink = sink
         self._decode = codecs.getincrementaldecoder("utf-8")("replace").decode
         self._state = ""

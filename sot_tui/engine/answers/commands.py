@@ -45,7 +45,9 @@ async def _answer_dialog(context: CommandContext, command: needs.AnswerDialog) -
 
 
 @command_handler(needs.ReadTerminalDialog, rescan=False)
-async def _read_dialog(context: CommandContext, command: needs.ReadTerminalDialog) -> needs.TerminalDialogContent:
+async def _read_dialog_on_agent_screen(
+    context: CommandContext, command: needs.ReadTerminalDialog
+) -> needs.TerminalDialogContent:
     return await context.dialogs.read_dialog(context.require_row_supervisor(), command.row, enlarge=False)
 
 

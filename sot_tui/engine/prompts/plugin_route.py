@@ -44,9 +44,9 @@ class PluginRoute:
 
     @property
     def route_id(self) -> str:
-        """The id of this running copy of the plugin.
+        """An id that changes each time Claude Code loads the sot-tui plugin.
 
-        It is saved with each delivery attempt, because only the same copy can later say whether it accepted the prompt.
+        It is saved before a prompt is sent, because a reloaded plugin no longer knows whether the prompt arrived.
         """
         return ATTEMPT_PREFIX + get_nested_text(self.state, "instance")
 

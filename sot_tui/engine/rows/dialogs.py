@@ -152,7 +152,7 @@ class TerminalDialogController:
                 yield await _read_stable_dialog(client)
             finally:
                 with suppress(CapsuleUnreachable):
-                    is_still_open = await _read_dialog(client) != NO_DIALOG
+                    is_still_open = await _read_dialog_on_agent_screen(client) != NO_DIALOG
                     await client.resize(status.cols, status.lines, status.sized_by)
                     if is_still_open:  # wait for the redraw, or the next reader would find no dialog
                         await self._wait_for_dialog(client, lambda current: isinstance(current, ParsedDialog))
@@ -160,7 +160,7 @@ class TerminalDialogController:
     async def _wait_for_dialog(self, client: CapsuleClient, condition: Callable[[ParsedDialog | str], bool]) -> None:
         deadline = self._clock.monotonic() + REDRAW_SECS
         with suppress(CapsuleUnreachable):  # an answer may end the agent
-            while self._clock.monotonic() < deadline and not condition(await _read_dialog(client)):  # noqa: ASYNC110  (polls another process)
+            while self._clock.monotonic() < deadline and not condition(await _read_dialog_on_agent_screen(client)):  # noqa: ASYNC110  (polls another process)
                 await asyncio.sleep(REREAD_SECS / 3)
 
 
@@ -181,18 +181,18 @@ def _get_capsule_client(rows: RowManager, key: str) -> CapsuleClient | str:
 
 async def _read_stable_dialog(client: CapsuleClient) -> ParsedDialog | str:
     """Read the screen until two consecutive reads show the same dialog. Return that dialog, or an error message."""
-    current = await _read_dialog(client)
+    current = await _read_dialog_on_agent_screen(client)
     for _ in range(3):
         if current == NO_DIALOG:
             return current
         await asyncio.sleep(REREAD_SECS)
-        current, previous = await _read_dialog(client), current
+        current, previous = await _read_dialog_on_agent_screen(client), current
         if current == previous != _STILL_DRAWING:
             return current
     return _STILL_DRAWING
 
 
-async def _read_dialog(client: CapsuleClient) -> ParsedDialog | str:
+async def _read_dialog_on_agent_screen(client: CapsuleClient) -> ParsedDialog | str:
     snapshot = await client.fetch_screen_snapshot()
     if snapshot.lag or snapshot.synchronizing:
         return _STILL_DRAWING

@@ -190,7 +190,7 @@ class AgentListScreen(BaseScreen[None]):
         return self._availability.list_most_useful_actions() if self.list_has_focus() else ()
 
     def get_key_hint_label(self, action: UserAction) -> str:
-        if action.name == "send" and self.prompt_bar.list_recipients_awaiting_an_answer():
+        if action.name == "send" and self.prompt_bar.list_recipients_with_open_questions():
             return "queue"
         return self._availability.get_key_hint_label(action)
 

@@ -107,7 +107,7 @@ class PromptBoxWithQueueSummary(Vertical):
             warnings = (self._format_setup_warning(draft), self._format_open_question_warning(draft))
             self._box.show_warning("\n".join(filter(None, warnings)))
 
-    def list_recipients_awaiting_an_answer(self) -> list[AgentListEntry]:
+    def list_recipients_with_open_questions(self) -> list[AgentListEntry]:
         """Return the draft's recipients that are waiting for an answer, and cannot take a prompt until they get it."""
         state, asking = self._window_state, []
         for recipient in self.draft_being_edited.recipients if self.draft_being_edited else ():
@@ -129,7 +129,7 @@ class PromptBoxWithQueueSummary(Vertical):
         return f"May not reach {', '.join(names)}: started before setup? Restart {whom} first." if names else ""
 
     def _format_open_question_warning(self, draft: Draft) -> str:
-        if not (asking := self.list_recipients_awaiting_an_answer()):
+        if not (asking := self.list_recipients_with_open_questions()):
             return ""
         whom = ", ".join(line.name for line in asking) if draft.recipients[1:] else "its question"
         send, back = (key_label_for(name, KeyContext.PROMPT) for name in ("send", "back"))

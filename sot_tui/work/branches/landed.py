@@ -221,9 +221,9 @@ def _find_squashed_ancestors(
 def _find_newest_commit_copied_to_target(
     reader: GitReader, head: str, tip: str, known_squashes: Mapping[str, str]
 ) -> str:
-    """Return the last commit of the branch `tip` whose work was squashed or rebased onto the target `head`, or "".
+    """Return the newest commit up to which a branch has been squashed or rebased onto its target, or "".
 
-    The work of all earlier commits must be in the target too, and must not have been reverted.
+    `tip` is the branch's last commit and `head` the target's. Work that the target has reverted does not count.
     """
     fork, commits = reader.read_output_text("merge-base", tip, head), _list_commit_ids_in_range(reader, tip, [head])
     if not fork or not commits:

@@ -268,8 +268,8 @@ def _plan_for_branch_changed_after_merge(
 ) -> PullRequestPlan | None:
     """Return the next step for a branch that has changed since its pull request was merged.
 
-    That is clean-up if it has no new work, or a blocked plan if it must be rebased first. Returns None if a new pull
-    request can be opened for the branch as it is.
+    If it was only rebased, the worktree can be removed. If it has new commits on top of the merged ones, it must be
+    rebased first. Otherwise, return None: a new pull request can be opened.
     """
     top, head = plan.checkout.top, plan.checkout.head
     if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits_in_range(
