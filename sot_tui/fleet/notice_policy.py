@@ -52,7 +52,7 @@ def describe_notification_method(fleet: Fleet, entry: Agent) -> str:
     channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
     if is_notified_by_typed_prompt(fleet, entry):
         return (
-            "a line typed into its terminal; if your draft is in the way, it is told directly after a minute"
+            "a line typed into its terminal; it is told directly if your draft is in the way for a minute"
             if channel
             else "a line typed into its terminal"
         )

@@ -40,7 +40,7 @@ def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, re
             "MyRepo-box",
             "claude",
             BY_SIGNAL_FILE,
-            "a line typed into its terminal; if your draft is in the way",
+            "a line typed into its terminal; it is told directly if your draft is in the way for a minute",
         ),
         ("Docs-box", "claude", BY_SIGNAL_FILE, "a hook"),
         ("Docs-box", "codex", BY_SERVER, "its server"),
