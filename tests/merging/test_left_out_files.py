@@ -54,7 +54,7 @@ async def test_dialog_when_files_changed_after_a_failed_check_then_commit_first_
         await opened.pilot.press("M")
         await sees(opened, "Merge (y)")
         await opened.pilot.press("y")
-        await sees(opened, "The check failed (exit 1)", "Merge (y)")
+        await sees(opened, "The check failed (exit 1)", "Merge (y)", "Ask it to fix", " 49 ", " 50 ")
         assert "uncommitted" not in opened.widget_text("#merge-result")
 
         project.write(worktree, {"pay.txt": "fixed\n"})
@@ -64,6 +64,22 @@ async def test_dialog_when_files_changed_after_a_failed_check_then_commit_first_
         project.save(worktree, {"other": "a commit that no check has seen\n"})
         await reopen_merge_dialog(opened)
         await sees(opened, "● leave out", "2 commits")
+
+
+async def test_dialog_when_the_agent_commits_during_a_failing_check_then_it_points_to_the_output(
+    project, worktree, comm_home
+):
+    project.git("config", "sot-tui.check", f"git -C {worktree} commit -q --allow-empty -m Later; seq 50; false")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("M")
+        await sees(opened, "Merge (y)")
+        await opened.pilot.press("y")
+        await sees(opened, "2 commits", "The check failed (exit 1). The plan has changed since", "L shows why it")
+        await opened.pilot.press("escape", "L")
+        await sees(opened, "Merge queue", " 50 ")
+        await opened.pilot.press("q")
+        await opened.until(lambda: opened.app.screen is opened.nav)
 
 
 async def test_queue_when_the_check_fails_without_a_file_then_it_says_how_to_include_it(project, worktree, comm_home):

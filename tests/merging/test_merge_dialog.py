@@ -10,6 +10,20 @@ from tests.screens.real_engine import joined_dashboard
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 
+async def test_dialog_when_a_check_fails_some_time_after_its_last_line_then_that_line_stays_in_view(project, comm_home):
+    release = project.work.parent / "release"
+    project.git("config", "sot-tui.check", f"seq 100; until test -e {release}; do sleep 0.1; done; false")
+    project.agent("a")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("M")
+        await opened.until(lambda: "Merge (y)" in opened.screen_text())
+        await opened.pilot.press("y")
+        await opened.until(lambda: " 100 " in opened.screen_text())
+        release.touch()
+        await opened.until(lambda: all(text in opened.screen_text() for text in ("Ask it to fix", "Into", " 100 ")))
+
+
 async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_last_merges(project, comm_home):
     async def opens(check):
         project.git("config", "sot-tui.check", check)

@@ -18,10 +18,15 @@ if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import WindowState
 
+NOTHING_TO_FIX = "There is no failed check, conflict or uncommitted work to ask the agent about"
 
-def can_agent_receive_prompt(machine: WindowState, agent: str) -> bool:
+
+def explain_why_fix_cannot_be_requested(machine: WindowState, agent: str, *, has_prompt: bool) -> str:
+    """Return why an agent cannot be asked to fix its branch, or "" if it can."""
+    if not has_prompt:
+        return NOTHING_TO_FIX
     line = machine.find_agent_list_entry(agent)
-    return bool(line and recipient_for_agent(machine.fleet, line))
+    return "" if line and recipient_for_agent(machine.fleet, line) else "This agent can no longer be prompted"
 
 
 async def send_fix_prompt(

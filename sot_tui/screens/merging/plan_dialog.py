@@ -25,7 +25,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.merges import MergeState
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
@@ -121,7 +121,11 @@ class MergeDialog(YesNoDialog[bool]):
     @work(group="plan", exclusive=True, exit_on_error=False)
     async def _fetch_merge_plans(self) -> None:
         result = await self.window_state.client.run_command(PreviewMerges(self._agents, self._into))
-        if [item.shown for item in result.previews] != [item.shown for item in self._proposal.previews]:
+        if self._proposal.differs_apart_from_own_commit(result.previews):
+            if self._output.lines:
+                self._error += (
+                    f". The plan has changed since. In the list, {key_label_for('merge_queue')} shows why it failed"
+                )
             self._output = MergeOutputTail()  # a failed check's output must not hide a new plan
         is_first_plan = not self._proposal.method
         self._proposal.set_merge_previews(result.previews)
@@ -182,7 +186,7 @@ class MergeDialog(YesNoDialog[bool]):
     # -- what is possible ----------------------------------------------------------------------------------------------
 
     @property
-    def _get_fix_prompt_for_agent(self) -> str:
+    def _fix_prompt(self) -> str:
         merges = self._proposal.planned_merges if self._proposal.is_for_single_agent else []
         return self._output.fix_prompt or (merges[0].description.fix_prompt if merges else "")
 
@@ -201,6 +205,10 @@ class MergeDialog(YesNoDialog[bool]):
         if name == "confirm":
             has_effect = proposal.method == PULL_REQUEST or proposal.build_merge_requests()
             return self._explain_why_merge_cannot_start() or ("" if has_effect else "There is nothing to merge")
+        if name == "reply":
+            return follow_up.explain_why_fix_cannot_be_requested(
+                self.window_state, self._agents[0], has_prompt=bool(self._fix_prompt)
+            )
         is_possible, reason = {
             "reload": (True, ""),
             "method": (proposal.has_commits, "There is nothing to merge"),
@@ -209,11 +217,6 @@ class MergeDialog(YesNoDialog[bool]):
             "undo": (
                 proposal.is_for_single_agent and bool(proposal.previews[0].folder),
                 "Select one agent to undo a merge",
-            ),
-            "reply": (
-                bool(self._get_fix_prompt_for_agent)
-                and follow_up.can_agent_receive_prompt(self.window_state, self._agents[0]),
-                "There is no task that the agent could be sent",
             ),
         }[name]
         return "" if is_possible else reason
@@ -285,7 +288,9 @@ class MergeDialog(YesNoDialog[bool]):
         body.styles.max_height, body.display = max(2, rows), bool(text)
         if text != self.get_cached_child("merge-facts", show.SanitizedTextWidget).content:
             self.set_widget_text("merge-facts", text)
-            (body.scroll_end if output else body.scroll_home)(animate=False)
+            body.anchor(bool(output))  # the last lines stay in view when the form returns and takes some of the room
+            if not output:
+                body.scroll_home(animate=False)
 
     def _show_buttons(self) -> None:
         proposal = self._proposal
@@ -393,9 +398,7 @@ class MergeDialog(YesNoDialog[bool]):
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
         """Send the agent a prompt that asks it to fix the failed check, commit its work, or resolve the conflicts."""
-        outcome = await follow_up.send_fix_prompt(
-            self.window_state, self._agents[0], self._get_fix_prompt_for_agent, self._source
-        )
+        outcome = await follow_up.send_fix_prompt(self.window_state, self._agents[0], self._fix_prompt, self._source)
         self._close_or_show_error(outcome)
 
     @work(group="undo", exclusive=True, exit_on_error=False)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
@@ -62,6 +62,19 @@ class MergeProposal:
                 or (merge.shown.uncommitted and not merge.description.has_commits)
                 for merge in self.planned_merges
             )
+
+    def differs_apart_from_own_commit(self, previews: tuple[MergePreview, ...]) -> bool:
+        """Return whether newer plans differ from these, other than by the commit that "commit first" asked for."""
+        committing = [merge.shown for merge in self.planned_merges if merge.description.commits_leftovers]
+
+        def is_expected(old: UserConfirmedMergePlan | None, new: UserConfirmedMergePlan | None) -> bool:
+            if old and new and old != new and old in committing:
+                return new == replace(old, head=new.head, commit_count=old.commit_count + 1, uncommitted="")
+            return old == new
+
+        return len(previews) != len(self.previews) or not all(
+            is_expected(old.shown, new.shown) for old, new in zip(self.previews, previews, strict=True)
+        )
 
     @property
     def planned_merges(self) -> list[PlannedMerge]:

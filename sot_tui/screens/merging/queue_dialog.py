@@ -219,14 +219,13 @@ class MergeQueueDialog(Dialog[None]):
         if (item := self._selected_merge) is None:
             return "The merge queue is empty"
         merge = item.merge
+        if name == "reply" and merge.state is MergeState.HANDED_BACK:
+            return "The agent has been asked already"
+        if name == "reply":
+            has_prompt = merge.state is MergeState.FAILED and merge.has_fix_prompt
+            return follow_up.explain_why_fix_cannot_be_requested(item.machine, merge.agent, has_prompt=has_prompt)
         is_listed = item.machine.find_agent_list_entry(merge.agent) is not None
         is_possible, reason = {
-            "reply": (
-                merge.state is MergeState.FAILED
-                and merge.has_fix_prompt
-                and follow_up.can_agent_receive_prompt(item.machine, merge.agent),
-                "There is no task that the agent could be sent",
-            ),
             "end": (merge.is_pending, "That merge has finished"),
             "cancel_all": (any(other.merge.is_pending for other in self._merges.values()), "No merge is pending"),
             "merge": (merge.state in _UNSUCCESSFUL and is_listed, "Select a listed agent that was not merged"),
@@ -245,7 +244,7 @@ class MergeQueueDialog(Dialog[None]):
             machine, merge = item
             output = await machine.client.run_command(ReadMergeOutput(merge.id))
             if not output.fix_prompt:
-                machine.show_error(output.fault or "There is no task that the agent could be sent")
+                machine.show_error(output.fault or follow_up.NOTHING_TO_FIX)
                 return
             outcome = await follow_up.send_fix_prompt(machine, merge.agent, output.fix_prompt, merge.id)
             machine.show_command_result(outcome)

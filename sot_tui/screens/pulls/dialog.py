@@ -167,8 +167,9 @@ class PullRequestDialog(YesNoDialog[None]):
         if (reason := super().explain_why_action_unavailable(name) or self._progress) or name == "reload":
             return reason
         if name == "reply":
-            can_send = self._fix_prompt and follow_up.can_agent_receive_prompt(self.window_state, self._key)
-            return "" if can_send else "There is no task that the agent could be sent"
+            return follow_up.explain_why_fix_cannot_be_requested(
+                self.window_state, self._key, has_prompt=bool(self._fix_prompt)
+            )
         if self._plan is None or self._output:
             return f"{self._error}. Press {key_label_for('reload', KeyContext.PULL_REQUEST)} to look again"
         return self._plan.blocker
