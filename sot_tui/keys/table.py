@@ -297,7 +297,7 @@ _ACTIONS = (
         KeyContext.QUEUE, "move_down", ("J", "shift+down"), "down", "Move it down, to be sent later.", writes=True
     ),
     UserAction(KeyContext.QUEUE, "copy", ("y",), "", "Copy the prompt."),
-    UserAction(KeyContext.QUEUE, "back", ("escape",), "close", "Close the queue."),
+    UserAction(KeyContext.QUEUE, "back", ("escape", "q"), "close", "Close the queue."),
     UserAction(KeyContext.QUEUE, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(
         KeyContext.EDIT_PROMPT, "send", ("enter", "ctrl+s"), "save", "Put this text in the place of the queued one."
@@ -335,7 +335,7 @@ _ACTIONS = (
     UserAction(KeyContext.QUESTION, "back", ("escape",), "back", "Go back without answering."),
     UserAction(KeyContext.ANSWER, "send", ("enter",), "send", "Send the answer.", writes=True),
     UserAction(KeyContext.ANSWER, "back", ("escape",), "back", "Go back without answering; your text is kept."),
-    UserAction(KeyContext.DETAILS, "back", ("escape", "I", "enter"), "close", "Close the details."),
+    UserAction(KeyContext.DETAILS, "back", ("escape", "I", "enter", "q"), "close", "Close the details."),
     UserAction(KeyContext.RENAME, "accept", ("enter",), "save", "Save the name and the note."),
     UserAction(KeyContext.RENAME, "next_field", ("tab", "down", "up"), "next field", "Go to the other field."),
     UserAction(KeyContext.RENAME, "back", ("escape",), "cancel", "Close without saving."),
@@ -347,7 +347,7 @@ _ACTIONS = (
     UserAction(KeyContext.MACHINES, "new_agent", ("enter",), "start an agent", "Start an agent on it.", writes=True),
     UserAction(KeyContext.MACHINES, "reconnect", ("R",), "reconnect", "Try to connect now."),
     UserAction(KeyContext.MACHINES, "remove", ("x",), "remove", "Take it off the list. Asks first.", writes=True),
-    UserAction(KeyContext.MACHINES, "back", ("escape",), "back", "Go back to the list."),
+    UserAction(KeyContext.MACHINES, "back", ("escape", "q"), "back", "Go back to the list."),
     UserAction(KeyContext.MACHINES, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.ADD_MACHINE, "accept", ("enter",), "add", "Connect to it, and add it."),
     UserAction(KeyContext.ADD_MACHINE, "back", ("escape",), "cancel", "Add nothing."),
@@ -496,7 +496,7 @@ _ACTIONS = (
         KeyContext.MERGE_QUEUE, "undo", ("backspace",), "undo", "Undo this merge if it was the last. Asks first."
     ),
     UserAction(KeyContext.MERGE_QUEUE, "delete", ("delete", "D"), "dismiss", "Take a finished merge off the list."),
-    UserAction(KeyContext.MERGE_QUEUE, "back", ("escape",), "close", "Close; the merges continue."),
+    UserAction(KeyContext.MERGE_QUEUE, "back", ("escape", "q"), "close", "Close; the merges continue."),
     UserAction(KeyContext.MERGE_QUEUE, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(
         KeyContext.PULL_REQUEST,
@@ -553,7 +553,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.CLEAR_LOCK, "previous_button", ("left",), "", "Go to the button on the left."),
     UserAction(KeyContext.CLEAR_LOCK, "next_button", ("right",), "", "Go to the button on the right."),
-    UserAction(KeyContext.HELP, "back", ("escape", "question_mark", "f1", "enter"), "close", "Close the help."),
+    UserAction(KeyContext.HELP, "back", ("escape", "question_mark", "f1", "enter", "q"), "close", "Close the help."),
     UserAction(KeyContext.FILTER, "accept", ("enter",), "keep filter", "Keep the filter, and go to the list."),
     UserAction(KeyContext.FILTER, "back", ("escape",), "show all", "Clear the filter."),
     UserAction(KeyContext.SEARCH, "previous_match", ("up",), "up", "Go to the previous match."),
