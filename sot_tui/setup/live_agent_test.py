@@ -15,7 +15,7 @@ from sot_tui.agents.doors.own_server import build_private_server_argv_prefix
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.program import executable_path
+from sot_tui.base.program import executable_path, find_on_path
 from sot_tui.fleet.needs import KEYS
 from sot_tui.session import announced_mail, scratch
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel
@@ -43,6 +43,8 @@ class LiveAgentTest:
     def __init__(self, home: CommHome, environ: Mapping[str, str], table: AgentDefinition) -> None:
         self._home, self._table, self._engine = home, table, LocalEngineClient(home, environ)
         self._folder = f"{paths.tui_state_folder(environ)}/door-test-{table.key}"
+        self._program = find_on_path(table.program, environ) or table.program
+        """A full path, because a terminal's PATH leaves out other projects' folders, such as `node_modules/.bin`."""
         self._row, self._first_seen = "", dict[str, float]()
 
     def test_answering_and_messaging(self) -> list[DoctorFinding]:
@@ -87,7 +89,7 @@ class LiveAgentTest:
         paths.make_folder(self._home.disk, self._folder)
         if set(os.listdir(self._folder)) - {"door-test"}:
             raise RefusedError(f"{self._folder} is not empty")
-        argv = [table.program, *table.trial, PROMPT]
+        argv = [self._program, *table.trial, PROMPT]
         if table.server:
             argv = [
                 *build_private_server_argv_prefix(table.key, paths.answer_socket_path(self._folder + "-server")),
