@@ -16,6 +16,7 @@ TOPICS = ("aardvark", "bandicoot", "capybara", "dugong")
 def search_with_headless_runs(screen, word):
     """Search the history. These tests make their conversations with headless runs, which are hidden at first."""
     screen.type(f"h{word}\r")
+    until(lambda: word in map(str.strip, screen.text().splitlines()), screen.text)  # not the empty search's results
     if "run hidden" in until(lambda: ("1 found" in (shown := screen.text()) or "run hidden" in shown) and shown):
         screen.type(".")
 

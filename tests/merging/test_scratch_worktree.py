@@ -2,6 +2,7 @@
 
 import os
 import pty
+import select
 import subprocess
 
 import pytest
@@ -267,7 +268,10 @@ def test_merge_when_its_output_is_piped_then_the_user_is_asked_and_the_log_says_
     ours, theirs = pty.openpty()
     os.write(ours, b"\n")
     assert b"Cancelled" in project.box.run("merge", "@a", stdin=theirs, stdout=subprocess.PIPE)[2]
-    assert b"Merge wt/a into main. Go ahead? [y/N]" in os.read(ours, 1000)
+    shown = b""
+    while b"Merge wt/a into main. Go ahead? [y/N]" not in shown:  # a terminal passes its output on in pieces
+        assert select.select([ours], [], [], 60)[0], shown
+        shown += os.read(ours, 1000)
     os.close(ours)
     os.close(theirs)
     project.git("config", "sot-tui.check", "false")

@@ -111,9 +111,8 @@ async def test_zero_refuses_on_the_full_screen():
         assert sent(one) == [(0,)]
 
 
-async def test_zero_pressed_twice_does_not_refuse_the_next_agent(monkeypatch):
+async def test_zero_pressed_twice_does_not_refuse_the_next_agent():
     async with open_scene({"api": "? make", "shop": "? make"}) as one:
-        monkeypatch.setattr(question, "READ_SECS", 3600.0)
         await press(one, "j")
         await press(one, "0")
         await press(one, "0")
