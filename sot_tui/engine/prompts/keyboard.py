@@ -35,9 +35,10 @@ POLL_SECS = 0.05
 SETTLE_SECS = 0.2
 """How long the input box must look right before we type. Some agents treat an earlier Enter as part of the paste."""
 START_SECS = 4.0
-"""The longer settle time for the first prompt to an agent that has not reported its state.
+"""The longer settle time after a start or a slash command, for an agent that has not reported its state.
 
-Agents draw their input box before they are ready, and a question about trusting the folder may still replace it.
+Agents draw their input box before they are ready, and a question about trusting the folder may still replace it. While
+Copilot CLI opens a new conversation for `/clear`, it takes a prompt from its input box and drops it.
 """
 READY_SECS = 3.0
 """How long to wait for the screen to stop being redrawn."""
@@ -56,7 +57,7 @@ _LEFT_IN_BOX = "the prompt was pasted but not sent: check its input box"
 
 _ENTER, _ESC = b"\r", b"\x1b"
 _started: WeakSet[CapsuleClient] = WeakSet()
-"""The terminals whose agent is known to have finished starting."""
+"""The terminals whose agent has finished starting, and whose last prompt was no slash command."""
 
 
 class _TypingAborted(Exception):
@@ -181,6 +182,8 @@ class _TypingAttempt:
         await self._paste_into_empty_box(first)
         for data in more:
             await self._write_when_screen_matches(data, lambda _: True)
+        if self._text.startswith("/") and (client := self._rows.get_capsule_client(self._row_id)):
+            _started.discard(client)
         if names := pastes.list_slash_command_name_and_alias(self._text, self._style):
             await self._submit_slash_command(names)
         else:

@@ -133,9 +133,18 @@ async def test_nothing_is_typed_without_bracketed_paste(terminal):
     assert await terminal.prompt("two\nlines") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.STARTING)
 
 
-async def test_first_prompt_waits_for_a_dialog_that_replaces_the_box_of_a_starting_agent(terminal, monkeypatch):
-    monkeypatch.setattr(keyboard, "START_SECS", DEADLINE_S)
+@pytest.mark.parametrize("command", ["", "/clear"])
+async def test_first_prompt_after_a_start_or_a_command_waits_for_a_dialog_that_replaces_the_box(
+    terminal, monkeypatch, command
+):
     await terminal.start_agent()
+    if command:
+        assert await terminal.prompt(command) == DeliveryResult(DeliveryStatus.DELIVERED)
+        async with asyncio.timeout(DEADLINE_S):
+            while await keyboard.explain_why_prompt_must_wait(terminal.rows, terminal.id, "claude"):  # noqa: ASYNC110
+                await asyncio.sleep(0.02)
+    typed_before = terminal.logged("got")
+    monkeypatch.setattr(keyboard, "START_SECS", DEADLINE_S)
     screen, looks = terminal.rows.read_screen, []
 
     async def slow_start(key):
@@ -146,7 +155,7 @@ async def test_first_prompt_waits_for_a_dialog_that_replaces_the_box_of_a_starti
 
     monkeypatch.setattr(terminal.rows, "read_screen", slow_start)
     assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.DIALOG)
-    assert not terminal.logged("got")
+    assert terminal.logged("got") == typed_before
 
 
 async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(terminal, monkeypatch):
