@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import time
 
@@ -240,7 +241,7 @@ def test_shell_when_an_agent_is_started_and_killed_in_it_then_it_is_a_shell_agai
     set_up("claude", hooks=True)
     row = machine.start_row("none")
     row.wait_for_state("shell", "at its prompt")
-    row.submit_prompt("claude --permission-mode default 'please make one'")
+    row.submit_prompt(f"{shutil.which('claude')} --permission-mode default 'please make one'")
     os.kill(row.wait_for_state("blocked", "approve Bash: touch one")["session"]["pid"], signal.SIGKILL)
     row.wait_for_state("shell", "at its prompt", needs_you=None)
 

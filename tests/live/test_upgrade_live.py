@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -27,6 +28,9 @@ def test_upgrade_in_place_when_agents_wait_then_list_prompt_and_answer_just_work
     )
     commit(source := clone(machine.folder / "new"))
     new_wheel = build_wheel(source)
+    # With Node 22, npm's launcher closes the pipe that keeps 59f187a's Codex server alive. This shell holds it.
+    (wrapper := environment / "bin/codex").write_text(f'#!/bin/sh\n{shutil.which("codex")} "$@"\nexit\n')
+    wrapper.chmod(0o755)
     monkeypatch.setenv("PATH", str(environment / "bin"), prepend=":")
 
     def run(*words):
