@@ -1,6 +1,8 @@
 """The merge dialog, queue and command for an agent on another machine."""
 
 import asyncio
+import os
+import shutil
 import subprocess
 
 import pexpect
@@ -48,16 +50,37 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
     assert await asyncio.to_thread(shell, atlas, "git show main:feature") == "1\n"
 
 
+async def plan_merge_on_both_machines(opened):
+    await opened.until(lambda: {"@atlas/api", "web"} <= set(opened.lines.line_keys))
+    for key in ("web", "@atlas/api"):
+        opened.nav.select(key)
+        await opened.pilot.press("plus")
+    await opened.pilot.press("M")
+
+
+async def test_dialog_when_projects_on_two_machines_prefer_pull_requests_then_it_still_names_the_second(
+    comm_home, atlas, tmp_path
+):
+    if not (gh := shutil.which("gh")):
+        pytest.skip("needs GitHub's gh on the PATH")
+    atlas.set_login(PATH=f"{atlas.env['PATH']}:{os.path.dirname(gh)}")
+    script = f"{SET_UP}git remote add origin .; git config sot-tui.method pr\n"
+    (folder := tmp_path / "web").mkdir()
+    await asyncio.to_thread(shell, atlas, f"{script}cd {folder}{script}")
+    await run(atlas, "join", "--name", "api")
+    put_entries(comm_home, web={"root": str(folder), "state": "idle"})
+    async with dashboard(comm_home) as opened:
+        await plan_merge_on_both_machines(opened)
+        expected = ("● merge", "○ pull request", "Once you confirm, the plan for", "Merge (y)")
+        await opened.until(lambda: all(text in opened.screen_text() for text in expected))
+
+
 async def test_dialog_when_marked_agents_are_on_two_machines_then_it_says_what_follows(comm_home, atlas, tmp_path):
     await run(atlas, "join", "--name", "api")
     (folder := tmp_path / "web").mkdir()
     put_entries(comm_home, web={"root": str(folder), "state": "idle"})
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: {"@atlas/api", "web"} <= set(opened.lines.line_keys))
-        for key in ("web", "@atlas/api"):
-            opened.nav.select(key)
-            await opened.pilot.press("plus")
-        await opened.pilot.press("M")
+        await plan_merge_on_both_machines(opened)
         await opened.until(lambda: "Also marked Not in this plan" in opened.screen_text())  # nothing to confirm yet
 
         await asyncio.to_thread(shell, atlas, f"{SET_UP}cd {folder}{SET_UP}")
