@@ -85,7 +85,7 @@ _ACTIONS = (
         "merge",
         ("M",),
         "merge",
-        "Merge its branch, or those of all marked agents. Shows the plan first.",
+        "Merge its branch, or all marked ones. Shows the plan first.",
         writes=True,
     ),
     UserAction(
@@ -122,7 +122,7 @@ _ACTIONS = (
         "end",
         ("x",),
         "end",
-        "End this agent or all marked ones, or remove ended ones. Asks first.",
+        "End or remove this agent, or all marked ones. Asks first.",
         writes=True,
     ),
     UserAction(
