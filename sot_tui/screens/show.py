@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import unicodedata
 from functools import lru_cache
-from itertools import accumulate
+from itertools import accumulate, islice
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len, get_character_cell_size, set_cell_size
@@ -185,6 +185,15 @@ def _wrap_and_truncate(text: str, max_width: int, lines: int) -> list[str]:
         rows.append(text[:at])
         text = text[at:].lstrip()
     return [*rows, fit_to_width(text, max_width).rstrip() if cell_len(text) > max_width else text]
+
+
+def shorten_to_lines(text: str, max_width: int, lines: int) -> str:
+    """Return sanitised text that wraps into at most `lines` lines. An ellipsis replaces the words that do not fit."""
+    kept, shown = text[: max_width * lines], text
+    while kept and any(islice(wrap_text(shown, max_width), lines, None)):
+        kept = kept.rpartition(" ")[0] if " " in kept[-max_width:] else kept[:-1]
+        shown = f"{kept} …"
+    return shown
 
 
 def wrap_text(text: str, max_width: int) -> Iterator[str]:

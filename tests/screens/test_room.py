@@ -36,6 +36,18 @@ async def test_nav_when_the_window_is_low_then_its_list_and_its_keys_are_in_sigh
         assert nav.query_one("#keys").region.bottom == size[1]
 
 
+@pytest.mark.parametrize(("size", "lines"), [((80, 24), 6), ((50, 20), 3)])
+async def test_message_when_it_is_too_long_then_an_ellipsis_says_so(size, lines):
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=size) as pilot:
+        opened = OpenDashboard(None, app.window_state.client, app, pilot)
+        message = app.screen.query_one("#message")
+        app.window_state.show_success(" ".join(f"word{number}" for number in range(200)))
+        await opened.until(lambda: message.size.height == lines)
+        await opened.until(lambda: opened.screen_text().split("\n")[message.region.bottom - 1].rstrip().endswith(" …"))
+        assert " word0 word1 " in opened.screen_text()
+
+
 def painted() -> int:
     gc.collect()
     return sum(isinstance(one, Strip | StylesCache) for one in gc.get_objects())

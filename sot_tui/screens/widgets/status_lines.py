@@ -25,7 +25,7 @@ class StatusMessageLine(show.SanitizedTextWidget):
     """Shows the result of the last action or, without one, the error of a failing engine service."""
 
     DEFAULT_CSS = """
-    StatusMessageLine { height: auto; max-height: 3; padding: 0 1; color: $foreground; }
+    StatusMessageLine { height: auto; max-height: 6; padding: 0 1; color: $foreground; }
     StatusMessageLine.bad { color: $error; text-style: bold; }
     """
 
@@ -42,7 +42,15 @@ class StatusMessageLine(show.SanitizedTextWidget):
             ignored=getattr(self.screen, "earlier_outcome", None),
         )
         self.set_class(status is not None and not status.good, "bad")
-        self.set_content(show.make_sanitized_content(status.sentence) if status is not None else Content(" "))
+        self.set_content(show.make_sanitized_content(" " if status is None else self._shorten_to_fit(status.sentence)))
+
+    on_resize = update_text
+
+    def _shorten_to_fit(self, sentence: str) -> str:
+        """Return the message, cut short with an ellipsis if it needs more lines than this widget may take."""
+        width = self.content_size.width
+        lines = 3 if self.screen.has_class("-low") else 6
+        return show.shorten_to_lines(show.sanitize(sentence), width, lines) if width else sentence
 
 
 class StuckLockBanner(show.SanitizedTextWidget):
