@@ -155,17 +155,15 @@ class HistoryBrowser(BaseScreen[None]):
     def _preview_selected_result(self) -> None:
         key, head = self.result_list.selected_key or "", Content("")
         if hit := self.hits.get(key):
-            agent, now = (
-                catalog.get_agent_definition(hit.agent).name,
-                " · open now" * bool(resuming.find_open_session(self.window_state, hit)),
-            )
+            session = resuming.find_open_session(self.window_state, hit)
+            folder = (session and session.folder) or hit.folder  # it may have been resumed in another folder
             template = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
             head = show.fill_markup_template(
                 template,
-                agent=agent,
-                now=now,
+                agent=catalog.get_agent_definition(hit.agent).name,
+                now=" · open now" * bool(session),
                 id=hit.id,
-                folder=paths.abbreviate_home(hit.folder, self.window_state.fleet.user_home)[-200:],
+                folder=paths.abbreviate_home(folder, self.window_state.fleet.user_home)[-200:],
             )
         self.set_widget_text("letter-head", head)
         if key:

@@ -170,7 +170,7 @@ async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: R
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
         ("Replace", f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted."),
     )[not can_branch :]
-    question = f"{name} is already running in this folder"
+    question = f"Agent {name} is already running in this folder"
     choice = await screen.push_screen_and_await_result(
         ConfirmDialog(screen.window_state, question, options, *(verb for verb, _ in options), focus_confirm=can_branch)
     )

@@ -130,10 +130,11 @@ async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_
 
 async def test_conversation_when_open_in_another_terminal_then_it_asks_first(comm_home):
     write_transcript(comm_home.parent / "home", "claude", "/p", "ox", session="one")
-    app = SotApp(FakeClient(fleet(sessions={"x": Session("claude", "one", pid=7, terminal="pts/3")})))
+    app = SotApp(FakeClient(fleet(sessions={"x": Session("claude", "one", "/moved", pid=7, terminal="pts/3")})))
     async with app.run_test(size=(80, 24)) as pilot:
         opened = OpenDashboard(None, app.window_state.client, app, pilot)
         await look_for(opened, "ox")
+        await opened.until(lambda: opened.widget_text("#letter-head") == "Claude Code · open now one\n/moved")
         await pilot.press("enter")
         await sees(opened, "still open elsewhere")
         assert "pts/3" in opened.screen_text()
