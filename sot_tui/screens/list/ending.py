@@ -134,7 +134,9 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
     ]
     git = status_text.find_git_status(agent.machine.fleet, agent.entry)
     if git and "-wt-" in os.path.basename(split_worktree_path(git.top)[0]):  # not Claude Code's own worktrees
-        facts.append(("Clean up", "Once it is merged, sot-tui worktree-clean removes the worktree."))
+        facts.append(
+            ("Clean up", "Once it is merged, run sot-tui worktree-clean in the project to remove the worktree.")
+        )
     if records := _describe_data_kept_after_ending(agent):
         facts.append(("Also kept", f"Its {records}."))
     return facts + _describe_queued_prompts([agent])

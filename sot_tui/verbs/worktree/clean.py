@@ -37,7 +37,8 @@ Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
   --dry-run    remove nothing
   --ignored    also remove worktrees that contain ignored files, such as build output or .env
 
-Only worktrees created by worktree-new are removed, along with their branches. Uncommitted or unmerged work is kept.
+Run it inside the project. Only worktrees created by the dashboard or by worktree-new are removed, along with their
+branches. Uncommitted or unmerged work is kept.
 Work counts as merged if its base branch holds it now, also as a squash. An interrupted removal is finished.
 """
 _PREFIX = "comm-worktree-clean.sh:"
