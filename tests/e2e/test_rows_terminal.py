@@ -105,5 +105,5 @@ def end_of(terminal: Terminal) -> None:
     terminal.press("C-p")
     terminal.until(lambda: terminal.has_text("Find an action"), "the palette")
     terminal.type("end (x)")
-    terminal.until(lambda: terminal.has_text("End this agent"), "the action")
+    terminal.until(lambda: terminal.has_text("End or remove this agent"), "the action")
     terminal.press("Enter")

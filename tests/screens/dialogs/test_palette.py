@@ -207,6 +207,8 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
             keys.discard("ctrl+r")  # what opens it confirms it
         if action.name in {"confirm", "back"}:
             keys -= {"y", "n"}  # yes and no in a confirmation
+        if action.name == "back" and action.where in {KeyContext.QUEUE, KeyContext.MERGE_QUEUE, KeyContext.MACHINES}:
+            keys.discard("q")  # quits the dialog, which covers the dashboard
         if action.name == "confirm_alternative":
             keys.discard("A")  # labels a confirmation's third button, as y and n do the other two
         for key in keys:
