@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from rich.console import RenderableType
     from textual.binding import BindingType
     from textual.screen import Screen
+    from textual.timer import Timer, TimerCallback
 
     from sot_tui.base.config import Config
     from sot_tui.engine.client import EngineClient
@@ -191,6 +192,17 @@ class SotApp(App[None]):
                 self._driver.draw_frame(renderable)
             renderable = None
         super()._display(screen, renderable)
+
+    def set_timer(
+        self, delay: float, callback: TimerCallback | None = None, *, name: str | None = None, pause: bool = False
+    ) -> Timer:
+        """Start a timer that fires even if it is already overdue when it starts.
+
+        Textual would skip it. Its resize timer takes 8 ms, and once that is skipped, every later resize is ignored.
+        """
+        timer = super().set_timer(delay, callback, name=name, pause=pause)
+        timer._skip = False  # noqa: SLF001
+        return timer
 
     def on_resize(self) -> None:
         """Redraw the whole screen, even if the size is unchanged.

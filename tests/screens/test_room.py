@@ -7,6 +7,7 @@ import gc
 import pytest
 from textual._styles_cache import StylesCache
 from textual.strip import Strip
+from textual.timer import Timer
 
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.app import SotApp
@@ -46,6 +47,20 @@ async def test_message_when_it_is_too_long_then_an_ellipsis_says_so(size, lines)
         await opened.until(lambda: message.size.height == lines)
         await opened.until(lambda: opened.screen_text().split("\n")[message.region.bottom - 1].rstrip().endswith(" …"))
         assert " word0 word1 " in opened.screen_text()
+
+
+async def test_window_when_the_process_is_held_up_during_a_resize_then_it_still_follows(monkeypatch):
+    async with open_fleet((120, 40), fleet()) as pilot:
+        opened = OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot)
+        run_timer = Timer._run
+
+        async def start_overdue(timer):
+            timer._interval = 1e-9 if timer._repeat == 0 else timer._interval
+            await run_timer(timer)
+
+        monkeypatch.setattr(Timer, "_run", start_overdue)
+        await pilot.resize_terminal(80, 24)
+        await opened.until(lambda: pilot.app.screen.region.width == 80)
 
 
 def painted() -> int:
