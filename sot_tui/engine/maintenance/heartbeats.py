@@ -46,7 +46,7 @@ class RegistryHeartbeatSender:
             home_initialized,
             stamp_s,
         )
-        self._window = self._phone = False
+        self._window = self._phone = self._has_just_joined = False
         self._reachable = asyncio.Event()
         self._readable, self._unlisted = asyncio.Event(), asyncio.Event()
 
@@ -77,7 +77,9 @@ class RegistryHeartbeatSender:
             return
         self._readable.set()
         if self._core.fleet.operator and self._core.fleet.operator not in self._core.fleet.agents:
-            self._unlisted.set()
+            # The first scan to end after a join may have read the registry before it, so look once more.
+            (self._core.rescan_requested if self._has_just_joined else self._unlisted).set()
+        self._has_just_joined = False
 
     async def send_user_heartbeats(self, mark_healthy: Callable[[], None]) -> None:
         """Register the user's mail address and refresh its timestamp each minute. Re-register it if removed."""
@@ -93,6 +95,7 @@ class RegistryHeartbeatSender:
                 handle = await self._core.run_registry_write("our own write (join)", join)
                 self._mailroom.user = user
             self._unlisted.clear()
+            self._has_just_joined = True
             self._core.update_fleet(operator=handle)
             self._core.apply_event(LogOnlyEvent(EventTopic.OPERATOR, f"joined as @{handle}"))
             self._core.rescan_requested.set()

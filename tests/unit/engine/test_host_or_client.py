@@ -22,6 +22,7 @@ from sot_tui.engine.daemon import stop_when_idle
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hand_over import DaemonHandover
 from sot_tui.engine.hosting import HOST_TRY_SECS, READ_ONLY
+from sot_tui.engine.service import Engine
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
 from sot_tui.fleet.values import EngineRole, Fleet, RowSnapshot
@@ -40,6 +41,22 @@ TAKEN_OVER_SECS = 3.0
 def connect(home: CommHome) -> EngineConnection:
     # The test itself may run below an agent; who is a person is tested by processes of their own.
     return EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
+
+
+async def test_user_when_a_scan_read_the_registry_just_before_the_join_then_is_joined_once(comm_home, monkeypatch):
+    finish_scan, scans = Engine._check_settings_and_user_address, []
+
+    async def finish_late_and_scan_again(engine):
+        await asyncio.sleep(0.2)
+        await finish_scan(engine)
+        scans.append(engine.core.fleet.operator in engine.core.fleet.agents)
+        engine.core.rescan_requested.set()
+
+    monkeypatch.setattr(Engine, "_check_settings_and_user_address", finish_late_and_scan_again)
+    async with connect(put_entries(comm_home, anna=DONE)) as window:
+        await until(lambda: sum(scans) >= 2, "two scans that list the user")
+        lines = (await window.run_command(ReadEventLog())).lines
+        assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
 
 
 async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_client_in_full(comm_home: Path) -> None:
