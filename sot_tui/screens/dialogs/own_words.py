@@ -100,6 +100,7 @@ class TextAnswerDialog(Dialog[bool]):
         error = f"{outcome.sentence.removesuffix('.')}. Your text is in the drafts (u)"
         if self.is_open:
             self.set_widget_text("own-fault", show.make_sanitized_content(error, "$error"))
+            self.update_status_lines()  # the top bar counts the new draft
         else:
             window_state.show_error(error)
 
