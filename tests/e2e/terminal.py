@@ -39,6 +39,8 @@ CLICK_GAP_SECS = 1.0
 TORTURE_MARKS = (pytest.mark.torture, pytest.mark.walks)
 KEYS_AND_MOUSE = pytest.mark.parametrize("way", [pytest.param("keys", marks=TORTURE_MARKS), "mouse"])
 """`tests/screens` covers both input methods. Only clicks need a real terminal, so the keys case is torture-only."""
+_TOO_SOON = "This question has only just appeared"
+_MAX_ANSWER_ATTEMPTS = 3
 _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
 """Some shells export these variables, which go stale when the terminal is resized. The dashboard must ignore them."""
 
@@ -134,10 +136,28 @@ class Terminal:
         self.until(click_and_check, then)
 
     def answer(self, text: str, key: str, *, mouse: bool = False, confirm: bool = False) -> None:
-        """Answer the question that contains `text`, after the delay that the dashboard enforces for reading it."""
-        self.until(lambda: self.has_text(text) and re.search(r"^ (\d )+answer", self.text(), re.MULTILINE), text)
-        time.sleep(READ_SECS)
-        self.click(f" {key} ", beside="answer  ") if mouse else self.press(key)
+        """Answer the question that contains `text`, after the delay that the dashboard enforces for reading it.
+
+        The delay starts again if the question is replaced, as an agent's own dialog is when its hook's request arrives.
+        The dashboard then says that the key came too soon, and this answers again, as a user would.
+        """
+
+        def is_asking() -> bool:
+            return self.has_text(text) and bool(re.search(r"^ (\d )+answer", self.text(), re.MULTILINE))
+
+        def has_reacted() -> bool:
+            return self.has_text(_TOO_SOON) or self.has_text("esc cancel") or not is_asking()
+
+        for _ in range(_MAX_ANSWER_ATTEMPTS):
+            self.wait_for_text_gone(_TOO_SOON)
+            self.until(is_asking, text)
+            time.sleep(READ_SECS)
+            self.click(f" {key} ", beside="answer  ") if mouse else self.press(key)
+            self.until(has_reacted, f"the effect of the answer {key}")
+            if not self.has_text(_TOO_SOON):
+                break
+        else:
+            raise AssertionError(f"the answer {key} came too soon every time\n{self.text()}")
         if confirm:
             self.wait_for_text("esc cancel")
             self.press("Right")
