@@ -1,4 +1,4 @@
-"""Switches to the tmux pane in which a session runs.
+"""Switches to the tmux pane in which a session runs, and says which keys lead back.
 
 Pane ids and sockets come from other processes' environments, so they may be stale, inherited or forged. They are
 validated, and the pane must really contain the session.
@@ -15,9 +15,12 @@ from sot_tui.base import processes, runner
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from sot_tui.agents.sessions.session import Session
+
+_HINT_MILLISECONDS = 3000
+_PREFIX_BINDING = re.compile(r"bind-key +(?:-r +)?-T +prefix +\\?(?P<key>\S+) +(?P<command>.+)")
 
 
 class TmuxError(Exception):
@@ -47,9 +50,51 @@ def select_pane(session: Session) -> None:
     _run_tmux(session, "select-window", "-t", session.pane, ";", "select-pane", "-Z", "-t", session.pane)
 
 
-def switch_client(session: Session) -> None:
-    """Switch the tmux client that shows this process to a session's pane; raises TmuxError."""
-    _run_tmux(session, "switch-client", "-Z", "-t", session.pane)
+def switch_client(session: Session, then: Sequence[str] = ()) -> None:
+    """Switch the tmux client that shows this process to a session's pane; raises TmuxError.
+
+    `then` holds further arguments for tmux, from `build_return_hint_arguments`.
+    """
+    _run_tmux(session, "switch-client", "-Z", "-t", session.pane, *then)
+
+
+def build_return_hint_arguments(session: Session, environ: Mapping[str, str]) -> list[str]:
+    """Return the arguments to append to a tmux command so that it displays, say, "C-b L returns to sot-tui".
+
+    The keys are the user's own bindings. The result is empty if no key leads back, or if tmux cannot display a message
+    long enough to read it (before 3.2). `environ` is the dashboard's.
+    """
+    try:
+        command = _choose_return_command(session, environ)
+        prefix = _expand_format(session, session.pane, "#{prefix}")
+        bindings = map(_PREFIX_BINDING.fullmatch, _run_tmux(session, "list-keys", "-T", "prefix").splitlines())
+        can_set_delay = "-d " in _run_tmux(session, "list-commands", "display-message")
+    except TmuxError:
+        return []
+    key = next((binding["key"] for binding in bindings if binding and binding["command"] == command), "")
+    if not key or prefix == "None" or not can_set_delay:
+        return []
+    keys = f"{prefix} {key}".replace("#", "##").replace("%", "%%")  # tmux expands both in a message
+    return [";", "display-message", "-d", str(_HINT_MILLISECONDS), f"{keys} returns to sot-tui"]
+
+
+def _choose_return_command(session: Session, environ: Mapping[str, str]) -> str:
+    """Return the tmux command that leads from a session's pane to the dashboard. There is none for a popup."""
+    if not environ.get("TMUX"):
+        return "detach-client"
+    if not (dashboard_pane := environ.get("TMUX_PANE")):
+        return ""
+
+    def panes_differ_in(variable: str) -> bool:
+        return _expand_format(session, session.pane, variable) != _expand_format(session, dashboard_pane, variable)
+
+    if panes_differ_in("#{session_id}"):
+        return "switch-client -l"
+    return "last-window" if panes_differ_in("#{window_id}") else "last-pane"
+
+
+def _expand_format(session: Session, pane: str, tmux_format: str) -> str:
+    return _run_tmux(session, "display-message", "-p", "-t", pane, tmux_format).strip()
 
 
 def _verify_pane_has_session(session: Session) -> None:
@@ -61,7 +106,7 @@ def _verify_pane_has_session(session: Session) -> None:
         raise TmuxError("its tmux server is gone") from error
     if not stat.S_ISSOCK(status.st_mode) or status.st_uid != os.getuid():
         raise TmuxError("its tmux server is not yours")
-    reply = _run_tmux(session, "display-message", "-p", "-t", session.pane, "#{pane_id} #{pane_pid} #{pane_tty}")
+    reply = _expand_format(session, session.pane, "#{pane_id} #{pane_pid} #{pane_tty}")
     pane, pid, terminal = [*reply.split(), "", "", ""][:3]
     owners = {str(other) for other in (session.pid, *processes.iter_ancestors(session.pid))} if session.pid else {pid}
     if pane != session.pane or not (terminal == f"/dev/{session.terminal}" or pid in owners):

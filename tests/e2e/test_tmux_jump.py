@@ -53,3 +53,25 @@ def test_select_when_pane_or_socket_is_wrong_then_nothing_moves(tmux, session, c
     with pytest.raises(tmux_jump.TmuxError, match=why):
         tmux_jump.select_pane(session._replace(**change))
     assert tmux("display-message", "-p", "#{pane_id}") == "%0"
+
+
+@pytest.mark.parametrize(
+    ("set_up", "dashboard_pane", "keys"),
+    [
+        ((), "%0", "C-b l"),
+        (("split-window", "-d", "-t", "%1", "cat"), "%2", "C-b ;"),
+        (("new-session", "-d", "cat"), "%2", "C-b L"),
+        ((), None, "C-b d"),
+        (("set", "-g", "prefix", "C-a", ";", "unbind", "l", ";", "bind", "-r", "#", "last-window"), "%0", "C-a ##"),
+        (("unbind", "l"), "%0", ""),
+        (("set", "-g", "prefix", "None"), "%0", ""),
+        ((), "", ""),
+    ],
+    ids=["window", "pane", "session", "outside tmux", "own keys", "unbound", "no prefix", "popup"],
+)
+def test_return_hint_names_the_keys_that_lead_back(tmux, session, set_up, dashboard_pane, keys):
+    if set_up:
+        tmux(*set_up)
+    environ = {} if dashboard_pane is None else {"TMUX": f"{tmux.socket},12,0", "TMUX_PANE": dashboard_pane}
+    hint = tmux_jump.build_return_hint_arguments(session, environ)
+    assert hint[-1:] == ([f"{keys} returns to sot-tui"] if keys else [])

@@ -96,6 +96,9 @@ class AttachedShell(Shell):
     def current_session(self):
         return self._tell_server("list-clients", "-F", "#{session_name}").strip()
 
+    def tmux_messages(self):
+        return self._tell_server("show-messages")
+
     def close(self):
         self.tmux("kill-server")
         self._tell_server("kill-server")

@@ -103,5 +103,6 @@ def test_first_day_with_a_session_in_plain_tmux(tmux_user, agent):
 
     user.go_to_agent()
     screen.until(lambda: screen.current_session() == "work", "the agent's own pane")
+    assert "C-b L returns to sot-tui" in screen.tmux_messages()
     screen.wait_for_text_gone("enter go to pane")
     screen.wait_for_text("and after that?")

@@ -30,8 +30,11 @@ def can_jump_to_tmux_pane(app: App[None], session: Session) -> bool:
     return tmux_jump.has_pane(session) and not session.attach and not session.elsewhere and not app.is_web
 
 
-async def jump_to_tmux_pane(app: App[None], name: str, session: Session) -> CommandOutcome:
-    """Switch to a session's tmux pane. Outside tmux this attaches, and returns when the user detaches."""
+async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show_way_back: bool) -> CommandOutcome:
+    """Switch to a session's tmux pane. Outside tmux this attaches, and returns when the user detaches.
+
+    With `show_way_back`, tmux displays the keys that return. It freezes the pane meanwhile, so ask for that only once.
+    """
     from sot_tui.screens.messages import editor  # noqa: PLC0415  (too slow for the first frame)
 
     is_same_server = tmux_jump.is_in_same_tmux_server(session, os.environ)
@@ -39,9 +42,12 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session) -> Comm
         return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
     try:
         await asyncio.to_thread(tmux_jump.select_pane, session)
+        hint = (
+            await asyncio.to_thread(tmux_jump.build_return_hint_arguments, session, os.environ) if show_way_back else []
+        )
         if is_same_server:
-            await asyncio.to_thread(tmux_jump.switch_client, session)
-        elif await editor.suspend_dashboard_and_run_program(app, tmux_jump.build_tmux_attach_command(session)):
+            await asyncio.to_thread(tmux_jump.switch_client, session, hint)
+        elif await editor.suspend_dashboard_and_run_program(app, tmux_jump.build_tmux_attach_command(session) + hint):
             return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
     except tmux_jump.TmuxError as error:
         return CommandOutcome(good=False, sentence=f"Cannot go to {name}: {error}")

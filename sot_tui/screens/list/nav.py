@@ -72,6 +72,7 @@ class AgentListScreen(BaseScreen[None]):
         )
         self._cockpit = AgentListScreenLayout(self, self.selection, self.pane, self.prompt_bar)
         self._seen = SeenWorkTracker(self)
+        self._has_jumped = False
         self.terminal = TerminalFocusController(
             self, self.selection, self._cockpit, self._seen, self._refresh_terminal_pane
         )
@@ -347,10 +348,13 @@ class AgentListScreen(BaseScreen[None]):
             if not self.pane.display and self.pane.shows_conversation:
                 self.terminal.enter_terminal()
             self.window_state.show_success(jumping.explain_how_to_attach_to_session(line.name, session))
-        elif (outcome := await jumping.jump_to_tmux_pane(self.app, line.name, session)).good:
-            self._seen.mark_seen(line, explicit=False)
         else:
-            self.window_state.show_command_result(outcome)
+            outcome = await jumping.jump_to_tmux_pane(self.app, line.name, session, show_way_back=not self._has_jumped)
+            if outcome.good:
+                self._has_jumped = True
+                self._seen.mark_seen(line, explicit=False)
+            else:
+                self.window_state.show_command_result(outcome)
 
     def action_leave(self) -> None:
         self.terminal.leave_terminal()
