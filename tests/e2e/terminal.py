@@ -146,7 +146,8 @@ class Terminal:
             return self.has_text(text) and bool(re.search(r"^ (\d )+answer", self.text(), re.MULTILINE))
 
         def has_reacted() -> bool:
-            return self.has_text(_TOO_SOON) or self.has_text("esc cancel") or not is_asking()
+            has_opened_dialog = self.has_text("esc cancel") or self.has_text("enter send")
+            return has_opened_dialog or self.has_text(_TOO_SOON) or not is_asking()
 
         for _ in range(_MAX_ANSWER_ATTEMPTS):
             self.wait_for_text_gone(_TOO_SOON)
