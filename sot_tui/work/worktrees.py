@@ -289,13 +289,19 @@ def join_names_with_limit(names: Sequence[str], limit: int = 8, separator: str =
     return separator.join([*names[:limit], *[f"and {len(names) - limit:,} more"] * (len(names) > limit)])
 
 
-def _describe_unsaved_work(state: WorktreeState, changes: UncommittedFileCounts, *, named: bool, ignored: bool) -> str:
-    ahead = state.ahead if state.unsaved is None else state.unsaved
-    blocking = changes.ignored if state.blocking_ignored is None else len(state.blocking_ignored)
-    if count := changes.changed + changes.untracked:
+def describe_uncommitted_or_unmerged_work(state: WorktreeState) -> str:
+    """Return a sentence such as "2 files are not committed", or "" if no such work is known."""
+    if state.changes and (count := state.changes.changed + state.changes.untracked):
         return f"{count} file{'s are' if count > 1 else ' is'} not committed"
-    if ahead:
+    if ahead := state.ahead if state.unsaved is None else state.unsaved:
         return f"{ahead} commit{'s' * (ahead > 1)} {'are' if ahead > 1 else 'is'} not in {state.base}"
+    return ""
+
+
+def _describe_unsaved_work(state: WorktreeState, changes: UncommittedFileCounts, *, named: bool, ignored: bool) -> str:
+    blocking = changes.ignored if state.blocking_ignored is None else len(state.blocking_ignored)
+    if work := describe_uncommitted_or_unmerged_work(state):
+        return work
     if state.reverted and not named:
         return f"its work was reverted in {state.base}; name it to remove it"
     if blocking and not ignored:

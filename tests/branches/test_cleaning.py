@@ -2,12 +2,15 @@
 
 import fcntl
 import shutil
+import subprocess
 
+import pexpect
 import pytest
 
+from tests.machine import AgentInRow, machine, until
 from tests.merging.conftest import box, project
 
-__all__ = ["box", "project"]
+__all__ = ["box", "machine", "project"]
 pytestmark = pytest.mark.e2e
 
 
@@ -137,3 +140,35 @@ def test_creation_when_killed_halfway_then_the_next_command_clears_it_away(proje
     assert "its creation is not finished" in project.run("worktree-status")[0]
     project.run(retry, "a")
     assert is_gone(project) if retry == "worktree-clean" else project.status()["a"]["changed"] == 0
+
+
+@pytest.fixture
+def ended_agents_worktree(machine):
+    """A worktree whose agent has just been ended, so that its last heartbeat is recent."""
+    commit = "git -c user.name=A -c user.email=a@example.com commit -q --allow-empty -m start"
+    subprocess.run(commit.split(), cwd=machine.project, check=True)
+    machine.write(".local/bin/claude", "#!/bin/sh\nexec cat").chmod(0o700)
+    machine.start()
+    created = machine.run_engine_command(
+        "create_row", label="", root=str(machine.project), agent="claude", worktree="x"
+    )
+    until(lambda: machine.entry("Api-wt-x-box").get("last_seen"))
+    assert "is running there" in machine.run("worktree-clean")
+    assert machine.run_engine_command("end_row", row=created["row"], remove=False)["good"]
+    AgentInRow(machine, created["row"]).wait_for_state("ended")
+    return machine.folder / "worktrees/Api-wt-x"
+
+
+def test_clean_when_the_agent_has_just_ended_then_it_does_not_count_as_running(machine, ended_agents_worktree):
+    assert "(offline)" in machine.run("worktree-status")
+    machine.run("worktree-clean", "x")
+    assert not ended_agents_worktree.exists()
+
+
+def test_clean_tells_a_person_but_no_program_how_to_discard_work(project):
+    tree = project.agent("a")
+    project.run("leave", "--name", "a")
+    assert "--force" not in "".join(project.run("worktree-clean", "a", code=1))
+    output = pexpect.run("sot-tui worktree-clean a", cwd=project.work, env=project.box.env, encoding="utf-8")
+    subprocess.run(output.partition("for good: ")[2].strip(), shell=True, cwd=project.work, check=True)
+    assert (tree.exists(), "wt/a" in project.refs()) == (False, False)

@@ -7,6 +7,8 @@ be inspected. Git is never run with `--force`, so files changed after that inspe
 from __future__ import annotations
 
 import os
+import shlex
+import sys
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
@@ -17,6 +19,7 @@ from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.worktree import ended_agents
 from sot_tui.work import git, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.pulls import server_merges
 
@@ -41,7 +44,7 @@ Run it inside the project. Only worktrees created by the dashboard or by worktre
 branches. Uncommitted or unmerged work is kept.
 Work counts as merged if its base branch holds it now, also as a squash. An interrupted removal is finished.
 """
-_PREFIX = "comm-worktree-clean.sh:"
+_PREFIX = "sot-tui worktree-clean:"
 
 
 def main(argv: list[str]) -> int:
@@ -77,6 +80,7 @@ def main(argv: list[str]) -> int:
     ]
     server_merges.record_merged_pull_requests(home, [tree.path for tree in repo.linked])
     states = [remove_worktree.read_worktree_state_for_removal(repo, tree, snapshot, home.clock.now()) for tree in trees]
+    states = ended_agents.exclude_from_live_agents(states, ended_agents.find_addresses_of_ended_agents(home))
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states} - set(unfinished)):
         print_stderr(f"{_PREFIX} there is no worktree {missing}")
@@ -95,9 +99,18 @@ def main(argv: list[str]) -> int:
         if reason:
             print_result(f"kept {state.tree.path}: {reason}")
             code = ExitCode.FAILED if wanted else code
+            if wanted and reason == worktrees.describe_uncommitted_or_unmerged_work(state):
+                _explain_how_to_discard(state)
         else:
             del remaining[state.tree.path]
     return code
+
+
+def _explain_how_to_discard(state: WorktreeState) -> None:
+    """Print the git commands that delete a worktree with its work, but only to a terminal: an agent might run them."""
+    if sys.stderr.isatty():
+        remove = shlex.join(["git", "worktree", "remove", "--force", state.tree.path])
+        print_stderr(f"To throw that work away for good: {remove} && git branch -D {shlex.quote(state.tree.branch)}")
 
 
 def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dry: bool) -> dict[str, bool]:

@@ -44,7 +44,7 @@ the agent is started too; --no-row skips that. The task and ARGS work as in `sot
 Ignored files named in .worktreeinclude are copied, and the command in `git config sot-tui.setup` runs first.
 Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """
-_PREFIX = "comm-worktree-new.sh:"
+_PREFIX = "sot-tui worktree-new:"
 _NO_ROW = "--no-row"
 
 

@@ -14,6 +14,7 @@ from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import from_registry, state as rules
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.worktree import ended_agents
 from sot_tui.work import git, remove_worktree, worktrees
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ Examples:
 
 Usage: sot-tui worktree-status [--json]
 """
-_PREFIX = "comm-worktree-status.sh:"
+_PREFIX = "sot-tui worktree-status:"
 
 
 def main(argv: list[str]) -> int:
@@ -47,6 +48,8 @@ def main(argv: list[str]) -> int:
     states = [
         remove_worktree.read_worktree_state_for_removal(repo, tree, readable, home.clock.now()) for tree in repo.linked
     ]
+    ended = ended_agents.find_addresses_of_ended_agents(home)
+    states = ended_agents.exclude_from_live_agents(states, ended)
     if args.has_option("--json"):
         entries = [_worktree_as_json(state, cwd) for state in states]
         print_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
@@ -54,7 +57,7 @@ def main(argv: list[str]) -> int:
         agents = from_registry.parse_registry_agents(readable).agents if readable is not None else {}
         starting = {handle for handle, agent in agents.items() if rules.is_newly_registered(agent, home.clock.now())}
         write_stdout(
-            "".join(_format_worktree(state, starting) for state in states)
+            "".join(_format_worktree(state, starting - ended) for state in states)
             or f"{repo.main.path} has no other worktrees\n"
         )
     return ExitCode.FAILED if any(state.error for state in states) else ExitCode.OK

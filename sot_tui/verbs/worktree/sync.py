@@ -33,7 +33,7 @@ Usage: sot-tui worktree-sync [--merge]
 
 --merge refuses to run with uncommitted changes or during a merge or rebase. If there are conflicts, it is undone.
 """
-_PREFIX = "comm-worktree-sync.sh:"
+_PREFIX = "sot-tui worktree-sync:"
 _REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nobody was reminded"
 
 
