@@ -28,6 +28,7 @@ TABLE = AgentDefinition(
     command_part=r"^b[a-z0-9]{8}$",
     vague="dialog open",
     restart_advice="A running Claude Code takes prompts and messages after a restart.",
+    untrusted_exit_text="didn't start because this folder isn't trusted",
     headings=(
         ("question", r"\A(?:(?:← +)?[☐☒✔] |Ask ·)"),
         ("permission", r"\A(?:Bash command|(?:Edit|Create|Overwrite|Read) file|Tool use)"),

@@ -166,6 +166,8 @@ class AgentDefinition(NamedTuple):
     """Like `hooks_off`, but only effective in managed settings."""
     restart_advice: str = ""
     """What works without a restart in a session that ran before the setup. Empty if nothing does."""
+    untrusted_exit_text: str = ""
+    """Part of what the agent prints when it exits with an error because the user does not trust the folder."""
     after_install: str = ""
     """Instructions shown to the user after hooks are installed."""
     timeouts_per_second: int = 1

@@ -65,7 +65,7 @@ def test_claude_when_it_ended_at_the_question_of_trust_then_it_begins_anew(machi
     set_up("claude", trusted=False)
     row = machine.start_row("claude")
     row.answer("1")
-    row.wait_for_state("ended")
+    row.wait_for_state("ended", "the folder was not trusted", needs_you=None)
     assert "--resume" not in row.restart()
     row.wait_for_state("blocked", "trust this folder")
 

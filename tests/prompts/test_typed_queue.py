@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from sot_tui.base import processes
-from tests.machine import until
+from tests.machine import AgentInRow, until
 
 pytestmark = pytest.mark.e2e
 
@@ -56,3 +56,21 @@ def test_first_task_is_delivered_when_an_agent_that_ended_at_its_start_is_run_ag
     )["row"]
     until(lambda: machine.run_engine_command("resume_row", row=row)["good"])
     until(lambda: heard() == ["the task"])
+
+
+@pytest.mark.parametrize(
+    ("output", "has_crashed"),
+    [("Claude Code didn't start because this folder isn't trusted.", False), ("Out of memory", True)],
+)
+def test_exit_at_the_start_is_a_crash_unless_trust_was_declined_and_the_task_says_why_it_waits(
+    machine, open_dashboard, output, has_crashed
+):
+    machine.write(".local/bin/claude", f'#!/bin/sh\nread answer; echo "{output}"; exit 1').chmod(0o755)
+    machine.start()
+    created = machine.run_engine_command("create_row", label="", root=str(machine.project), agent="claude", task="it")
+    row = AgentInRow(machine, created["row"])
+    until(lambda: (row.line() or {}).get("queue"), row.line)
+    row.type("\r")
+    until(lambda: "exited with 1" in str(row.line()), row.line)
+    assert ("crashed" in str(row.line())) == has_crashed
+    open_dashboard(120, 40).wait_for_text("Waiting: it is not running")

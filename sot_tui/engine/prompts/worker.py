@@ -10,6 +10,7 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.prompts.keyboard import NOT_RUNNING
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
 from sot_tui.fleet import state as rules
@@ -73,6 +74,7 @@ class PromptQueueWorker:
             return await self._recover_interrupted_delivery(agent, prompt)
         if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
             self.readiness = PromptReadiness(busy=True)
+            self._publish_waiting_reason(NOT_RUNNING if prompt.first_task else "", agent)
             if not prompt.first_task:  # a first task waits for the agent's restart
                 await self._queues.update_queue(self._key, _pause_queue_after_agent_ended)
             return TICK_SECS

@@ -22,9 +22,10 @@ from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.rows import capsule_start, environment_origin, launch, orphans, run_folder
+from sot_tui.engine.rows import capsule_start, environment_origin, last_screen, launch, orphans, run_folder
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused, generate_run_id
+from sot_tui.wake.prompt import read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -306,6 +307,8 @@ class CapsuleManager:
         if record is None:
             self._update_terminal_record(managed, phase=TerminalPhase.FOREIGN)
             return True
+        if record.exit and not record.reason and await self._blocking(lambda: self._was_trust_declined(row, folder)):
+            record = record._replace(reason="the folder was not trusted")
         if record.ended is None:
             return row.phase is TerminalPhase.FOREIGN
         description, ended = record.exit_description, record
@@ -328,6 +331,18 @@ class CapsuleManager:
         )
         managed.status = None
         return True
+
+    def _was_trust_declined(self, row: Row, folder: str) -> bool:
+        """Return whether an ended agent's last screen says that the user declined to trust its folder. Blocks."""
+        sentence = catalog.get_agent_definition(row.agent).untrusted_exit_text
+        if not sentence:
+            return False
+        try:
+            screen = last_screen.read_last_screen(self._home.disk, run_folder.run_folder_path(folder, row.run))
+        except UnreadableError:
+            return False
+        text = "".join(read_screen_lines(screen)) if screen else ""
+        return sentence.replace(" ", "") in text.replace(" ", "")  # it may be wrapped anywhere
 
     # -- stopping ------------------------------------------------------------------------------------------------------
 
