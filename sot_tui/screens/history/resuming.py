@@ -16,6 +16,8 @@ from sot_tui.fleet import explanation, state as rules
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.client import ConversationSearchHit
     from sot_tui.fleet.values import RowSnapshot
@@ -73,6 +75,7 @@ async def _start_agent_resuming_conversation(
     request = await _choose_resume_folder(screen, original, alternatives.repository)
     if request is None:
         return ""
+    names_before = {entry.identity: entry.name for entry in window_state.agents_on_this_machine.entries.values()}
     result = await window_state.client.run_command(request)
     if result.code == "state_root_inside_project" and may_move:
         folder = await _offer_to_create_resume_folder(screen, request.root, alternatives.substitute)
@@ -86,8 +89,18 @@ async def _start_agent_resuming_conversation(
     window_state.show_success(
         f"{'Forked' if past.fork else 'Resumed'} the conversation in "
         f"{_abbreviate_home(screen, result.worktree or request.root)}"
+        f"{_describe_renamed_agents(window_state, names_before)}"
     )
     return rules.make_agent_key_for_terminal(result.row)
+
+
+def _describe_renamed_agents(window_state: WindowState, names_before: Mapping[str, str]) -> str:
+    """Say which agents have a new name. One that runs elsewhere gives up its folder's name to one that starts here."""
+    return "".join(
+        f". The other {old_name} is now {entry.name}"
+        for entry in window_state.agents_on_this_machine.entries.values()
+        if (old_name := names_before.get(entry.identity, entry.name)) != entry.name
+    )
 
 
 async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, repository: str) -> CreateRow | None:

@@ -155,3 +155,15 @@ async def test_conversation_when_begun_where_no_row_can_be_then_it_gets_a_folder
         assert starts()[0].startswith(
             f"{machine.home}/conversations/one [] --permission-mode acceptEdits --resume one "
         )
+
+
+@pytest.mark.usefixtures("starts")
+async def test_resume_says_that_an_agent_in_another_terminal_has_given_up_its_name(machine, comm_home):
+    write_transcript(machine.home, "claude", machine.project, "ox", session="one")
+    put_entries(comm_home, Api_term_box={"root": str(machine.project)})
+    async with joined_dashboard(comm_home) as opened:
+        await opened.until(lambda: opened.engine.rows)
+        await look_for(opened, "ox")
+        await opened.pilot.press("enter")
+        await opened.until(lambda: "Resumed" in opened.widget_text("#message"))
+        assert ". The other Api is now " in opened.app.window_state.last_outcome.sentence
