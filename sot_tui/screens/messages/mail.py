@@ -20,10 +20,13 @@ from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM
+from sot_tui.screens.messages import compose
 from sot_tui.screens.messages.message_list import MessageListScreen
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys
 
 if TYPE_CHECKING:
+    from textual.widget import AwaitMount
+
     from sot_tui.engine.client import InboxMessage
     from sot_tui.screens.window_state import WindowState
 
@@ -74,6 +77,12 @@ class InboxScreen(MessageListScreen):
         if name == "next_unread":
             return "" if self._list_unopened_message_lines() else "You have no unread messages here"
         return "" if name == "pane_left" else super().explain_why_action_unavailable(name)
+
+    def action_compose(self) -> AwaitMount:
+        """Start a new message. In an agent's inbox it is addressed to that agent."""
+        if self.is_users_own_inbox:
+            return super().action_compose()
+        return self.app.push_screen(compose.make_compose_dialog_for_address(self.window_state, self.handle))
 
     def action_pane_left(self) -> None:
         """Move focus from the reading pane to the message list. If the list has focus already, close the inbox."""

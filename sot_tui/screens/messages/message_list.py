@@ -31,6 +31,7 @@ from sot_tui.engine.client import (
     YesNoUnknown,
 )
 from sot_tui.fleet import explanation
+from sot_tui.fleet.usage import format_local_time
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
@@ -249,7 +250,9 @@ class MessageListScreen(BaseScreen[None]):
     def _show_header(self, message: InboxMessage) -> None:
         now = self.window_state.now()
         sent_at = parse_timestamp(message.at)
-        sent = f"{message.at or 'unknown'}{f' · {show.format_age(sent_at, now)} ago' if sent_at is not None else ''}"
+        sent = message.at or "unknown"
+        if sent_at is not None:
+            sent = f"{format_local_time(sent_at, now)} · {show.format_age(sent_at, now)} ago"
         recipient = (
             "everybody"
             if message.kind is MessageKind.BROADCAST

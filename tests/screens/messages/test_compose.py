@@ -644,3 +644,14 @@ async def test_keys_when_they_come_fast_after_a_slash_then_they_are_searched_for
         )
         await opened.until(lambda: index(opened).has_focus)
         assert opened.app.screen.query_one("#search-words", Input).value == "hit"
+
+
+@pytest.mark.parametrize(("inbox", "recipient"), [("anna", "anna"), (ME, "")])
+async def test_new_message_is_addressed_to_the_agent_whose_inbox_is_open(comm_home, inbox, recipient):
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, inbox)
+        await opened.pilot.press("c")
+        await wait_for_screen(opened, ComposeScreen)
+        assert opened.app.screen.query_one("#compose-to").value == recipient
+        assert compose_area(opened).has_focus == bool(recipient)
