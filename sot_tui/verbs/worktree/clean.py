@@ -17,9 +17,9 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.session import identity
+from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.verbs.worktree import ended_agents
 from sot_tui.work import git, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.pulls import server_merges
 

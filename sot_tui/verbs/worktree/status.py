@@ -13,8 +13,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import from_registry, state as rules
 from sot_tui.session import identity
+from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
-from sot_tui.verbs.worktree import ended_agents
 from sot_tui.work import git, remove_worktree, worktrees
 
 if TYPE_CHECKING:

@@ -165,7 +165,7 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[t
     files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
     return [
         ("Set-up", plan.settings.setup if check or hooks else ""),  # the commands come first, to be always visible
-        ("Check", check if plan.settings.check else "None. To add one: git config sot-tui.check COMMAND"),
+        ("Check", check if plan.settings.check else "Not set. To add one: git config sot-tui.check COMMAND"),
         ("Bypasses", plan.open_pull_request),
         ("First", files if plan.will_commit_uncommitted_files(options) else ""),
         ("Adds", f"{_pluralize(len(plan.commit_subjects), 'commit')}, {size}" if plan.commit_subjects else ""),

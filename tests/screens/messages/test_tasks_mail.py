@@ -267,7 +267,7 @@ async def test_compose_when_begun_in_the_mail_then_a_new_message_and_back(comm_h
         await open_mail(opened, "anna")
         await opened.trigger_action(way, "c", "new message")
         await wait_for_screen(opened, ComposeScreen)
-        assert opened.app.screen.query_one("#compose-to", Input).value == ""
+        assert opened.app.screen.query_one("#compose-to", Input).value == "anna"
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#compose-close"))
         await wait_for_screen(opened, InboxScreen)
         await opened.trigger_action(way, "u", "drafts")
