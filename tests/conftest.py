@@ -38,6 +38,7 @@ settings.load_profile("ci" if os.environ.get("CI") else "here")
 for _number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
     if signal.getsignal(_number) is signal.SIG_IGN:
         signal.signal(_number, signal.default_int_handler if _number == signal.SIGINT else signal.SIG_DFL)
+signal.pthread_sigmask(signal.SIG_SETMASK, ())  # blocked signals are passed on too, and `perf record` blocks SIGWINCH
 
 _AGENT_SESSION_PREFIXES = ("SOT_", "COMM_", "CLAUDE", "CODEX", "STEWARD_")
 
