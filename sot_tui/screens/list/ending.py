@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shlex
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
@@ -134,8 +135,9 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
     ]
     git = status_text.find_git_status(agent.machine.fleet, agent.entry)
     if git and "-wt-" in os.path.basename(split_worktree_path(git.top)[0]):  # not Claude Code's own worktrees
+        command = shlex.join(["sot-tui", "worktree-clean", os.path.basename(git.top).rpartition("-wt-")[2]])
         facts.append(
-            ("Clean up", "Once it is merged, run sot-tui worktree-clean in the project to remove the worktree.")
+            ("Clean up", f"Run {command} in the project. It removes a merged worktree, or says how to discard one.")
         )
     if records := _describe_data_kept_after_ending(agent):
         facts.append(("Also kept", f"Its {records}."))

@@ -50,7 +50,7 @@ async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
     scene.show(scene.fleet._replace(git={"/src/api": git}))
     async with open_scene(scene) as one:
         await mark_and_press_x(one)
-        assert "run sot-tui worktree-clean in the project to remove the worktree" in words(one)
+        assert "Run sot-tui worktree-clean api in the project. It removes a merged worktree, or says how" in words(one)
 
 
 @pytest.mark.parametrize(
