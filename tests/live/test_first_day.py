@@ -37,6 +37,7 @@ def test_first_day(user, machine, agent):
 
     user.open_dashboard()
     user.start_agent(TASK)
+    screen.wait_for_text("trusts the folder")
     user.answer("Trust this folder?", TRUST[agent], confirm=True)
     user.answer("touch one", "1")
     screen.wait_for_text("Finished")

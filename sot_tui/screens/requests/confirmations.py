@@ -41,6 +41,7 @@ _TRUST_HOOKS = AnswerConfirmation(
 )
 _BY_HEADING = {
     "Folder access": _TRUST_FOLDER,
+    "Trust this folder?": _TRUST_FOLDER,
     "Accessing workspace": _TRUST_FOLDER,
     "Confirm folder trust": _TRUST_FOLDER,
     "Do you trust the files in this folder": _TRUST_FOLDER,
