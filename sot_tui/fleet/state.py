@@ -12,6 +12,7 @@ from functools import lru_cache
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, ERROR, FILE, NO_REPORT, REPORT, StatusReport
+from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.agents.sessions.usage import NO_USAGE
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -155,6 +156,19 @@ def get_agent_work_folder(fleet: Fleet, agent: Agent) -> str:
     session, link = find_session(fleet, agent), fleet.links.get(agent.handle)
     entered = session.worktree if session and session.worktree != agent.root else ""
     return entered or (link.worktree if link else "") or agent.root
+
+
+def find_conversation_folder_outside_root(fleet: Fleet, agent: Agent) -> str:
+    """Return the folder of a Codex conversation that is not in the folder where sot-tui started the agent, or "".
+
+    Codex's own list of conversations can open one in any project, for example after a No to its question of trust.
+    """
+    row, session = find_terminal(fleet, agent), find_session(fleet, agent)
+    if not (row and row.is_agent and session and session.door == BY_SERVER and session.folder):
+        return ""
+    # The terminal's root is as the user gave it, and the registered one has its links resolved. macOS ignores case.
+    roots = tuple(f"{root.rstrip('/')}/".casefold() for root in (row.root, agent.root) if root)
+    return "" if f"{session.folder}/".casefold().startswith(roots) else session.folder
 
 
 def find_pull_request_status(fleet: Fleet, agent: Agent) -> PullRequestStatus:

@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import signal
+import subprocess
 import time
 
 import pytest
@@ -13,7 +14,8 @@ import pytest
 from sot_tui.session.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.live.fake_api import FAILING_PROMPT, REFUSAL, REPLY, SLOW_PROMPT
-from tests.machine import until
+from tests.live.received_prompts import prompts_received
+from tests.machine import AgentInRow, until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
 quick = pytest.mark.quick
@@ -68,6 +70,40 @@ def test_claude_when_it_ended_at_the_question_of_trust_then_it_begins_anew(machi
     row.wait_for_state("ended", "the folder was not trusted", needs_you=None)
     assert "--resume" not in row.restart()
     row.wait_for_state("blocked", "trust this folder")
+
+
+def test_first_task_waits_when_codex_opens_a_conversation_in_another_project(machine, set_up, open_dashboard):
+    api = set_up("codex")
+    earlier = machine.start_row("codex")
+    earlier.wait_for_state("idle")
+    earlier.submit_prompt("an earlier task")
+    earlier.wait_for_state("done")
+    shop = machine.folder / "shop"
+    subprocess.run(["git", "init", "-q", shop], check=True)
+    created = machine.run_engine_command("create_row", label="", root=str(shop), agent="codex", task="the new task")
+    row = AgentInRow(machine, created["row"])
+    row.answer("0")  # Codex goes to its list of conversations, where `n` starts one in the listed project
+    row.wait_for_text("Command Center  by Project")
+    row.type("n")
+    row.wait_for_text("Trust this folder?")
+    row.answer("1")
+    screen = open_dashboard(200, 40)
+    screen.wait_for_text("shop")
+    screen.click_line("shop", "Waiting: its conversation is in another folder")
+    screen.wait_for_text(f"works in {machine.project}, not in its own folder")
+    assert prompts_received(api) == ["an earlier task"]
+
+    row.restart()
+    until(lambda: prompts_received(api) == ["an earlier task", "the new task"], row.text)
+    until(lambda: row.line()["session"]["cwd"] == str(shop), row.line)
+
+
+def test_first_task_reaches_codex_in_a_folder_that_is_named_through_a_link(machine, set_up):
+    api = set_up("codex")
+    (link := machine.folder / "link").symlink_to(machine.project)
+    machine.start()
+    assert machine.run_engine_command("create_row", label="", root=str(link), agent="codex", task="the task")["good"]
+    until(lambda: prompts_received(api) == ["the task"])
 
 
 @quick

@@ -9,6 +9,7 @@ from sot_tui.agents import catalog, claude
 from sot_tui.agents.report import NO_REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
+from sot_tui.base import paths
 from sot_tui.engine.prompts import keyboard, plugin_route, route, server_route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
@@ -132,6 +133,9 @@ class PromptRouter:
                 if row and plugin.is_refusing_prompts
                 else plugin
             )
+        if prompt.first_task and (folder := rules.find_conversation_folder_outside_root(fleet, agent)):
+            where = paths.abbreviate_home(folder, fleet.user_home)
+            return UnavailableRoute(obstacle=f"its conversation is in another folder, {where}. End it and run it again")
         if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
         report = rules.collect_agent_state_inputs(fleet, agent).best_status_report

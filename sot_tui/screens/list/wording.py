@@ -152,8 +152,10 @@ def format_pane_header(
     program = session.agent if session else rules.get_terminal_program_name(row)
     is_outside = bool(line.label.place)
     title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()
+    stray_folder = rules.find_conversation_folder_outside_root(fleet, agent)
     details = [
         state_name,
+        stray_folder and f"works in {paths.abbreviate_home(stray_folder, home)}, not in its own folder",
         line.label.kind_and_location if is_outside else "",
         *git,
         "" if is_outside or program == state_name.lower() else program,
