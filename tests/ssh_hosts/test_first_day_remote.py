@@ -173,7 +173,7 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
         if not screen.has_text("^s start"):
             screen.press("@")
             screen.wait_for_text("connected")
-            screen.press("n")
+            screen.press("Enter")
         screen.wait_for_text("● atlas")
 
     def fill_in_start_form():
