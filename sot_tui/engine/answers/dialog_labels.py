@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.wake.terminal import ScreenSnapshot
 
-MAX_READS, PAUSE_SECS = 12, 0.08
-"""The hook may fire a few frames before the dialog is drawn."""
+MAX_READS, PAUSE_SECS = 20, 0.08
+"""The hook fires before the dialog is drawn: by half a second, and at times by a whole second."""
 
 
 class DialogLabelReader:
