@@ -10,6 +10,7 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from tests.faults.disks import DISK_OPERATIONS, CountingDisk, CrashingDisk, FailingDisk, crashes, record_steps
+from tests.process_resources import list_open_files_below
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -56,11 +57,10 @@ def test_failing_when_a_step_fails_then_it_was_not_done_and_the_rest_is(tmp_path
 
 
 def test_failing_when_it_lies_then_the_step_was_done_and_no_descriptor_is_left(tmp_path: Path) -> None:
-    before = set(os.listdir("/proc/self/fd")) if os.path.isdir("/proc/self/fd") else set()
     with pytest.raises(OSError, match="Stale"):
         _put(FailingDisk(1, errno.ESTALE, lie=True), f"{tmp_path}/a")
     assert (tmp_path / "a").exists()
-    assert not before or set(os.listdir("/proc/self/fd")) == before
+    assert not list_open_files_below(tmp_path)
 
 
 @pytest.mark.parametrize(

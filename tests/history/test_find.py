@@ -6,7 +6,6 @@ import json
 import os
 import re
 import sqlite3
-import tracemalloc
 from contextlib import closing
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import index
 from sot_tui.history.files import FORMATS, MAX_LINE_BYTES, TranscriptArchive
 from tests.machine import until
+from tests.process_resources import measure_peak_memory
 
 both = pytest.mark.parametrize("agent", ["claude", "codex"])
 
@@ -112,12 +112,9 @@ def test_find_when_a_line_is_huge_then_it_says_so_and_goes_on_in_bounded_memory(
     lines = path.read_bytes().count(b"\n")
     os.truncate(path, 8 * MAX_LINE_BYTES)
     append(path, b"\n" + prompt("long " * 60_000 + "idea").rstrip())
-    tracemalloc.start()
-    try:
-        assert [(hit["line"], hit["text"][-9:]) for hit in find("idea")] == [(lines + 2, "long idea")]
-        assert tracemalloc.get_traced_memory()[1] < 3 * MAX_LINE_BYTES
-    finally:
-        tracemalloc.stop()
+    hits, peak = measure_peak_memory(lambda: find("idea"))
+    assert [(hit["line"], hit["text"][-9:]) for hit in hits] == [(lines + 2, "long idea")]
+    assert peak < 3 * MAX_LINE_BYTES
     assert not find("absent")
     assert "more than 4 MB" in run("find", "absent")
 

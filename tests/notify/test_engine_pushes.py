@@ -37,6 +37,7 @@ from sot_tui.notify.decision_log import PushSendResult
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, LONG_TIMEOUT_COMMAND, Notifyd
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, settings as set_up
+from tests.process_resources import list_open_files_below
 from tests.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
@@ -132,11 +133,6 @@ def log() -> list[Mapping[str, str]]:
     return [json.loads(each) for each in kept.read_text().splitlines()] if kept.exists() else []
 
 
-def open_files() -> set[str]:
-    """Return the files that this process holds open."""
-    return {os.path.realpath(f"/proc/self/fd/{number}") for number in os.listdir("/proc/self/fd")}
-
-
 # -- who serves -------------------------------------------------------------------------------------------------------
 
 
@@ -198,13 +194,13 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
         moments = [decisions.parse_timestamp(each["time"]) for each in log()[1:]]
         assert [each.at for each in lines] == moments
         kept = os.path.realpath(f"{base}/{decision_log.FILE_NAME}")
-        assert kept in open_files()
+        assert list_open_files_below(kept)
         assert [(each.what, each.good, each.text) for each in lines] == [
             (EventTopic.UNPUSHED, True, "claude-code Stop: no push (continuation)"),
             (EventTopic.PUSH, True, "“Api␛[2J” was pushed (turn finished)"),
             (EventTopic.PUSH, False, "“Docs” was not delivered (turn finished)"),
         ]
-    assert kept not in open_files()
+    assert not list_open_files_below(kept)
 
 
 async def test_engine_when_a_notifyd_runs_then_says_so_and_takes_over_when_that_ends(

@@ -13,6 +13,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.notify import decision_log, engine_pushes, event as events
 from sot_tui.notify.decide import SEND, SILENT
 from sot_tui.notify.decision_feed import ENTRIES_LOST, MAX_POLL_BYTES, DecisionLogFollower, parse_decision_feed_entry
+from tests.process_resources import list_open_files_below
 
 if TYPE_CHECKING:
     from sot_tui.notify.decision_feed import DecisionFeedEntry
@@ -120,7 +121,6 @@ def test_news_when_a_look_fails_half_way_then_the_next_one_tells_all(log: Log) -
 
 
 def test_following_when_it_is_closed_then_no_file_is_left_open(log: Log) -> None:
-    before = len(os.listdir("/proc/self/fd"))
     log.add("a")
     for _ in range(3):
         log.news()
@@ -130,8 +130,9 @@ def test_following_when_it_is_closed_then_no_file_is_left_open(log: Log) -> None
         put_aside(log)
         log.add("d")
     log.news()
+    assert list_open_files_below(log.base)
     log.following.close()
-    assert len(os.listdir("/proc/self/fd")) == before
+    assert not list_open_files_below(log.base)
 
 
 def test_news_when_it_was_cut_or_is_another_one_then_it_is_read_from_its_start(log: Log) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tracemalloc
 from pathlib import Path
 
 import pytest
@@ -14,6 +13,7 @@ from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.inbox import AppendFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
 from tests.fake_system import MountedDisk
 from tests.mailbox import mail_home
+from tests.process_resources import measure_peak_memory
 
 BIG = 24 << 20
 """Bytes of an inbox that would be noticed if it were held whole."""
@@ -90,12 +90,7 @@ def test_count_when_the_inbox_is_big_then_only_a_block_of_it_is_held(comm_home: 
     Path(home.inbox_path("h")).write_bytes(line * lines)
     if read:
         Path(home.cursor_path("h")).write_text(cursor.format_cursor(lines, line))
-    tracemalloc.start()
-    try:
-        count = inbox.count_unread(home, "h", manager="")
-        peak = tracemalloc.get_traced_memory()[1]
-    finally:
-        tracemalloc.stop()
+    count, peak = measure_peak_memory(lambda: inbox.count_unread(home, "h", manager=""))
     assert isinstance(count, UnreadCount)
     assert (count.unread, count.total) == (0 if read else lines, lines)
     assert peak < HELD
@@ -108,12 +103,7 @@ def test_batch_when_a_big_inbox_was_shown_but_for_one_line_then_only_that_is_hel
     lines = BIG // len(line)
     Path(home.inbox_path("h")).write_bytes(line * lines)
     Path(home.cursor_path("h")).write_text(cursor.format_cursor(lines - 1, line))
-    tracemalloc.start()
-    try:
-        batch = inbox.read_unread_batch(home, "h", manager="")
-        peak = tracemalloc.get_traced_memory()[1]
-    finally:
-        tracemalloc.stop()
+    batch, peak = measure_peak_memory(lambda: inbox.read_unread_batch(home, "h", manager=""))
     assert isinstance(batch, UnreadMessageBatch)
     assert (batch.lines, batch.start, batch.total) == ([line[:-1]], lines - 1, lines)
     assert peak < HELD

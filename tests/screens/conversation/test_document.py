@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import gc
 import json
-import tracemalloc
 from itertools import count
 
 import pytest
@@ -17,6 +15,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.screens.conversation.document import ConversationDocument
 from sot_tui.screens.conversation.rendering import EntryRenderer
 from sot_tui.screens.conversation.values import RenderOptions, Transcript
+from tests.process_resources import measure_memory_held_by
 from tests.screens.conversation.logs import answer, append, call, prompt, turns
 
 STYLES = dict.fromkeys(("you", "agent", "tool", "note", "failed", "added", "literal", "keyword"), Style())
@@ -177,19 +176,18 @@ def test_table_when_narrow_then_no_text_is_lost(path):
 
 
 def test_memory_when_a_long_log_is_scrolled_and_searched_then_it_stays_small(path):
-    document = opened(path, b"".join(call("Bash", "o" * 2000, command=f"c{n}") + prompt("go") for n in range(1000)))
-    shown(document)
-    tracemalloc.start()
-    try:
+    log = b"".join(call("Bash", "o" * 2000, command=f"c{n}") + prompt("go") for n in range(1000))
+
+    def read():
+        document = opened(path, log)
+        shown(document)
         document.search("absent")
         for _ in range(20):
             document.scroll(-50)
             settled(document)
-        gc.collect()
-        kept = tracemalloc.get_traced_memory()[0]
-    finally:
-        tracemalloc.stop()
-    assert kept < 500_000
+        return document
+
+    assert 10_000 < measure_memory_held_by(read) < 500_000
 
 
 CLAUDE_NO = "The user doesn't want to proceed with this tool use. The tool use was rejected."

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import pytest
@@ -20,6 +19,7 @@ from sot_tui.setup import scripts
 from sot_tui.wire import daemon_lock
 from tests.fake_system import MountedDisk
 from tests.mailbox import TS, mail_home
+from tests.process_resources import list_open_files_below
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -30,15 +30,6 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="only Linux names what is open")
 
 LINE = frames.encode_frame("b", "a", "beta", "hello", TS)
-
-
-def open_below(folder: Path) -> list[str]:
-    """Return what this process has open below a folder."""
-    found = []
-    for number in os.listdir("/proc/self/fd"):
-        with suppress(OSError):  # the one that lists them
-            found.append(os.readlink(f"/proc/self/fd/{number}"))
-    return sorted(path for path in found if path.startswith(str(folder)))
 
 
 class Torn(MountedDisk):
@@ -189,6 +180,6 @@ def test_descriptors_when_it_is_done_then_none_of_its_own_stays_open(
 ) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.jsonl").write_bytes(LINE * 3)
-    before = open_below(comm_home.parent)
+    before = list_open_files_below(comm_home.parent)
     act(home)
-    assert open_below(comm_home.parent) == before
+    assert list_open_files_below(comm_home.parent) == before

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk, NotRegularFileError
+from tests.process_resources import list_open_files_below
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -50,12 +51,12 @@ def test_open_when_it_is_no_regular_file_then_says_so_at_once(
     once filled the memory."""
     path = str(tmp_path / "x")
     thing(path)
-    before = os.listdir("/proc/self/fd")
+    before = list_open_files_below(os.path.realpath(path))
     with pytest.raises(NotRegularFileError) as caught:
         DISK.open(path, flags)
     assert (caught.value.strerror, caught.value.filename) == ("it is no regular file", path)
     assert not isinstance(caught.value, FileNotFoundError)
-    assert os.listdir("/proc/self/fd") == before
+    assert list_open_files_below(os.path.realpath(path)) == before
 
 
 def test_open_when_a_pipe_has_another_end_then_it_is_no_regular_file_all_the_same(tmp_path: Path) -> None:

@@ -121,10 +121,10 @@ def test_take_when_free_then_held_until_release_and_no_thread_started(
     comm_home: Path, lock_file: Path, manager: str, grip: LockMode
 ) -> None:
     home = mail_home(comm_home)
-    before = threading.active_count()
+    before = set(threading.enumerate())
     held = acquire_inbox_lock(home, "a", grip, manager, 2.0)
     assert isinstance(held, HeldInboxLock)
-    assert threading.active_count() == before
+    assert set(threading.enumerate()) <= before
     assert not is_free(lock_file)
     release_inbox_lock(home, held)
     assert is_free(lock_file)
