@@ -129,7 +129,8 @@ class RunningAgent:
 
     def submit_prompt(self, text):
         self.type(text)
-        self.wait_for_text(text[-20:])
+        ending = "".join(text.split())[-20:]  # the terminal may wrap it anywhere
+        until(lambda: ending in "".join(self.text().split()), lambda: f"it never showed {text!r}\n{self.text()}")
         time.sleep(0.3)  # agents treat an Enter right after text as part of a paste
         self.type("\r")
 

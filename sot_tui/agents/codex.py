@@ -91,6 +91,11 @@ TABLE = AgentDefinition(
 )
 
 
+def has_folder_option(arguments: list[str] | tuple[str, ...]) -> bool:
+    """Return whether the user's arguments name the folder that Codex works in."""
+    return any(argument.startswith(("-C", "--cd")) for argument in arguments)
+
+
 def socket_path_from_argv(argv: list[str] | tuple[str, ...]) -> str:
     """Return the path of the Unix socket named in a Codex server's or client's command line, or "" if there is none.
 

@@ -147,7 +147,7 @@ def find_session(fleet: Fleet, agent: Agent) -> Session | None:
 
 
 def get_agent_work_folder(fleet: Fleet, agent: Agent) -> str:
-    """Return the folder that an agent works in: the git worktree that it switched to, or else its project folder.
+    """Return the folder that an agent works in: the worktree or project that it switched to, or else its own folder.
 
     For an agent that has ended, the worktree is the last one that its hooks reported.
     """
@@ -155,7 +155,8 @@ def get_agent_work_folder(fleet: Fleet, agent: Agent) -> str:
         return agent.root
     session, link = find_session(fleet, agent), fleet.links.get(agent.handle)
     entered = session.worktree if session and session.worktree != agent.root else ""
-    return entered or (link.worktree if link else "") or agent.root
+    other_project = find_conversation_folder_outside_root(fleet, agent)
+    return entered or other_project or (link.worktree if link else "") or agent.root
 
 
 def find_conversation_folder_outside_root(fleet: Fleet, agent: Agent) -> str:

@@ -98,6 +98,19 @@ def test_first_task_waits_when_codex_opens_a_conversation_in_another_project(mac
     until(lambda: row.line()["session"]["cwd"] == str(shop), row.line)
 
 
+def test_first_task_and_changes_follow_codex_when_its_arguments_name_another_folder(machine, set_up):
+    api = set_up("codex")
+    shop = machine.folder / "shop"
+    subprocess.run(["git", "init", "-q", shop], check=True)
+    machine.start()
+    created = machine.run_engine_command(
+        "create_row", label="", root=str(shop), agent="codex", task="the task", arguments=["--cd", str(machine.project)]
+    )
+    row = AgentInRow(machine, created["row"])
+    until(lambda: prompts_received(api) == ["the task"], row.text)
+    assert row.line()["work_folder"] == str(machine.project)
+
+
 def test_first_task_reaches_codex_in_a_folder_that_is_named_through_a_link(machine, set_up):
     api = set_up("codex")
     (link := machine.folder / "link").symlink_to(machine.project)

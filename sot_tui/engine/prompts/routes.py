@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, claude
+from sot_tui.agents import catalog, claude, codex
 from sot_tui.agents.report import NO_REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
@@ -133,7 +133,7 @@ class PromptRouter:
                 if row and plugin.is_refusing_prompts
                 else plugin
             )
-        if prompt.first_task and (folder := rules.find_conversation_folder_outside_root(fleet, agent)):
+        if prompt.first_task and (folder := self._find_unexpected_conversation_folder(agent)):
             where = paths.abbreviate_home(folder, fleet.user_home)
             return UnavailableRoute(obstacle=f"its conversation is in another folder, {where}. End it and run it again")
         if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
@@ -151,6 +151,13 @@ class PromptRouter:
             folder = (session.account if session else "") or claude.TABLE.config_folder(self._core.environ)
             return MissingPluginRoute(folder, self._work)
         return TypingRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
+
+    def _find_unexpected_conversation_folder(self, agent: Agent) -> str:
+        """Return the folder of an agent's conversation if the user chose it neither as its folder nor by an argument."""
+        row = self._rows.find_terminal(agent.workspace_id)
+        if row and codex.has_folder_option(row.arguments):
+            return ""
+        return rules.find_conversation_folder_outside_root(self._core.fleet, agent)
 
     def _choose_codex_route(
         self, session: Session, row: RowSnapshot | None, prompt: StoredPrompt

@@ -1,0 +1,33 @@
+"""The folder that changes and merges use when Codex's conversation is not where its terminal was started."""
+
+import pytest
+
+from sot_tui.agents.sessions.session import BY_SERVER, Session
+from sot_tui.fleet import state as rules
+from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
+
+ROW = RowSnapshot("ws-1", "shop", "shop", "/link/shop", "codex", "ready", "shop-box", is_agent=True)
+AGENT = Agent("shop-box", "box", ROW.id, root="/src/shop")
+
+
+@pytest.mark.parametrize(
+    ("conversation_folder", "work_folder"),
+    [
+        ("/src/shop", "/src/shop"),
+        ("/src/shop/web", "/src/shop"),
+        ("/link/shop", "/src/shop"),
+        ("/src/Shop", "/src/shop"),
+        ("", "/src/shop"),
+        ("/src/notes", "/src/notes"),
+        ("/src/shop-2", "/src/shop-2"),
+    ],
+)
+def test_work_folder_when_the_conversation_is_in_another_project_then_it_follows(conversation_folder, work_folder):
+    session = Session("codex", "thread", conversation_folder, door=BY_SERVER)
+    fleet = Fleet(
+        host="box",
+        agents={AGENT.handle: AGENT},
+        rows={ROW.id: ROW},
+        sessions={rules.make_agent_key_for_terminal(ROW.id): session},
+    )
+    assert rules.get_agent_work_folder(fleet, AGENT) == work_folder
