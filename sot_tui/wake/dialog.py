@@ -124,6 +124,8 @@ _CODEX_BEGINS = re.compile(
     r" {0,2}(?:Would you like to |Do you want to |(?:Question|Field) \d+/|Folder access|Hooks need review"
     r"|Implement this plan)"
 )
+_EXPAND_HINT = re.compile(r" *Press Ctrl\+O to ")
+"""Matches the line that Gemini CLI draws below a dialog when it has hidden some lines."""
 _BAR_ENDS = re.compile(r"enter (?:confirm|submit|toggle)|ctrl\+f |esc dismiss")
 _BAR_LINES = 15
 """The height at which opencode silently truncates a permission dialog, whatever the terminal's size."""
@@ -300,6 +302,8 @@ def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogLines | None:
 
 def _find_dialog_in_box(lines: Sequence[str]) -> DialogLines | None:
     """Find a dialog drawn in a box at the bottom of the screen (Gemini CLI, Copilot CLI)."""
+    if len(lines) > 1 and _EXPAND_HINT.match(lines[-1]):
+        lines = lines[:-1]
     left = lines[-1].find("╰")
     if left < 0 or lines[-1][:left].strip():
         return None

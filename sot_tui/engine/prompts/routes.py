@@ -153,7 +153,7 @@ class PromptRouter:
         return TypingRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
 
     def _find_unexpected_conversation_folder(self, agent: Agent) -> str:
-        """Return the folder of an agent's conversation if the user chose it neither as its folder nor by an argument."""
+        """Return the folder of an agent's conversation if it is not the one that the user chose, or else ""."""
         row = self._rows.find_terminal(agent.workspace_id)
         if row and codex.has_folder_option(row.arguments):
             return ""

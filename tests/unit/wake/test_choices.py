@@ -184,3 +184,12 @@ def test_multi_select_that_enter_would_submit_is_ticked_with_space():
         True,
         None,
     )
+
+
+@pytest.mark.parametrize("hint", ["Press Ctrl+O to show more lines", "Press Ctrl+O to collapse lines"])
+def test_dialog_when_gemini_draws_a_hint_below_its_box_then_it_is_still_found(hint):
+    inside = ("Apply this change?", "... last 4 lines hidden (Ctrl+O t…", "", "● 1. Allow once", "  2. No")
+    box = (f" ╭{'─' * 38}╮", *(f" │ {line:36} │" for line in inside), f" ╰{'─' * 38}╯")
+    offer = offered(*box, f"   {hint}")
+    assert (offer.kind, offer.labels, offer.is_truncated) == ("permission", ("Allow once", "No"), True)
+    assert offered(*box, "   Some later output") is None
