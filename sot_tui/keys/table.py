@@ -328,6 +328,7 @@ _ACTIONS = (
         "its terminal",
         "Submit your ticks, or go to the terminal if no number answers.",
     ),
+    UserAction(KeyContext.QUESTION, "reply", ("r",), "", "Answer in your own words, or say why not.", writes=True),
     UserAction(KeyContext.QUESTION, "page_down", ("pagedown",), "next page", "Show the next page."),
     UserAction(KeyContext.QUESTION, "page_up", ("pageup",), "previous page", "Show the previous page."),
     UserAction(KeyContext.QUESTION, "down", ("down", "j"), "", "One line down."),

@@ -117,6 +117,13 @@ class FullScreenQuestionScreen(BaseScreen[str]):
         else:
             view.scroll_to_first_unseen_row()
 
+    def action_reply(self) -> None:
+        """Open the field for an answer in words. Such an answer approves nothing, so it needs no reading first."""
+        if answer := self._question.free_text_answer:
+            self.dismiss(answer.key)
+        else:
+            self.window_state.show_error("This question takes no answer in words")
+
     def action_open(self) -> None:
         """Submit the checked options, or open the agent's terminal if this dialog cannot answer the question."""
         if not self._question.answers:

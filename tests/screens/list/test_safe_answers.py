@@ -8,6 +8,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, TerminalDialogContent
 from sot_tui.fleet import state as rules
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.own_words import TextAnswerDialog
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.terminal import question
 from tests.screens.list.scenes import Scene, click_words, open_scene, press, terminal
@@ -387,6 +388,15 @@ async def test_a_form_that_cannot_be_represented_gets_no_numbers():
             assert "No number answers this" in one.widget_text("#message")
         await press(one, "enter")
         assert "pts/3" in one.widget_text("#message")
+        assert sent(one) == []
+
+
+async def test_r_on_the_full_screen_opens_the_field_for_words():
+    async with open_scene(door(**PLAN), (80, 24)) as one:
+        await press(one, "2")
+        assert one.widget_text("#whole-text")
+        await press(one, "r")
+        await one.until(lambda: isinstance(one.app.screen, TextAnswerDialog))
         assert sent(one) == []
 
 
