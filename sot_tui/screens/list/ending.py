@@ -195,8 +195,9 @@ def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:
 def _describe_data_kept_after_ending(agent: _AgentToEnd) -> str:
     fleet, listed = agent.machine.fleet, agent.entry.agent
     session, unread = rules.find_session(fleet, listed), fleet.get_mail(listed.handle).unread
+    has_ended = agent.terminal is not None and agent.terminal.is_agent and not agent.is_running  # and has no session
     *others, last = [
-        *["conversation"] * bool(session and session.transcript),
+        *["conversation"] * bool(has_ended or (session and session.transcript)),
         *["terminal output"] * bool(agent.terminal),
         *[f"messages ({unread} unread)" if unread else "messages"] * (not listed.label),
     ] or [""]

@@ -97,3 +97,12 @@ async def test_ended_agent_that_runs_again_meanwhile_is_not_removed():
         await press(one, "y")
         await one.until(lambda: "running again" in one.widget_text("#message"))
         assert not scene.commands_of_type(StopAgentTerminal)
+
+
+async def test_confirmation_says_that_the_conversation_of_an_ended_agent_is_kept():
+    scene = Scene({"over": "-"})
+    scene.show(scene.fleet._replace(rows={"over": scene.fleet.rows["over"]._replace(is_agent=True)}))
+    async with open_scene(scene) as one:
+        one.nav.select("over-box")
+        await mark_and_press_x(one)
+        assert "Also kept Its conversation" in words(one)
