@@ -30,9 +30,9 @@ from sot_tui.screens.dialogs.spawn_form import (
     explain_start_failure,
     find_name_of_agent_using_folder,
     get_known_env_vars_of_machine,
-    is_branch_name_taken,
 )
 from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions, paint_suggestion
+from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
 from sot_tui.screens.messages.compose import SanitizedTextArea
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
@@ -57,7 +57,6 @@ AGENTS = (
 _PLAIN_FIELDS = ("command", "arguments", "branch", "name")
 """The text fields that have no suggestions."""
 _FOCUS_ORDER = ("folder", "task", "agent", "account", "command", "arguments", "where", "branch", "base", "name")
-_MAX_BRANCH_NAME_TRIES = 20
 _LOCATION_FIELD_IDS = ("spawn-where", "spawn-branch", "spawn-base")
 _LOCATION_OPTIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a new worktree"))
 
@@ -437,17 +436,10 @@ class StartAgentDialog(Dialog[str]):
         )
 
     async def _request_start(self, request: CreateRow) -> StartRowResult:
-        """Ask the engine to start the agent. If a branch name that the form suggested is taken, try the next one.
-
-        The form cannot know every name: the branches may not have loaded yet, and a folder can outlive its branch.
-        """
-        is_suggested, refused = not self._form.branch.strip(), set()
-        while True:
-            result = await self.window_state.client.run_command(request)
-            refused.add(request.worktree)
-            if not (is_suggested and is_branch_name_taken(result)) or len(refused) >= _MAX_BRANCH_NAME_TRIES:
-                return result
-            request = replace(request, worktree=self._suggest_branch_name(refused))
+        """Ask the engine to start the agent. A branch name that the user typed is never replaced by another."""
+        if self._form.branch.strip():
+            return await self.window_state.client.run_command(request)
+        return await start_with_free_worktree_name(self.window_state, request, self._suggest_branch_name)
 
     async def _start_agent(self, request: CreateRow) -> None:
         try:

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import os
-import re
 import shlex
 from contextlib import suppress
 from dataclasses import dataclass, field as dataclass_field
-from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
@@ -19,6 +17,7 @@ from sot_tui.engine.client import CreateRow
 from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.dialogs.worktree_names import is_branch_name_taken, join_first_words, make_unique
 from sot_tui.wire.machines.status import format_remote_command_failure
 
 if TYPE_CHECKING:
@@ -31,10 +30,6 @@ if TYPE_CHECKING:
 HERE, WORKTREE = "here", "worktree"
 FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
 """Error codes which mean that the folder already has an agent."""
-_NUMBERED_STEM_CHARS = 36
-"""Leaves room for a number within the 40 characters of a worktree's name."""
-_NAME_TAKEN = re.compile(r" is there already;|^there is a branch \S+ already,|^git still lists a worktree at ")
-"""The refusals of `work/new_worktree.py` that another name avoids. Released engines give them no code of their own."""
 
 REMOTE_HOME = "~/"
 """The folder that the form proposes on another machine if no agent there is selected."""
@@ -180,15 +175,10 @@ class StartAgentForm:
 
         A name that is `taken` gets a number, as in `fix-the-tests-2`.
         """
-        stem = "-".join(re.findall(r"[a-z0-9]{1,12}", (self.name or self.task)[:200].lower())[:3])
-        if stem and stem not in taken:
-            return stem
-        if not stem:
-            taken = {*taken, *(row.root.rpartition("-wt-")[2] for row in fleet.rows.values())}
-            kind = "-".join(re.findall(r"[a-z0-9]{1,12}", self.agent)[:3])
-            stem = "shell" if self.agent == catalog.SHELL.key else kind or "agent"
-        numbered = (f"{stem[:_NUMBERED_STEM_CHARS].rstrip('-')}-{number}" for number in count(2))
-        return next(name for name in numbered if name not in taken)
+        if stem := join_first_words(self.name or self.task):
+            return make_unique(stem, taken)
+        kind = "shell" if self.agent == catalog.SHELL.key else join_first_words(self.agent) or "agent"
+        return make_unique(kind, {kind, *taken, *(row.root.rpartition("-wt-")[2] for row in fleet.rows.values())})
 
     def build_request(
         self, folders: FolderSuggestions, environ: Mapping[str, str] = os.environ
@@ -243,11 +233,6 @@ def find_name_of_agent_using_folder(machine: WindowState, project: str, *, count
         if root == project:
             return line.name
     return ""
-
-
-def is_branch_name_taken(result: StartRowResult) -> bool:
-    """Return whether no worktree was created because its branch or folder exists already."""
-    return result.code == "no_worktree" and _NAME_TAKEN.search(result.sentence) is not None
 
 
 def explain_start_failure(

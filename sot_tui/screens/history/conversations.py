@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading import logs
@@ -16,6 +17,9 @@ from sot_tui.screens.conversation.values import Transcript, get_client_if_machin
 from sot_tui.screens.history.browser import HistoryBrowser
 from sot_tui.screens.widgets.lines import LineNumberKeys, StyledTextSpan
 
+if TYPE_CHECKING:
+    from sot_tui.engine.client import ConversationSearchHit
+
 
 class ConversationHistoryScreen(HistoryBrowser):
     """Lists matching conversations, one per line."""
@@ -24,6 +28,7 @@ class ConversationHistoryScreen(HistoryBrowser):
     AUTO_FOCUS = "#search-words"
 
     _search_id = ""
+    _longest_project_name = 0
 
     async def load_results(self) -> None:
         """Have the engine search, and show the results as they arrive."""
@@ -38,6 +43,9 @@ class ConversationHistoryScreen(HistoryBrowser):
                 return
             for found in results.found[: CONVERSATIONS_LIMIT - len(hits)]:
                 hits[str(len(hits) + 1)] = found
+            self._longest_project_name = max(
+                (show.cell_width(_format_project(hit)) for hit in hits.values()), default=0
+            )
             self.result_list.set_line_keys(LineNumberKeys(len(hits)))
             if not results.has_more:
                 break
@@ -69,7 +77,7 @@ class ConversationHistoryScreen(HistoryBrowser):
 
     def paint_result(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         """Return the spans of a result: its age, its project, and the matching text in context."""
-        hit, project_width = self.hits[key], min(20, width // 5)
+        hit, project_width = self.hits[key], min(self._longest_project_name, width * 2 // 5)
         text_width = width - project_width - 9
         text = hit.text if self.search_terms else hit.title or hit.text
         if self.search_terms and text.lower().find(self.search_terms[0]) + len(self.search_terms[0]) >= text_width - 1:
@@ -81,9 +89,13 @@ class ConversationHistoryScreen(HistoryBrowser):
             StyledTextSpan("▌" if selected else " ", "bar"),
             StyledTextSpan(show.align_right(show.format_age(hit.modified_at, self.window_state.now()), 4) + " ", "dim"),
             StyledTextSpan(
-                show.fit_to_width(show.sanitize(os.path.basename(hit.folder).replace("-wt-", "/")), project_width)
-                + "  ",
+                show.fit_to_width(_format_project(hit), project_width) + "  ",
                 "second",
             ),
             *(StyledTextSpan(text[:start]), StyledTextSpan(text[start:end], "count"), StyledTextSpan(text[end:])),
         )
+
+
+def _format_project(hit: ConversationSearchHit) -> str:
+    """Return the name of a conversation's folder as the agent list shows it, such as `shop/search` for a worktree."""
+    return show.sanitize(os.path.basename(hit.folder).replace("-wt-", "/"))

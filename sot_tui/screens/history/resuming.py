@@ -5,8 +5,8 @@ Asks the user how to proceed if, for example, its folder is in use or its worktr
 
 from __future__ import annotations
 
-import os
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.conversations import PastConversation
@@ -14,6 +14,7 @@ from sot_tui.base import paths
 from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindAlternativeResumeFolders, ListFolders
 from sot_tui.fleet import explanation, state as rules
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.worktree_names import join_first_words, make_unique, start_with_free_worktree_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -59,28 +60,29 @@ async def resume_conversation(
             return ""
         fork = choice == 1
     past = PastConversation(hit.id, hit.agent_folder, fork)
+    worktree_name = join_first_words(hit.title or hit.text) or ("fork" if fork else "resumed")
     return await _start_agent_resuming_conversation(
-        screen, CreateRow("", hit.folder, hit.agent, size=size, past=past), past
+        screen, CreateRow("", hit.folder, hit.agent, size=size, past=past), past, worktree_name
     )
 
 
 async def _start_agent_resuming_conversation(
-    screen: BaseScreen[None], original: CreateRow, past: PastConversation, *, may_move: bool = True
+    screen: BaseScreen[None], original: CreateRow, past: PastConversation, worktree_name: str, *, may_move: bool = True
 ) -> str:
     window_state = screen.window_state
     alternatives = await window_state.client.run_command(FindAlternativeResumeFolders(original.root, past))
     if alternatives.fault:
         window_state.show_error(f"Not started: {alternatives.fault}")
         return ""
-    request = await _choose_resume_folder(screen, original, alternatives.repository)
+    request = await _choose_resume_folder(screen, original, alternatives.repository, worktree_name)
     if request is None:
         return ""
     names_before = {entry.identity: entry.name for entry in window_state.agents_on_this_machine.entries.values()}
-    result = await window_state.client.run_command(request)
+    result = await start_with_free_worktree_name(window_state, request, partial(make_unique, worktree_name))
     if result.code == "state_root_inside_project" and may_move:
         folder = await _offer_to_create_resume_folder(screen, request.root, alternatives.substitute)
         return folder and await _start_agent_resuming_conversation(
-            screen, replace(original, root=folder), past, may_move=False
+            screen, replace(original, root=folder), past, worktree_name, may_move=False
         )
     if not result.good:
         window_state.show_error(result.sentence)
@@ -103,7 +105,9 @@ def _describe_renamed_agents(window_state: WindowState, names_before: Mapping[st
     )
 
 
-async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, repository: str) -> CreateRow | None:
+async def _choose_resume_folder(
+    screen: BaseScreen[None], request: CreateRow, repository: str, worktree_name: str
+) -> CreateRow | None:
     """Find a folder to resume a conversation in that exists and is not in use, asking the user if needed.
 
     If the conversation's worktree was removed, `repository` is the folder to offer instead. Return `request` with the
@@ -141,9 +145,7 @@ async def _choose_resume_folder(screen: BaseScreen[None], request: CreateRow, re
         else await _ask_how_to_resume_in_occupied_folder(screen, row, can_branch=folders.in_git)
     )
     if choice == 1:
-        return replace(
-            request, worktree=f"{'fork' if request.past and request.past.fork else 'again'}-{os.urandom(2).hex()}"
-        )
+        return replace(request, worktree=worktree_name)
     return replace(request, instead_of=row.id) if choice else None
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import subprocess
 import time
@@ -49,6 +50,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
     write_transcript(machine.folder, "claude", f"{machine.folder}/worktrees/Api-wt-gone", "yak", session="two")
     (machine.home / ".claude-auth").mkdir()
     account = (machine.folder / ".claude").rename(machine.home / ".claude-auth/work")
+    await asyncio.to_thread(subprocess.run, ["git", "branch", "wt/ox"], cwd=machine.project, check=True)
     put_entries(comm_home, Api_box={"root": str(machine.project)})
     async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
@@ -63,7 +65,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
         await sees(opened, "is already running in this folder")
         await opened.pilot.press("enter")
         await opened.until(lambda: starts()[1:] and opened.app.screen is opened.nav)
-        assert "Api-wt-fork-" in starts()[1]
+        assert "Api-wt-ox-2 " in starts()[1]
         assert "--resume one --fork-session" in starts()[1]
         (fork,) = opened.fleet.rows.keys() - {row}
         assert "--resume" not in (await opened.engine.run_command(GetResumeCommand(fork))).text
@@ -106,6 +108,15 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
         await opened.until(lambda: starts()[1:] and opened.app.screen is opened.nav)
         assert "[] --model opus --permission-mode acceptEdits --resume one " in starts()[1]
         assert opened.fleet.rows.keys().isdisjoint({first, second})
+
+
+async def test_list_when_a_worktree_has_a_long_name_then_its_column_grows(comm_home):
+    write_transcript(comm_home.parent / "home", "claude", "/worktrees/shop-wt-fix-the-tests", "ox")
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=(120, 40)) as pilot:
+        opened = OpenDashboard(None, app.window_state.client, app, pilot)
+        await look_for(opened, "ox")
+        await sees(opened, " shop/fix-the-tests  ox")
 
 
 async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_starts(comm_home):
