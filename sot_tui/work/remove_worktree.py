@@ -1,4 +1,4 @@
-"""Removes a worktree and its branch, for `worktree-clean` and after a merge.
+"""Removes a worktree and its branch, for `worktree-clean`, after a merge, or to discard its work.
 
 Git is never told to force anything. Commits that only the worktree's branch or reflogs reach are saved under a ref
 first. `worktree_journal` lets an interrupted removal be finished.
@@ -17,6 +17,7 @@ from sot_tui.work.branches import base_branch, landed
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from sot_tui.base.clock import Clock
     from sot_tui.comm.registry import Registry
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree, WorktreeState
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 SQUASHED_REFS = landed.SQUASHED_REFS
 REFLOG_REFS = "refs/sot-tui/reflog"
 """The ref prefix for saved commits that were amended, rebased away or made on a detached head."""
+_EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
 
 
 def read_worktree_state_for_removal(
@@ -76,6 +78,14 @@ def find_hidden_reason_to_keep_worktree(path: str, ending: Collection[str] = ())
     if pid == git.UNKNOWN_PROCESS:
         return "the system does not tell whether a process works in it"
     return f"process {pid} works in it" if pid else ""
+
+
+def wait_until_folder_is_unused(clock: Clock, path: str) -> None:
+    """Give the processes of an agent that has just been ended a few seconds to leave its folder."""
+    for _ in range(_EXIT_POLLS):
+        if not git.find_process_in_folder(path):
+            return
+        clock.sleep(_EXIT_POLL_SECS)
 
 
 def save_commit_as_backup_ref(folder: str, prefix: str, branch: str, commit: str) -> None:

@@ -4,7 +4,6 @@ import fcntl
 import shutil
 import subprocess
 
-import pexpect
 import pytest
 
 from tests.machine import AgentInRow, machine, until
@@ -163,12 +162,3 @@ def test_clean_when_the_agent_has_just_ended_then_it_does_not_count_as_running(m
     assert "(offline)" in machine.run("worktree-status")
     machine.run("worktree-clean", "x")
     assert not ended_agents_worktree.exists()
-
-
-def test_clean_tells_a_person_but_no_program_how_to_discard_work(project):
-    tree = project.agent("a")
-    project.run("leave", "--name", "a")
-    assert "--force" not in "".join(project.run("worktree-clean", "a", code=1))
-    output = pexpect.run("sot-tui worktree-clean a", cwd=project.work, env=project.box.env, encoding="utf-8")
-    subprocess.run(output.partition("for good: ")[2].strip(), shell=True, cwd=project.work, check=True)
-    assert (tree.exists(), "wt/a" in project.refs()) == (False, False)

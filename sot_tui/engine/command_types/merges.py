@@ -190,3 +190,15 @@ class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge
 
     repository: str
     commit: str
+
+
+@frozen
+class DiscardWorktree(
+    UsesCallerEnvironment, Command[CommandOutcome], name="discard_worktree", if_refused="nothing was discarded"
+):
+    """Remove a worktree and its branch although they are not merged. The work is saved under a git ref.
+
+    Refused while an agent or any other process is in the folder, or if it has ignored files that exist only there.
+    """
+
+    folder: str

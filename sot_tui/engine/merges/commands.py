@@ -1,4 +1,4 @@
-"""Handlers of the commands that plan, queue, cancel and undo merges."""
+"""Handlers of the commands that plan, queue, cancel and undo merges, or discard work instead."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from sot_tui.engine import event_log
 from sot_tui.engine.client import (
     CancelMerges,
     CommandOutcome,
+    DiscardWorktree,
     DismissFinishedMerge,
     EventTopic,
     MergeOutputTail,
@@ -128,4 +129,13 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
     message = await _run_task_in_worker(context, command.asker, task="undo", command=command)
     await queue.mark_merge_undone(command.commit, message)
+    return CommandOutcome(good=True, sentence=message)
+
+
+@command_handler(DiscardWorktree, log=EventTopic.MERGE)
+async def _discard_worktree(context: CommandContext, command: DiscardWorktree) -> CommandOutcome:
+    job = context.merges.find_last_job_in_folder(command.folder)
+    if job and job.progress.is_pending:
+        raise RefusedError("its merge is queued or running; cancel that first")
+    message = await _run_task_in_worker(context, command.asker, task="discard", folder=command.folder)
     return CommandOutcome(good=True, sentence=message)

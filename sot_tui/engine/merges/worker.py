@@ -1,4 +1,4 @@
-"""The merge worker: a process that runs one plan, merge or undo for the engine, and exits.
+"""The merge worker: a process that runs one plan, merge, undo or discard for the engine, and exits.
 
 Its standard input is a socket to the engine (`worker_process.py`). If the engine goes away, a merge that is already
 updating its target branch is completed. At any earlier stage the merge stops, and so does the project's check command.
@@ -23,7 +23,7 @@ from sot_tui.engine.command_types.merges import UndoMerge
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.engine.ops.json_values import decode_value, encode_value
-from sot_tui.work import project
+from sot_tui.work import discard_worktree, project
 from sot_tui.work.merge.context import MergeContext
 
 if TYPE_CHECKING:
@@ -118,6 +118,8 @@ def _run_merge_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> obje
             return previews.preview_merges(home, agents, engine.list_agents_with_folders(), task["into"])
         case "plan undo":
             return previews.preview_undo(home, task["folder"], engine.list_agents_with_folders())
+        case "discard":
+            return discard_worktree.discard_worktree_of_removed_agent(home, task["folder"])
         case "undo":
             return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
     job, reporter = decode_value(MergeJob, task["job"], lenient=True), ProgressReporter(engine)

@@ -1,16 +1,18 @@
-"""Ends or removes the selected agent, or all marked ones, after one confirmation that says what stays on disk."""
+"""Ends or removes the selected agent, or all marked ones, after one confirmation that says what stays on disk.
+
+The worktree of an agent that is no longer running can be discarded with it, after a second confirmation.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import os
-import shlex
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import CommandOutcome, RemoveStaleAddress, StopAgentTerminal
+from sot_tui.engine.client import CommandOutcome, DiscardWorktree, RemoveStaleAddress, StopAgentTerminal
 from sot_tui.fleet import state as rules
 from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.screens import show
@@ -22,6 +24,7 @@ from sot_tui.screens.list import wording
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
@@ -42,6 +45,14 @@ class _AgentToEnd(NamedTuple):
     @property
     def state_and_summary_text(self) -> str:
         return wording.format_agent_state_and_summary(self.machine.fleet, self.entry, self.machine.now())
+
+    @property
+    def own_worktree(self) -> GitStatus | None:
+        """The status of its worktree, if sot-tui created that. Claude Code's own worktrees are never removed."""
+        git = status_text.find_git_status(self.machine.fleet, self.entry)
+        is_side_shell = self.terminal is not None and self.terminal.beside
+        is_ours = git and not is_side_shell and "-wt-" in os.path.basename(split_worktree_path(git.top)[0])
+        return git if is_ours else None
 
     @property
     def has_shell_open_beside_agent(self) -> bool:
@@ -71,13 +82,39 @@ async def end_agents(
         subject, facts = f"{len(agents)} marked agents", _describe_ending_several_agents(agents)
     else:
         subject, facts = agents[0].entry.label.name_and_title, _describe_ending_one_agent(agents[0])
-    dialog = ConfirmDialog(window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs)
-    if choice := await screen.push_screen_and_await_result(dialog):
+    worktree = None if agents[1:] or agents[0].is_running else agents[0].own_worktree
+    dialog = ConfirmDialog(
+        window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs, *["Discard work…"] * bool(worktree)
+    )
+    choice = await screen.push_screen_and_await_result(dialog)
+    if worktree and choice > len(verbs):
+        await _confirm_and_discard_work(screen, agents[0], worktree)
+    elif choice:
         remove = choice == len(verbs)
         await _end_agents_and_show_result(
             window_state, [agent for agent in agents if remove or agent.is_running], remove=remove
         )
-        screen.refresh_from_agent_snapshot()
+    screen.refresh_from_agent_snapshot()
+
+
+async def _confirm_and_discard_work(screen: BaseScreen[None], agent: _AgentToEnd, git: GitStatus) -> None:
+    """Remove an agent, and then its worktree and branch."""
+    window_state, name = screen.window_state, agent.entry.name
+    folder = paths.abbreviate_home(git.top, agent.machine.fleet.user_home)
+    facts = (
+        ("Removes", f"{name} from the list, branch {git.branch} and the worktree {folder}."),
+        ("Saves", "Its commits and uncommitted files in git. You get the command that brings them back."),
+    )
+    dialog = ConfirmDialog(window_state, f"Discard the work of {name}?", facts, "Discard")
+    if not await screen.push_screen_and_await_result(dialog):
+        return
+    outcome = await _end_agent(agent, remove=True)
+    if outcome.good:
+        window_state.marked.discard(agent.entry.identity)
+        outcome = await agent.machine.client.run_command(DiscardWorktree(git.top))
+        if not outcome.good:
+            outcome = CommandOutcome.failure(f"Removed {name}, but its worktree stays: {outcome.sentence}")
+    window_state.show_command_result(outcome)
 
 
 async def _end_agents_and_show_result(
@@ -133,14 +170,11 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
         ("Remove", f"Takes it off the list{shell if agent.terminal else ' until it joins again'}."),
         ("On disk", f"Nothing is deleted: {_describe_files_kept_on_disk(agent)}."),
     ]
-    git = status_text.find_git_status(agent.machine.fleet, agent.entry)
-    if git and "-wt-" in os.path.basename(split_worktree_path(git.top)[0]):  # not Claude Code's own worktrees
-        command = shlex.join(["sot-tui", "worktree-clean", os.path.basename(git.top).rpartition("-wt-")[2]])
-        facts.append(
-            ("Clean up", f"Run {command} in the project. It removes a merged worktree, or says how to discard one.")
-        )
     if records := _describe_data_kept_after_ending(agent):
         facts.append(("Also kept", f"Its {records}."))
+    if agent.own_worktree:
+        way = f"End it, then press {key_label_for('end')} again to discard" if agent.is_running else "Also removes"
+        facts.append(("Discard", f"{way} its worktree and branch, merged or not."))
     return facts + _describe_queued_prompts([agent])
 
 

@@ -1,14 +1,12 @@
 """`sot-tui worktree-clean`: remove merged worktrees that `worktree-new` created.
 
-The user's work is never removed: a worktree is kept if it has changes, untracked files or unmerged commits, or cannot
-be inspected. Git is never run with `--force`, so files changed after that inspection are safe too.
+Without `--discard`, no work is removed: a worktree is kept if it has changes, untracked files or unmerged commits, or
+cannot be inspected. Git is never run with `--force`, so files changed after that inspection are safe too.
 """
 
 from __future__ import annotations
 
 import os
-import shlex
-import sys
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
@@ -16,11 +14,11 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
-from sot_tui.session import identity
+from sot_tui.session import identity, user_check
 from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.work import git, remove_worktree, worktree_journal, worktrees
+from sot_tui.work import discard_worktree, git, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.pulls import server_merges
 
 if TYPE_CHECKING:
@@ -34,14 +32,17 @@ Examples:
   sot-tui worktree-clean              remove every worktree that has been merged
   sot-tui worktree-clean --dry-run    show what would be removed, and why the rest is kept
   sot-tui worktree-clean rotation     remove only this one
+  sot-tui worktree-clean --discard x  remove the worktree x, whose work you do not want
 
 Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
+       sot-tui worktree-clean --discard [--dry-run] [--ignored] SHORTNAME...
 
   --dry-run    remove nothing
   --ignored    also remove worktrees that contain ignored files, such as build output or .env
+  --discard    also remove uncommitted and unmerged work, and print the git command that brings it back
 
 Run it inside the project. Only worktrees created by the dashboard or by worktree-new are removed, along with their
-branches. Uncommitted or unmerged work is kept.
+branches. Uncommitted or unmerged work is kept unless you discard it. Agents cannot use --discard.
 Work counts as merged if its base branch holds it now, also as a squash. An interrupted removal is finished.
 """
 _PREFIX = "sot-tui worktree-clean:"
@@ -59,7 +60,12 @@ def main(argv: list[str]) -> int:
     invalid = next((word for word in wanted if not worktrees.is_valid_worktree_name(word)), "")
     if invalid:
         return report_usage_error(USAGE, f"{_PREFIX} {invalid} is neither an option nor a short name")
+    discard = args.has_option("--discard")
+    if discard and not wanted:
+        return report_usage_error(USAGE, f"{_PREFIX} name the worktrees to discard")
     home = get_current_comm_home()
+    if discard and (reason := user_check.explain_why_caller_is_not_user(home, os.environ, os.getpid())):
+        return report_failure(f"{_PREFIX} only you can discard work, and not this process: {reason}")
     caller = identify_caller(home)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
@@ -85,32 +91,38 @@ def main(argv: list[str]) -> int:
     for missing in sorted(set(wanted) - {state.shortname for state in states} - set(unfinished)):
         print_stderr(f"{_PREFIX} there is no worktree {missing}")
         code = ExitCode.FAILED
+    kept_any = _remove_or_keep_worktrees(repo, states, args, cwd)
+    return ExitCode.FAILED if wanted and kept_any else code
+
+
+def _remove_or_keep_worktrees(
+    repo: Repository, states: list[WorktreeState], args: options.ParsedArgs, cwd: str
+) -> bool:
+    """Remove the named worktrees, or all if none is named, and return whether any of them had to be kept."""
+    wanted, kept_any = args.positionals, False
+    discard, dry, ignored = (args.has_option(name) for name in ("--discard", "--dry-run", "--ignored"))
     remaining = {state.tree.path: state for state in states}
     for state in worktrees.sort_for_removal(states):
         if wanted and state.shortname not in wanted:
             continue
-        reason = worktrees.find_removal_blocker(state, cwd, named=bool(wanted), ignored=args.has_option("--ignored"))
-        reason = (
-            reason
-            or worktrees.find_reason_to_keep_base_worktree(state, remaining.values())
-            or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path)
-        )
-        reason = reason or _remove_worktree_and_branch(repo, state, dry=args.has_option("--dry-run"))
+        if discard:
+            reason = discard_worktree.find_reason_not_to_discard(repo, state, cwd, ignored=ignored)
+        else:
+            reason = (
+                worktrees.find_removal_blocker(state, cwd, named=bool(wanted), ignored=ignored)
+                or worktrees.find_reason_to_keep_base_worktree(state, remaining.values())
+                or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path)
+            )
+        reason = reason or _remove_worktree_and_branch(repo, state, dry=dry, discard=discard)
         if reason:
             print_result(f"kept {state.tree.path}: {reason}")
-            code = ExitCode.FAILED if wanted else code
+            kept_any = True
             if wanted and reason == worktrees.describe_uncommitted_or_unmerged_work(state):
-                _explain_how_to_discard(state)
+                print_stderr(f"If you do not want that work: sot-tui worktree-clean --discard {state.shortname}")
         else:
             del remaining[state.tree.path]
-    return code
-
-
-def _explain_how_to_discard(state: WorktreeState) -> None:
-    """Print the git commands that delete a worktree with its work, but only to a terminal: an agent might run them."""
-    if sys.stderr.isatty():
-        remove = shlex.join(["git", "worktree", "remove", "--force", state.tree.path])
-        print_stderr(f"To throw that work away for good: {remove} && git branch -D {shlex.quote(state.tree.branch)}")
+            repo = repo._replace(linked=tuple(tree for tree in repo.linked if tree != state.tree))
+    return kept_any
 
 
 def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dry: bool) -> dict[str, bool]:
@@ -140,17 +152,22 @@ def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dr
     return outcomes
 
 
-def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: bool) -> str:
+def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: bool, discard: bool) -> str:
     """Remove a worktree and its branch, unless this is a dry run. Return git's error, or "" on success."""
     tree = state.tree
     if dry:
         print_result(f"would remove {tree.path} and {tree.branch}")
         return ""
     try:
-        reason = remove_worktree.remove_worktree_and_branch(repo, tree)
+        if discard:
+            restore, reason = discard_worktree.save_work_and_remove_worktree(repo, tree)
+        else:
+            restore, reason = "", remove_worktree.remove_worktree_and_branch(repo, tree)
     except SotError as error:
         return error.message
     print_result(f"removed {tree.path}" + (f"; {tree.branch} stays: {reason}" if reason else f" and {tree.branch}"))
+    if restore and not reason:
+        print_result(f"  to get its work back: {restore}")
     for handle in state.handles:
         print_result(f"  @{handle} is still listed: sot-tui leave --name {handle}")
     if os.path.lexists(tree.path):

@@ -20,9 +20,6 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.context import MergeContext
     from sot_tui.work.worktrees import Worktree
 
-_EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
-"""How long to wait for an ended agent's processes to leave its folder."""
-
 
 def predict_reason_to_keep_worktree(
     home: CommHome,
@@ -110,10 +107,8 @@ def remove_merged_worktree(
         except RefusedError:
             if any(occupant.row == row for occupant in context.list_occupants()):  # a side shell ends with its agent
                 raise
-    for _ in range(_EXIT_POLLS if confirmed_rows else 0):
-        if not git.find_process_in_folder(source.path):
-            break
-        context.home.clock.sleep(_EXIT_POLL_SECS)
+    if confirmed_rows:
+        remove_worktree.wait_until_folder_is_unused(context.home.clock, source.path)
     repo = git.find_repository(source.path)
     if source not in repo.linked:
         raise RefusedError(f"{source.branch} has changed since")

@@ -54,6 +54,14 @@ def read_uncommitted_files(top: str) -> UncommittedFiles:
     return UncommittedFiles(names, digest.hexdigest(), partly_staged, verbs.pop() if len(verbs) == 1 else "Update")
 
 
+def save_partly_staged_files(tree: Worktree) -> None:
+    """Save the index under a ref if it holds a version of a file that committing all files would replace."""
+    if read_uncommitted_files(tree.path).partly_staged:
+        staged = git.read_output(tree.path, "write-tree")
+        saved = git.read_output(tree.path, "commit-tree", "-p", tree.head, "-m", "Staged changes", staged)
+        remove_worktree.save_commit_as_backup_ref(tree.path, remove_worktree.REFLOG_REFS, tree.branch, saved)
+
+
 def commit_all_files(
     context: MergeContext, tree: Worktree, message: str, installed_hooks: Sequence[hooks.GitHook], *, verify: bool
 ) -> FailedCommit | None:
@@ -61,10 +69,7 @@ def commit_all_files(
 
     The git hooks in `installed_hooks` run even if the worktree itself does not have them.
     """
-    if read_uncommitted_files(tree.path).partly_staged:
-        staged = git.read_output(tree.path, "write-tree")
-        saved = git.read_output(tree.path, "commit-tree", "-p", tree.head, "-m", "Staged changes", staged)
-        remove_worktree.save_commit_as_backup_ref(tree.path, remove_worktree.REFLOG_REFS, tree.branch, saved)
+    save_partly_staged_files(tree)
     with _stage_all_in_temporary_index(tree.path) as index:
         wrappers = f"{os.path.dirname(index)}/hooks"
         hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)

@@ -41,7 +41,7 @@ async def test_confirmation_names_what_stays_on_disk(git, kept):
     async with open_scene(scene) as one:
         await mark_and_press_x(one)
         assert f"On disk Nothing is deleted: {kept}" in words(one)
-        assert "worktree-clean" not in words(one)
+        assert "Discard" not in words(one)
 
 
 async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
@@ -50,7 +50,8 @@ async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
     scene.show(scene.fleet._replace(git={"/src/api": git}))
     async with open_scene(scene) as one:
         await mark_and_press_x(one)
-        assert "Run sot-tui worktree-clean api in the project. It removes a merged worktree, or says how" in words(one)
+        assert "Discard End it, then press x again to discard its worktree and branch" in words(one)
+        assert "Discard work" not in one.screen_text()
 
 
 @pytest.mark.parametrize(

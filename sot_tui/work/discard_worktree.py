@@ -1,0 +1,89 @@
+"""Removes a worktree whose work the user does not want.
+
+Its uncommitted files are committed first, and the last commit is saved under a ref. The work can therefore be restored,
+and the removal itself is the usual one, which forces nothing.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import registry
+from sot_tui.work import git, remove_worktree, worktree_journal, worktrees
+from sot_tui.work.merge import uncommitted
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.work.git import Repository
+    from sot_tui.work.worktrees import Worktree, WorktreeState
+
+DISCARDED_REFS = "refs/sot-tui/discarded"
+
+
+def find_reason_not_to_discard(repo: Repository, state: WorktreeState, cwd: str, *, ignored: bool) -> str:
+    """Return why a worktree must be kept although its work is not wanted, or "".
+
+    `ignored` allows ignored files to be deleted. They are not saved.
+    """
+    changes = state.changes and state.changes._replace(changed=0, untracked=0)
+    return (
+        worktrees.find_removal_blocker(state._replace(changes=changes, unsaved=0), cwd, named=True, ignored=ignored)
+        or remove_worktree.find_reason_to_keep_parent_worktree(repo, state.tree, "")
+        or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path)
+        or _describe_nested_repository(state.tree)
+    )
+
+
+def _describe_nested_repository(tree: Worktree) -> str:
+    """Git lists a repository inside a worktree as a folder, and would commit none of its files."""
+    try:
+        nested = [name for name in uncommitted.read_uncommitted_files(tree.path).names if name.endswith("/")]
+    except RefusedError as error:
+        return f"its status could not be read: {error.message}"
+    return f"{nested[0]} in it is another repository" if nested else ""
+
+
+def save_work_and_remove_worktree(repo: Repository, tree: Worktree) -> tuple[str, str]:
+    """Discard a worktree that `find_reason_not_to_discard` has accepted. Raises SotError if it stays.
+
+    Returns the command that restores its work ("" if it had none), and git's error if the branch is left.
+    """
+    head = tree.head
+    if uncommitted.read_uncommitted_files(tree.path).names:
+        uncommitted.save_partly_staged_files(tree)
+        head = uncommitted.create_preview_commit(tree, "Save the uncommitted files of a discarded worktree")
+    has_work = not worktree_journal.is_commit_reachable_from_other_refs(repo.main.path, tree.branch, head)
+    if has_work:
+        remove_worktree.save_commit_as_backup_ref(tree.path, DISCARDED_REFS, tree.branch, head)
+    if head != tree.head:
+        git.read_output(tree.path, "update-ref", git.to_full_ref_name(tree.branch), head, tree.head)
+        git.read_output(tree.path, "reset", "--quiet")
+    branch_error = remove_worktree.remove_worktree_and_branch(repo, tree._replace(head=head))
+    return shlex.join(["git", "branch", tree.branch, head[:12]]) * has_work, branch_error
+
+
+def discard_worktree_of_removed_agent(home: CommHome, folder: str) -> str:
+    """Discard the worktree at `folder`, and return a message for the user. Raises SotError if it stays."""
+    remove_worktree.wait_until_folder_is_unused(home.clock, folder)
+    repo = git.find_repository(folder)
+    tree = next((tree for tree in repo.linked if os.path.realpath(tree.path) == os.path.realpath(folder)), None)
+    if tree is None:
+        raise RefusedError("it is not a linked worktree")
+    sessions = registry.read_registry(home)
+    state = remove_worktree.read_worktree_state_for_removal(
+        repo, tree, None if isinstance(sessions, registry.RegistryReadFailed) else sessions, home.clock.now()
+    )
+    if reason := find_reason_not_to_discard(repo, state, "/", ignored=True):
+        raise RefusedError(reason)
+    if state.blocking_ignored:
+        raise RefusedError(
+            f"it has ignored files that exist only there: {worktrees.join_names_with_limit(state.blocking_ignored, 3)}"
+            f". To delete them too, run sot-tui worktree-clean --discard --ignored {state.shortname}"
+        )
+    restore, branch_error = save_work_and_remove_worktree(repo, tree)
+    if branch_error:
+        return f"Removed the worktree of {tree.branch}; the branch stays: {branch_error}"
+    return f"Discarded {tree.branch}" + f". To get it back: {restore}" * bool(restore)

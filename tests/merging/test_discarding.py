@@ -1,0 +1,106 @@
+"""Discarding a worktree's work, from the command line and from the dashboard. It can always be brought back."""
+
+import subprocess
+
+import pytest
+
+from tests.machine import AgentInRow
+from tests.screens.real_engine import joined_dashboard
+
+pytestmark = pytest.mark.e2e
+
+
+def is_gone(project, name="a"):
+    return not project.tree(name).exists() and not project.git("branch", "--list", f"wt/{name}")
+
+
+def restore(project, output):
+    """Run the command that a message gives, and return the files of the restored branch that main lacks."""
+    project.git(*output.partition(" back: git ")[2].split()[:3])
+    names = project.git("diff", "--name-only", "main", "wt/a").split()
+    return {name: project.git("show", f"wt/a:{name}") for name in names}
+
+
+def test_discard_when_work_is_committed_staged_and_untracked_then_all_of_it_can_be_restored(project):
+    tree, main = project.agent("a"), project.tip("main")
+    project.write(tree, {"a": "staged\n"})
+    project.git("add", "a", at=tree)
+    project.write(tree, {"a": "edited\n", "new/file": "untracked\n"})
+    assert "worktree-clean --discard a" in "".join(project.run("worktree-clean", "a", code=1))
+    before = project.snapshot()
+    assert project.run("worktree-clean", "--discard", "--dry-run", "a")[0].startswith("would remove")
+    assert project.snapshot() == before
+
+    output = project.run("worktree-clean", "--discard", "a")[0]
+    assert is_gone(project)
+    assert project.tip("main") == main
+    assert "refs/sot-tui/merged" not in project.refs()
+    project.git("gc", "--quiet", "--prune=now")
+    assert restore(project, output) == {"a": "edited\n", "new/file": "untracked\n"}
+    staged = project.git("for-each-ref", "--format=%(refname)", "refs/sot-tui/reflog").strip()
+    assert project.git("show", f"{staged}:a") == "staged\n"
+
+
+def test_discard_when_there_is_no_work_then_nothing_is_saved(project):
+    project.run("worktree-new", "a", "--no-row")
+    assert "back" not in project.run("worktree-clean", "--discard", "a")[0]
+    assert is_gone(project)
+    assert "refs/sot-tui" not in project.refs()
+
+
+@pytest.mark.parametrize(
+    ("script", "reason"),
+    [
+        ("echo .env >>.gitignore; echo secret >.env", "1 ignored path would be deleted"),
+        ("git init -q vendor; echo x >vendor/x", "vendor/ in it is another repository"),
+        ("git update-index --assume-unchanged a; echo x >a", "git was told not to look at 1"),
+        ("sot-tui worktree-new b --no-row --base wt/a", "is based on it"),
+    ],
+)
+def test_discard_when_something_could_not_be_restored_then_nothing_changes(project, script, reason):
+    subprocess.run(script, shell=True, cwd=project.agent("a"), env=project.box.env, check=True)
+    before = project.snapshot()
+    assert reason in project.run("worktree-clean", "--discard", "a", code=1)[0]
+    assert project.snapshot() == before
+
+
+def test_discard_when_a_process_works_there_or_no_name_is_given_then_nothing_changes(project):
+    tree = project.agent("a")
+    before = project.snapshot()
+    assert "name the worktrees" in "".join(project.run("worktree-clean", "--discard", code=2))
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=tree) as process:
+        assert f"process {process.pid} works in it" in project.run("worktree-clean", "--discard", "a", code=1)[0]
+    assert project.snapshot() == before
+
+
+def test_discard_when_an_agent_asks_then_it_is_refused(project, machine):
+    project.agent("a")
+    machine.start()
+    command = ["sh", "-c", "sot-tui worktree-clean --discard a; exec cat"]
+    made = machine.run_engine_command("create_row", label="", root=str(project.work), agent="none", command=command)
+    AgentInRow(machine, made["row"]).wait_for_text("only you can discard work")
+    assert not is_gone(project)
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_dashboard_when_an_agent_is_not_running_then_x_discards_its_work_after_asking_again(project, comm_home):
+    async def press(key, text):
+        await opened.pilot.press(key)
+        await opened.until(lambda: text in opened.screen_text(), text)
+
+    project.write(project.agent("a"), {"new": "untracked\n"})
+    async with joined_dashboard(comm_home, reads_git=True) as opened:
+        opened.nav.select("a")
+        await opened.until(lambda: opened.app.window_state.fleet.git)
+        await press("x", "Discard work… (A)")
+        await press("A", "Discard the work of")
+        await opened.pilot.press("n")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+        assert "a" in opened.fleet.agents
+        await press("x", "Discard work… (A)")
+        await press("A", "Discard the work of")
+        await press("y", "Discarded wt/a")
+        await opened.until(lambda: "a" not in opened.fleet.agents)
+        message = opened.app.window_state.last_outcome.sentence
+    assert is_gone(project)
+    assert restore(project, message) == {"a": "a\n", "new": "untracked\n"}
