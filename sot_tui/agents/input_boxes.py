@@ -37,6 +37,8 @@ class InputBoxStyle(NamedTuple):
     """Like `busy`, for the lines just above the box. It must be stricter, since those may be part of an answer."""
     modes: Pairs = ()
     """Reasons not to type, each with a pattern to search for in the placeholder or below the box's text."""
+    other_screens: Pairs = ()
+    """Reasons not to type, each with a pattern to search for on a screen that has no input box."""
     before_bang: str | None = ""
     """The prefix that stops a leading `!` from running a shell command; None if there is none."""
     needs_space: str = ""
@@ -56,6 +58,7 @@ class InputBoxStyle(NamedTuple):
 
 
 _SHELL, _VIM = "its input box is in shell mode", "its input box is in vim's normal mode"
+_CODEX_LIST = "Codex shows its list of tasks. Open one there, or end it and run it again"
 _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
@@ -93,6 +96,7 @@ STYLES = {
         collapsed=r"\[(?:PastedContent\d+chars|Image#\d+)\](?:#\d+)?",
         busy_above=r"\ds • esc to interrupt\)",
         modes=((_VIM, r"\b(?:NORMAL|REPLACE)\b|Vim: (?:Normal|Replace)"),),
+        other_screens=((_CODEX_LIST, r"\A\s*Command Center  by "),),
         before_bang=" ",
         stops=(
             (ESC, _build_regex_for_last_matching_line("■ Conversation interrupted", "[•›■]")),

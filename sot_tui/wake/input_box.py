@@ -65,7 +65,10 @@ def why_not_ready_for_prompt(screen: ScreenSnapshot, style: InputBoxStyle) -> st
     """Return why a prompt must not be typed on this screen, or "" if it shows an idle agent's empty input box."""
     box = find_input_box(screen, style)
     if box is None:
-        return DIALOG if dialog.detect_dialog(screen) else NO_BOX
+        if dialog.detect_dialog(screen):
+            return DIALOG
+        text = "\n".join(read_screen_lines(screen))
+        return next((reason for reason, pattern in style.other_screens if re.search(pattern, text)), NO_BOX)
     if mode := _detect_non_prompt_mode(screen, style, box):
         return mode
     if is_agent_working(screen, style, box):

@@ -84,12 +84,13 @@ def test_first_task_waits_when_codex_opens_a_conversation_in_another_project(mac
     row = AgentInRow(machine, created["row"])
     row.answer("0")  # Codex goes to its list of conversations, where `n` starts one in the listed project
     row.wait_for_text("Command Center  by Project")
+    screen = open_dashboard(200, 40)
+    screen.wait_for_text("shop")
+    screen.click_line("shop", "Waiting: Codex shows its list of tasks")
     row.type("n")
     row.wait_for_text("Trust this folder?")
     row.answer("1")
-    screen = open_dashboard(200, 40)
-    screen.wait_for_text("shop")
-    screen.click_line("shop", "Waiting: its conversation is in another folder")
+    screen.wait_for_text("Waiting: its conversation is in another folder")
     screen.wait_for_text(f"works in {machine.project}, not in its own folder")
     assert prompts_received(api) == ["an earlier task"]
 

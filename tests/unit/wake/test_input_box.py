@@ -125,3 +125,10 @@ def test_older_versions_take_a_prompt_where_their_recording_says_free(entry):
         replay.snapshot_at(events[-1][0]).screen, STYLES[entry["file"].split("-")[0]]
     )
     assert (not obstacle) == (entry["verdict"] == "free"), obstacle
+
+
+def test_codex_on_its_list_of_tasks_says_how_to_go_on():
+    terminal = TerminalEmulator(80, 24)
+    terminal.feed("\r\n  Command Center  by Project  g     │\r\n  No tasks yet                      │ ›".encode(), 0.0)
+    reason = input_box.why_not_ready_for_prompt(terminal.snapshot(0.0), STYLES["codex"])
+    assert reason.startswith("Codex shows its list of tasks")
