@@ -35,7 +35,7 @@ async def test_dialog_when_the_check_fails_without_a_file_then_it_says_how_to_in
         await opened.pilot.press("y")
         expected = f"{FAILURE}. To include uncommitted files, press S"
         await opened.until(lambda: " ".join(opened.widget_text("#merge-result").split()) == expected)
-        await sees(opened, "pay.txt", "Merge (y)")
+        await sees(opened, "pay.txt", "Retry (y)")
         await reopen_merge_dialog(opened)
         await sees(opened, "● leave out", "Merge (y)")  # nothing has changed since the user left it out
         await opened.pilot.press("S", "y")
@@ -54,7 +54,7 @@ async def test_dialog_when_files_changed_after_a_failed_check_then_commit_first_
         await opened.pilot.press("M")
         await sees(opened, "Merge (y)")
         await opened.pilot.press("y")
-        await sees(opened, "The check failed (exit 1)", "Merge (y)", "Ask it to fix", " 49 ", " 50 ")
+        await sees(opened, "The check failed (exit 1)", "Retry (y)", "Ask it to fix", " 49 ", " 50 ")
         assert "uncommitted" not in opened.widget_text("#merge-result")
 
         project.write(worktree, {"pay.txt": "fixed\n"})

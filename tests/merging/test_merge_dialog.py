@@ -21,7 +21,9 @@ async def test_dialog_when_a_check_fails_some_time_after_its_last_line_then_that
         await opened.pilot.press("y")
         await opened.until(lambda: " 100 " in opened.screen_text())
         release.touch()
-        await opened.until(lambda: all(text in opened.screen_text() for text in ("Ask it to fix", "Into", " 100 ")))
+        await opened.until(
+            lambda: all(text in opened.screen_text() for text in ("Ask it to fix", "Retry (y)", " 100 ", "Into"))
+        )
 
 
 async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_last_merges(project, comm_home):
@@ -99,7 +101,7 @@ def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(pro
     assert (beside / "runs").read_text() == "x\nx\n"
 
     project.register_agent("a", workspace_id=row.id, state="working", floor="user")
-    assert "Its folder stays: a is still working" in project.merge("a")
+    assert "Its folder stays: a has not finished its turn" in project.merge("a")
     project.register_agent("a", workspace_id=row.id)
     assert "Ends a Removes" in project.merge("a")
     until(lambda: row.line() is None)

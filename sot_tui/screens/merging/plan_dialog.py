@@ -296,8 +296,9 @@ class MergeDialog(YesNoDialog[bool]):
         proposal = self._proposal
         conflicts = any(merge.description.has_conflicts for merge in proposal.planned_merges)
         request = "resolve" if conflicts else "fix" if self._output.fix_prompt else "commit"
+        verb = "Retry" if request == "fix" else VERBS.get(proposal.method, "")  # it never skips a failed check
         labels = {
-            "confirm": VERBS.get(proposal.method, "") if proposal.has_commits else "Clean up",
+            "confirm": verb if proposal.has_commits else "Clean up",
             "reply": f"Ask it to {request}",
             "background": "Run in background",
         }

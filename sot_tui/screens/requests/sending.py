@@ -56,9 +56,8 @@ async def send_answer(
             return make_too_late_to_answer_outcome(line)
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
-    return CommandOutcome(
-        outcome.good, _replace_address_with_display_name(outcome.sentence, line, row.label if row else "")
-    )
+    message = _replace_address_with_display_name(outcome.sentence, line, row.label if row else "")
+    return CommandOutcome(outcome.good, re.sub("^sent ", "Sent ", message))  # commands and the log keep the lower case
 
 
 def _replace_address_with_display_name(message: str, line: AgentListEntry, row_label: str) -> str:

@@ -36,7 +36,8 @@ def predict_reason_to_keep_worktree(
     """
     for occupant in present:
         if occupant.in_turn or (occupant.row and not occupant.at_rest):
-            return f"{occupant.name} {'is still working' if occupant.in_turn else 'may still be busy; end it first'}"
+            reason = "has not finished its turn" if occupant.in_turn else "may still be busy; end it first"
+            return f"{occupant.name} {reason}"
     ending = [occupant for occupant in present if occupant.row]
     return find_reason_to_keep_worktree(home, repo, tree, target, ending, committed=committed)
 

@@ -47,7 +47,7 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
     commits_first = plan.will_commit_uncommitted_files(options)
     if commits_first and plan.working_agent:
         return build_failed_merge_result(
-            MergeFailureReason.BLOCKED, f"{plan.working_agent} is still working. Commit when its turn has ended"
+            MergeFailureReason.BLOCKED, f"{plan.working_agent} has not finished its turn. Commit when it has"
         )
     if plan.commits.reverted:
         message = (

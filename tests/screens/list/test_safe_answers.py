@@ -432,7 +432,7 @@ async def test_the_outcome_uses_the_name_in_the_list():
             True, f"sent “Yes” to {rules.format_agent_name(line.agent)} (Bash)"
         )
         await press(one, "1")
-        assert one.widget_text("#message") == f"sent “Yes” to {line.name} (Bash)"
+        assert one.widget_text("#message") == f"Sent “Yes” to {line.name} (Bash)"
 
 
 async def test_a_tile_of_the_wall_shows_the_request():
