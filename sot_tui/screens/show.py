@@ -277,6 +277,8 @@ class SanitizedTextWidget(Static):
         """Show content. Raises TypeError for anything but `Content`, such as a string."""
         if not isinstance(content, Content):
             raise TypeError("only a Content may be shown")
+        if layout:  # Textual keeps the cached size if an earlier update still waits for its layout, as during a resize
+            self._box_model_cache.clear()
         super().update(content, layout=layout)
 
 

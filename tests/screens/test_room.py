@@ -6,6 +6,9 @@ import gc
 
 import pytest
 from textual._styles_cache import StylesCache
+from textual.app import App
+from textual.content import Content
+from textual.geometry import Size
 from textual.strip import Strip
 from textual.timer import Timer
 
@@ -13,6 +16,7 @@ from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from tests.screens.fleets import DEAD_HOLDER_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows
 from tests.screens.pictures import open_fleet
@@ -101,3 +105,17 @@ async def test_dialog_when_opened_at_any_size_then_is_centred_under_the_top_bar_
             assert abs(top - 1 - (height - bottom)) <= 1
             for part in frame.query("Button, KeyHintLine"):
                 assert frame.content_region.contains_region(part.region), (part, width)
+
+
+async def test_text_when_it_changes_just_before_and_after_a_layout_then_its_height_is_that_of_the_last():
+    """A resize does this to a question, which then counted as partly hidden."""
+    app, text = App(), SanitizedTextWidget()
+    async with app.run_test() as pilot:
+        await app.mount(text)
+        await pilot.pause()
+        text.set_content(Content("1\n2\n3"))
+        app.screen._refresh_layout(Size(100, 30))
+        text.set_content(Content("1\n2"))
+        await pilot.pause()
+        app.screen._refresh_layout(Size(100, 30))
+        assert text.size.height == 2
