@@ -154,5 +154,5 @@ def install_hooks_and_skills(home: CommHome, target: InstallTarget, *, notify: b
 def list_steps_after_install(target: InstallTarget, *, has_new_hooks: bool = True) -> list[str]:
     """Return what the user must do before an agent uses what was just installed, starting with any restart."""
     agent = target.table
-    restart = agent.restart_advice or f"Restart {agent.name}."
+    restart = agent.restart_advice or f"Restart {agent.name} if it is running."
     return [restart, agent.after_install] if has_new_hooks and agent.after_install else [restart]

@@ -124,6 +124,6 @@ def test_setup_when_done_then_it_says_for_each_agent_what_needs_a_restart(box):
     assert [line for line in box.run("setup", "--yes")[1].decode().splitlines() if "restart" in line.lower()] == [
         "A running Claude Code takes prompts and messages after a restart.",
         "Codex needs no restart to be answered or prompted.",
-        "Restart Gemini CLI.",
-        "Restart Copilot CLI.",
+        "Restart Gemini CLI if it is running.",
+        "Restart Copilot CLI if it is running.",
     ]

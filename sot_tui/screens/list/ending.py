@@ -173,7 +173,7 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
     if records := _describe_data_kept_after_ending(agent):
         facts.append(("Also kept", f"Its {records}."))
     if agent.own_worktree:
-        way = f"End it, then press {key_label_for('end')} again to discard" if agent.is_running else "Also removes"
+        way = f"End it, then press {key_label_for('end')} again to discard" if agent.is_running else "Instead deletes"
         facts.append(("Discard", f"{way} its worktree and branch, merged or not."))
     return facts + _describe_queued_prompts([agent])
 
