@@ -54,7 +54,9 @@ def save_work_and_remove_worktree(repo: Repository, tree: Worktree) -> tuple[str
     head = tree.head
     if uncommitted.read_uncommitted_files(tree.path).names:
         uncommitted.save_partly_staged_files(tree)
-        head = uncommitted.create_preview_commit(tree, "Save the uncommitted files of a discarded worktree")
+        head = uncommitted.create_preview_commit(
+            tree, "Save the uncommitted files of a discarded worktree", may_sign=False
+        )
     has_work = not worktree_journal.is_commit_reachable_from_other_refs(repo.main.path, tree.branch, head)
     if has_work:
         remove_worktree.save_commit_as_backup_ref(tree.path, DISCARDED_REFS, tree.branch, head)

@@ -25,6 +25,7 @@ def test_discard_when_work_is_committed_staged_and_untracked_then_all_of_it_can_
     tree, main = project.agent("a"), project.tip("main")
     project.write(tree, {"a": "staged\n"})
     project.git("add", "a", at=tree)
+    project.git("config", "commit.gpgSign", "true")  # there is no key, and a backup needs none
     project.write(tree, {"a": "edited\n", "new/file": "untracked\n"})
     assert "worktree-clean --discard a" in "".join(project.run("worktree-clean", "a", code=1))
     before = project.snapshot()

@@ -83,11 +83,11 @@ def commit_all_files(
         return FailedCommit(outcome, hooks.read_failed_hook_name(wrappers)) if outcome.code else None
 
 
-def create_preview_commit(tree: Worktree, message: str) -> str:
+def create_preview_commit(tree: Worktree, message: str, *, may_sign: bool = True) -> str:
     """Create a commit of all of a worktree's files and return its id. The branch does not move, and no hook runs."""
     with _stage_all_in_temporary_index(tree.path) as index:
         files = git.read_output(tree.path, "write-tree", extra_env={"GIT_INDEX_FILE": index})
-    sign = ["-S"] * (git.read_output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true")
+    sign = ["-S"] * (may_sign and git.read_output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true")
     return git.read_output(
         tree.path, "commit-tree", *sign, "-p", tree.head, files, stdin_data=os.fsencode(f"{message}\n")
     )
