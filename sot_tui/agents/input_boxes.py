@@ -58,7 +58,7 @@ class InputBoxStyle(NamedTuple):
 
 
 _SHELL, _VIM = "its input box is in shell mode", "its input box is in vim's normal mode"
-_CODEX_LIST = "Codex shows its list of tasks. Open one there, or end it and run it again"
+CODEX_LIST = "Codex shows its list of tasks. Open one there, or end it and run it again"
 _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
@@ -96,7 +96,7 @@ STYLES = {
         collapsed=r"\[(?:PastedContent\d+chars|Image#\d+)\](?:#\d+)?",
         busy_above=r"\ds • esc to interrupt\)",
         modes=((_VIM, r"\b(?:NORMAL|REPLACE)\b|Vim: (?:Normal|Replace)"),),
-        other_screens=((_CODEX_LIST, r"\A\s*Command Center  by "),),
+        other_screens=((CODEX_LIST, r"\A\s*(?:Command Center  by |Agent command center  )"),),
         before_bang=" ",
         stops=(
             (ESC, _build_regex_for_last_matching_line("■ Conversation interrupted", "[•›■]")),

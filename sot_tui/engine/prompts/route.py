@@ -30,6 +30,8 @@ class PromptReadiness:
     """Why the agent's last turn pauses the queue; empty if it finished normally."""
     turn: str = ""
     """An id for that turn; empty if the route has none."""
+    needs_user: bool = False
+    """The obstacle will not pass unless the user acts."""
 
 
 class PromptRoute(Protocol):

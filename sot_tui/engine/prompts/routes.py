@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, claude, codex
+from sot_tui.agents.input_boxes import CODEX_LIST
 from sot_tui.agents.report import NO_REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
@@ -68,7 +69,11 @@ class TypingRoute:
             else input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
         )
         stop = stop or "esc" * (self.report.kind == INTERRUPTED)
-        return PromptReadiness(obstacle=obstacle, stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""))
+        return PromptReadiness(
+            obstacle=obstacle,
+            stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""),
+            needs_user=obstacle == CODEX_LIST,
+        )
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Paste the text into the empty input box, and press Enter."""
@@ -80,10 +85,11 @@ class UnavailableRoute:
     """A placeholder delivery method for an agent that has none. Every delivery fails with the reason `obstacle`."""
 
     obstacle: str
+    needs_user: bool = False
     route_id: str = "none"
 
     async def check_readiness(self) -> PromptReadiness:
-        return PromptReadiness(obstacle=self.obstacle)
+        return PromptReadiness(obstacle=self.obstacle, needs_user=self.needs_user)
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:  # noqa: ARG002
         return DeliveryResult(DeliveryStatus.FAILED, self.obstacle)
@@ -135,7 +141,8 @@ class PromptRouter:
             )
         if prompt.first_task and (folder := self._find_unexpected_conversation_folder(agent)):
             where = paths.abbreviate_home(folder, fleet.user_home)
-            return UnavailableRoute(obstacle=f"its conversation is in another folder, {where}. End it and run it again")
+            obstacle = f"its conversation is in another folder, {where}. End it and run it again"
+            return UnavailableRoute(obstacle, needs_user=True)
         if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
         report = rules.collect_agent_state_inputs(fleet, agent).best_status_report

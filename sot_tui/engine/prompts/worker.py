@@ -87,7 +87,8 @@ class PromptQueueWorker:
         )
         queue = self._queues.queues.get(self._key, queue)
         is_paused = queue.paused and not prompt.skips_pause
-        self._publish_waiting_reason("" if is_paused else self.readiness.obstacle, agent)
+        needs_user = prompt.first_task and self.readiness.needs_user and not is_paused
+        self._publish_waiting_reason("" if is_paused else self.readiness.obstacle, agent, needs_user=needs_user)
         if self.readiness.busy or is_paused:
             return TICK_SECS
         if self.readiness.obstacle:
@@ -96,15 +97,16 @@ class PromptQueueWorker:
             return remaining
         return await self._deliver_prompt(prompt_route, prompt)
 
-    def _publish_waiting_reason(self, obstacle: str, agent: Agent) -> None:
+    def _publish_waiting_reason(self, obstacle: str, agent: Agent, *, needs_user: bool = False) -> None:
         """Tell dashboards why the next prompt is delayed.
 
-        The queue is flagged as stuck once the agent has been idle but unable to accept prompts for `STUCK_SECS`.
+        The queue is flagged as stuck once the agent has been idle but unable to accept prompts for `STUCK_SECS`, or
+        at once with `needs_user`.
         """
         now = self._clock.monotonic()
         self._blocked_since = (self._blocked_since or now) if obstacle and not self.readiness.busy else None
         self._queues.set_waiting_reason(
-            self._key, obstacle, agent.handle, stuck=now - (self._blocked_since or now) > STUCK_SECS
+            self._key, obstacle, agent.handle, stuck=needs_user or now - (self._blocked_since or now) > STUCK_SECS
         )
 
     async def _check_readiness(self, agent: Agent, prompt_route: PromptRoute) -> PromptReadiness:

@@ -127,8 +127,9 @@ def test_older_versions_take_a_prompt_where_their_recording_says_free(entry):
     assert (not obstacle) == (entry["verdict"] == "free"), obstacle
 
 
-def test_codex_on_its_list_of_tasks_says_how_to_go_on():
+@pytest.mark.parametrize("heading", ["Command Center  by Project  g     │", "Agent command center  Group: Project  g"])
+def test_codex_on_its_list_of_tasks_says_how_to_go_on(heading):
     terminal = TerminalEmulator(80, 24)
-    terminal.feed("\r\n  Command Center  by Project  g     │\r\n  No tasks yet                      │ ›".encode(), 0.0)
+    terminal.feed(f"  {heading}\r\n  No tasks yet".encode(), 0.0)
     reason = input_box.why_not_ready_for_prompt(terminal.snapshot(0.0), STYLES["codex"])
     assert reason.startswith("Codex shows its list of tasks")
