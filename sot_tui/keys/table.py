@@ -69,7 +69,7 @@ _ACTIONS = (
     UserAction(
         KeyContext.AGENTS, "mark_seen", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True
     ),
-    UserAction(KeyContext.AGENTS, "undo", ("backspace",), "undo seen", 'Undo the last "mark seen".', writes=True),
+    UserAction(KeyContext.AGENTS, "undo", ("backspace",), "mark unseen", 'Undo the last "mark seen".', writes=True),
     UserAction(
         KeyContext.AGENTS,
         "feedback",

@@ -159,8 +159,9 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[t
     conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts) or "In renamed folders"
     if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
         conflicts += ", unless git resolves them"
-    if plan.result.tree and plan.will_commit_uncommitted_files(options):
-        conflicts += ", not counting the uncommitted files"
+    if plan.will_commit_uncommitted_files(options):
+        size += ", plus the uncommitted files"
+        conflicts += ", not counting the uncommitted files" * bool(plan.result.tree)
     uncommitted = _pluralize(len(plan.uncommitted_files), "uncommitted file")
     files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
     return [
