@@ -64,7 +64,8 @@ class BranchMergeHistory:
 
     def _load_commits(self, top: str, name: str, since: str) -> str:
         """Load the branch's commits, and return the merge status of the branch as a whole."""
-        refs = _run_git(top, "for-each-ref", "--format=%(refname)", "refs/heads", landed.SQUASHED_REFS).split("\n")
+        prefixes = ("refs/heads", landed.SQUASHED_REFS, landed.DISCARDED_REFS)
+        refs = _run_git(top, "for-each-ref", "--format=%(refname)", *prefixes).split("\n")
         ref, base = f"refs/heads/{name}", f"refs/heads/{self._base}"
         squashed = [item for item in refs if item.rpartition("/")[0] == f"{landed.SQUASHED_REFS}/{name}"]
         if ref in refs:
@@ -89,6 +90,8 @@ class BranchMergeHistory:
                 self._unmerged.update(landed.find_reverted_commits(reader, target.commit, ids))
             merged += [_read_git_log_commits(top, since, item, "--not", base, *target.remotes) for item in squashed]
             self._commits = self._own_commits = [commit for commits in merged for commit in commits]
+            if not merged and any(item.startswith(f"{landed.DISCARDED_REFS}/{name}/") for item in refs):
+                return NOT_MERGED
             return NOT_MERGED if self._unmerged else MERGED if merged else UNKNOWN
         # Exclude commits that came from the base: they may touch the same files, and are always merged.
         ahead = set(_run_git(top, "rev-list", ref, *squashed, "--not", base, *target.remotes, "--").split())

@@ -1,4 +1,4 @@
-"""Removes a worktree whose work the user does not want.
+"""Removes a worktree whose work the user does not want, and restores it if they change their mind.
 
 Its uncommitted files are committed first, and the last commit is saved under a ref. The work can therefore be restored,
 and the removal itself is the usual one, which forces nothing.
@@ -9,10 +9,12 @@ from __future__ import annotations
 import os
 import shlex
 
+from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
-from sot_tui.work import git, remove_worktree, worktree_journal, worktrees
+from sot_tui.work import git, new_worktree, remove_worktree, worktree_journal, worktrees
+from sot_tui.work.branches import landed
 from sot_tui.work.merge import uncommitted
 
 if TYPE_CHECKING:
@@ -20,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree, WorktreeState
 
-DISCARDED_REFS = "refs/sot-tui/discarded"
+_UNCOMMITTED_SUBJECT = "Save the uncommitted files of a discarded worktree"
 
 
 def find_reason_not_to_discard(repo: Repository, state: WorktreeState, cwd: str, *, ignored: bool) -> str:
@@ -46,25 +48,39 @@ def _describe_nested_repository(tree: Worktree) -> str:
     return f"{nested[0]} in it is another repository" if nested else ""
 
 
-def save_work_and_remove_worktree(repo: Repository, tree: Worktree) -> tuple[str, str]:
+def save_work_and_remove_worktree(repo: Repository, state: WorktreeState) -> tuple[str, str]:
     """Discard a worktree that `find_reason_not_to_discard` has accepted. Raises SotError if it stays.
 
     Returns the command that restores its work ("" if it had none), and git's error if the branch is left.
     """
-    head = tree.head
+    tree, head = state.tree, state.tree.head
     if uncommitted.read_uncommitted_files(tree.path).names:
         uncommitted.save_partly_staged_files(tree)
-        head = uncommitted.create_preview_commit(
-            tree, "Save the uncommitted files of a discarded worktree", may_sign=False
-        )
+        head = uncommitted.create_preview_commit(tree, _UNCOMMITTED_SUBJECT, may_sign=False)
     has_work = not worktree_journal.is_commit_reachable_from_other_refs(repo.main.path, tree.branch, head)
     if has_work:
-        remove_worktree.save_commit_as_backup_ref(tree.path, DISCARDED_REFS, tree.branch, head)
+        first_name = worktrees.branch_name_for_worktree(state.shortname)  # the branch may have been renamed
+        remove_worktree.save_commit_as_backup_ref(tree.path, landed.DISCARDED_REFS, first_name, head)
     if head != tree.head:
         git.read_output(tree.path, "update-ref", git.to_full_ref_name(tree.branch), head, tree.head)
         git.read_output(tree.path, "reset", "--quiet")
     branch_error = remove_worktree.remove_worktree_and_branch(repo, tree._replace(head=head))
-    return shlex.join(["git", "branch", tree.branch, head[:12]]) * has_work, branch_error
+    base = ["--base", state.base] * (state.base != repo.main.branch)
+    return shlex.join(["sot-tui", "worktree-new", state.shortname, "--restore", *base]) * has_work, branch_error
+
+
+def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.NewWorktree:
+    """Recreate the newest discarded worktree of that name, with its uncommitted files. Raises SotError."""
+    pattern = f"{landed.DISCARDED_REFS}/{worktrees.branch_name_for_worktree(shortname)}/"
+    options = ("--count=1", "--sort=-committerdate", "--format=%(refname) %(objectname) %(subject)")
+    if not (newest := git.read_output(folder, "for-each-ref", *options, pattern)):
+        raise RefusedError(f"no worktree named {shortname} was discarded in this project; nothing was made")
+    ref, tip, subject = newest.split(" ", 2)
+    worktree = new_worktree.create_worktree(folder, shortname, base, tip=tip)
+    if subject == _UNCOMMITTED_SUBJECT:
+        git.read_output(worktree.path, "reset", "--quiet", "HEAD~")
+    git.read_output(folder, "update-ref", "-d", ref, tip)
+    return worktree
 
 
 def discard_worktree_of_removed_agent(home: CommHome, folder: str) -> str:
@@ -85,7 +101,8 @@ def discard_worktree_of_removed_agent(home: CommHome, folder: str) -> str:
             f"it has ignored files that exist only there: {worktrees.join_names_with_limit(state.blocking_ignored, 3)}"
             f". To delete them too, run sot-tui worktree-clean --discard --ignored {state.shortname}"
         )
-    restore, branch_error = save_work_and_remove_worktree(repo, tree)
+    restore, branch_error = save_work_and_remove_worktree(repo, state)
     if branch_error:
         return f"Removed the worktree of {tree.branch}; the branch stays: {branch_error}"
-    return f"Discarded {tree.branch}" + f". To get it back: {restore}" * bool(restore)
+    project = paths.abbreviate_home(repo.main.path, os.path.expanduser("~"))
+    return f"Discarded {tree.branch}" + f". To get it back, run in {project}: {restore}" * bool(restore)

@@ -29,10 +29,11 @@ class NewWorktree(NamedTuple):
     """Warnings for the user. None of them prevented the creation."""
 
 
-def create_worktree(folder: str, shortname: str, requested_base: str = "") -> NewWorktree:
+def create_worktree(folder: str, shortname: str, requested_base: str = "", *, tip: str = "") -> NewWorktree:
     """Create a worktree on a new branch from `requested_base`, by default the main checkout's branch.
 
-    Raises SotError if nothing was created.
+    `tip` is a commit with earlier work on that base, for the branch to begin at. Raises SotError if nothing was
+    created.
     """
     if not worktrees.is_valid_worktree_name(shortname):
         raise RefusedError("a branch name has up to 40 letters, digits, dots, dashes and underscores")
@@ -54,8 +55,13 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "") -> Ne
             if start.base
             else ()
         )
-        journal.begin_operation(worktree_journal.WorktreeJournalEntry(worktree_journal.CREATION, branch, start.commit))
-        warnings = [*start.warnings, *_add_worktree(top, path, branch, start.commit, journal)]
+        if tip:
+            start = start._replace(
+                commit=git.read_output_or_empty(top, "merge-base", start.commit, tip) or start.commit
+            )
+        head = tip or start.commit
+        journal.begin_operation(worktree_journal.WorktreeJournalEntry(worktree_journal.CREATION, branch, head))
+        warnings = [*start.warnings, *_add_worktree(top, path, branch, head, journal)]
         git_folder = worktrees.read_gitdir_from_dot_git_file(path)
         if setup:
             try:

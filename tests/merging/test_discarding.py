@@ -4,7 +4,9 @@ import subprocess
 
 import pytest
 
+from sot_tui.history.merge_status import BranchMergeHistory
 from tests.machine import AgentInRow
+from tests.merging.project import LONG_AGO
 from tests.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.e2e
@@ -15,16 +17,18 @@ def is_gone(project, name="a"):
 
 
 def restore(project, output):
-    """Run the command that a message gives, and return the files of the restored branch that main lacks."""
-    project.git(*output.partition(" back: git ")[2].split()[:3])
-    names = project.git("diff", "--name-only", "main", "wt/a").split()
-    return {name: project.git("show", f"wt/a:{name}") for name in names}
+    """Run the command that a message gives, and return the restored worktree's status and uncommitted files."""
+    project.run(*output.partition(": sot-tui ")[2].splitlines()[0].split())
+    tree = project.tree("a")
+    status = project.git("status", "--porcelain", "--untracked-files=all", at=tree).splitlines()
+    return status, {line[3:]: (tree / line[3:]).read_text() for line in status}
 
 
 def test_discard_when_work_is_committed_staged_and_untracked_then_all_of_it_can_be_restored(project):
     tree, main = project.agent("a"), project.tip("main")
     project.write(tree, {"a": "staged\n"})
     project.git("add", "a", at=tree)
+    tip = project.tip("wt/a")
     project.git("config", "commit.gpgSign", "true")  # there is no key, and a backup needs none
     project.write(tree, {"a": "edited\n", "new/file": "untracked\n"})
     assert "worktree-clean --discard a" in "".join(project.run("worktree-clean", "a", code=1))
@@ -37,9 +41,26 @@ def test_discard_when_work_is_committed_staged_and_untracked_then_all_of_it_can_
     assert project.tip("main") == main
     assert "refs/sot-tui/merged" not in project.refs()
     project.git("gc", "--quiet", "--prune=now")
-    assert restore(project, output) == {"a": "edited\n", "new/file": "untracked\n"}
+    assert BranchMergeHistory(str(tree), "wt/a", 0).get_turn_files_and_merge_status((), 0, 0) == ((), "not merged")
+    assert restore(project, output) == ([" M a", "?? new/file"], {"a": "edited\n", "new/file": "untracked\n"})
+    assert project.tip("wt/a") == tip
+    assert "no worktree named a was discarded" in project.run("worktree-new", "a", "--restore", code=1)[1]
     staged = project.git("for-each-ref", "--format=%(refname)", "refs/sot-tui/reflog").strip()
     assert project.git("show", f"{staged}:a") == "staged\n"
+
+
+def test_restore_when_the_base_is_another_branch_and_has_moved_then_the_work_merges_into_it(project):
+    project.git("branch", "v2")
+    project.run("worktree-new", "a", "--no-row", "--base", "v2")
+    project.save(project.tree("a"), {"a": "a\n"})
+    project.git("branch", "--move", "wt/a", "renamed")
+    output = project.run("worktree-clean", "--discard", "a")[0]
+    project.save(project.work, {"later": "later\n"})
+    project.git("branch", "--force", "v2", "main")
+    assert restore(project, output) == ([], {})
+    project.register_agent("a", last_seen=LONG_AGO)
+    assert "Merged wt/a into v2" in project.merge("a", "--yes")
+    assert is_gone(project)
 
 
 def test_discard_when_there_is_no_work_then_nothing_is_saved(project):
@@ -104,4 +125,4 @@ async def test_dashboard_when_an_agent_is_not_running_then_x_discards_its_work_a
         await opened.until(lambda: "a" not in opened.fleet.agents)
         message = opened.app.window_state.last_outcome.sentence
     assert is_gone(project)
-    assert restore(project, message) == {"a": "a\n", "new": "untracked\n"}
+    assert restore(project, message) == (["?? new"], {"new": "untracked\n"})

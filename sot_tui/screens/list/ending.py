@@ -114,6 +114,8 @@ async def _confirm_and_discard_work(screen: BaseScreen[None], agent: _AgentToEnd
         outcome = await agent.machine.client.run_command(DiscardWorktree(git.top))
         if not outcome.good:
             outcome = CommandOutcome.failure(f"Removed {name}, but its worktree stays: {outcome.sentence}")
+        if agent.entry.machine:  # the message names a command to run there
+            outcome = CommandOutcome(outcome.good, f"On {agent.entry.machine}: {outcome.sentence}")
     window_state.show_command_result(outcome)
 
 

@@ -39,7 +39,7 @@ Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
 
   --dry-run    remove nothing
   --ignored    also remove worktrees that contain ignored files, such as build output or .env
-  --discard    also remove uncommitted and unmerged work, and print the git command that brings it back
+  --discard    also remove uncommitted and unmerged work, and print the command that brings it back
 
 Run it inside the project. Only worktrees created by the dashboard or by worktree-new are removed, along with their
 branches. Uncommitted or unmerged work is kept unless you discard it. Agents cannot use --discard.
@@ -160,7 +160,7 @@ def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: 
         return ""
     try:
         if discard:
-            restore, reason = discard_worktree.save_work_and_remove_worktree(repo, tree)
+            restore, reason = discard_worktree.save_work_and_remove_worktree(repo, state)
         else:
             restore, reason = "", remove_worktree.remove_worktree_and_branch(repo, tree)
     except SotError as error:

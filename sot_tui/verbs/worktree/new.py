@@ -25,6 +25,8 @@ from sot_tui.wire import endpoints
 from sot_tui.work import new_worktree, project as projects, worktrees
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
 
@@ -34,8 +36,10 @@ Examples:
   sot-tui worktree-new rotation --base origin/v2         branch off another local or remote branch
   sot-tui worktree-new rotation --task 'turn the axes'   give the new agent its first prompt
   sot-tui worktree-new rotation -- --model opus          pass arguments to the agent
+  sot-tui worktree-new rotation --restore                bring back a worktree that was discarded
 
 Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--no-row] [-- ARGS...]
+       sot-tui worktree-new SHORTNAME --restore [--base BRANCH]
 
 Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.
 The base is fetched first; if the local branch is merely behind, the worktree starts from the remote one.
@@ -51,23 +55,17 @@ _NO_ROW = "--no-row"
 def main(argv: list[str]) -> int:
     """Create the worktree and print its path. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    values, usage_error = args.values_by_option_name, args.error
+    values = args.values_by_option_name
     operands, agent_args = split_agent_arguments(argv, args)
     agent, task = values.get("--agent", catalog.DEFAULT.key), values.get("--task", "")
-    if usage_error or len(operands) != 1:
-        usage_error = usage_error or "say one short name"
-    elif not worktrees.is_valid_worktree_name(operands[0]):
-        usage_error = "a short name has letters, digits, '.', '_' and '-', 40 at most"
-    elif not catalog.is_known_agent(agent, os.environ):
-        usage_error = f"no such agent: {agent}"
-    elif agent_args and (args.has_option(_NO_ROW) or agent == catalog.SHELL.key):
-        usage_error = "no agent is started, so nothing takes the arguments after --"
-    if usage_error:
+    if usage_error := args.error or _find_usage_error(args, operands, agent_args):
         return report_usage_error(USAGE, f"{_PREFIX} {usage_error}")
     home = get_current_comm_home()
     caller = identify_caller(home)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
+    if args.has_option("--restore"):
+        return _restore_worktree(operands[0], values.get("--base", ""))
     try:
         path, base, warnings = new_worktree.create_worktree(
             identity.get_working_folder(), operands[0], values.get("--base", "")
@@ -98,6 +96,35 @@ def main(argv: list[str]) -> int:
         print_undelivered_task(task)
         return ExitCode.OK if args.has_option(_NO_ROW) else ExitCode.FAILED
     return ExitCode.OK
+
+
+def _find_usage_error(args: options.ParsedArgs, operands: Sequence[str], agent_args: Sequence[str]) -> str:
+    values = args.values_by_option_name
+    agent = values.get("--agent", catalog.DEFAULT.key)
+    if len(operands) != 1:
+        return "say one short name"
+    if not worktrees.is_valid_worktree_name(operands[0]):
+        return "a short name has letters, digits, '.', '_' and '-', 40 at most"
+    if not catalog.is_known_agent(agent, os.environ):
+        return f"no such agent: {agent}"
+    if args.has_option("--restore") and (agent_args or "--task" in values or "--agent" in values):
+        return "--restore starts no agent"
+    if agent_args and (args.has_option(_NO_ROW) or agent == catalog.SHELL.key):
+        return "no agent is started, so nothing takes the arguments after --"
+    return ""
+
+
+def _restore_worktree(shortname: str, base: str) -> int:
+    from sot_tui.work import discard_worktree  # noqa: PLC0415  (it loads the merge code)
+
+    try:
+        worktree = discard_worktree.restore_worktree(identity.get_working_folder(), shortname, base)
+    except SotError as error:
+        return report_failure(f"{_PREFIX} {error.message}")
+    print_stderr(*(f"{_PREFIX} {warning}" for warning in worktree.errors))
+    print_result(f"restored {worktree.path} on {worktrees.branch_name_for_worktree(shortname)}")
+    print_result("  resume its conversation from the dashboard's history, or start a new agent there")
+    return report_failure(f"{_PREFIX} {reason}") if (reason := _run_setup_command(worktree.path)) else ExitCode.OK
 
 
 def _run_setup_command(path: str) -> str:

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 SQUASH_TRAILER = "Squashed-from: "
 """The trailer of a squash commit that names the tip of the squashed branch."""
+DISCARDED_REFS = "refs/sot-tui/discarded"
+"""The ref prefix for the tips of branches that the user discarded."""
 SQUASHED_REFS = "refs/sot-tui/merged"
 """The ref prefix under which the tips of squashed branches are saved."""
 SERVER_MERGE_REFS = "refs/sot-tui/merged-as"
