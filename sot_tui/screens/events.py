@@ -113,7 +113,7 @@ class EventsScreen(BaseScreen[None]):
     def _show_selected_event_details(self) -> None:
         event = self._selected_event()
         no_matches = (
-            "Nothing matches. Try any text, kind:mail or !not. "
+            "Nothing matches. Try any text, kind:mail or !word to exclude. "
             f"Press {key_label_for('back', KeyContext.EVENTS)} to show all"
         )
         if event is None and self._events and self._filter_input_widget.text:

@@ -58,7 +58,7 @@ def format_no_filter_matches_text() -> Content:
     """Return the text shown when the filter hides every agent."""
     return show.fill_markup_template(
         "[b]Nothing matches the filter.[/]\n\n"
-        "Try any text, is:needs, state:idle, host:name or !not. Press $key to show all.",
+        "Try any text, is:needs, state:idle, host:name or !word to exclude. Press $key to show all.",
         key=key_label_for("back"),
     )
 

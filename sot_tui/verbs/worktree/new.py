@@ -98,7 +98,7 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _find_usage_error(args: options.ParsedArgs, operands: Sequence[str], agent_args: Sequence[str]) -> str:
+def _find_usage_error(args: options.ParsedArgs, operands: Sequence[str], agent_args: Sequence[str] | None) -> str:
     values = args.values_by_option_name
     agent = values.get("--agent", catalog.DEFAULT.key)
     if len(operands) != 1:
