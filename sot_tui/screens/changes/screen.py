@@ -105,21 +105,17 @@ class ChangesScreen(BaseScreen[None]):
         """Load the review comments and the first diff.
 
         In a large repository this diff covers only the files already known to have changed. A later load finds the
-        rest. If nothing is new since the user last looked, all changes are shown instead of an empty screen.
+        rest.
         """
         await self._load_review()
         self._diff_requested.set()
         try:
-            loaded = await self._loader.load_diff(quick=True)
-            if loaded.diff.is_since_seen and not loaded.diff.files:
-                self._loader.range = DiffRange.SINCE_BASE
-                loaded = await self._loader.load_diff(quick=True)
+            return await self._loader.load_diff(quick=True)
         except UnreadableError as error:
             return make_empty_diff_with_note(
                 f"The changes could not be read: {error.message}. Press "
                 f"{key_label_for('reload', KeyContext.CHANGES)} to try again"
             )
-        return loaded
 
     async def _load_review(self) -> None:
         """Load the saved review comments and viewed-file marks, keeping any that the user added while they loaded."""
