@@ -58,7 +58,9 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
         row.wait_for_state("idle")
         row.submit_prompt(word)
         until(lambda: api.count_in_last_turn(word), row.text)
-        assert [one for one in TOPICS if api.count_in_last_turn(one)] == [topic]
+        # A worktree is named after its conversation, and an agent is told the addresses of the others.
+        sent = [one for one in TOPICS if api.count_in_last_turn(one) > api.count_in_last_turn(f"-wt-{one}")]
+        assert sent == [topic]
         row.wait_for_state("done")
         return row, until(lambda: found(word))
 
