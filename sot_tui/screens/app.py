@@ -7,33 +7,29 @@ import os
 from time import monotonic
 from typing import TYPE_CHECKING, ClassVar
 
-from textual.app import App
-from textual.css.query import NoMatches
 from textual.events import AppBlur, Event, InputEvent, Key, MouseDown, MouseEvent, Paste
 from textual.message import Message
 from textual.notifications import Notify
-from textual.worker import Worker, WorkerFailed, WorkerState
+from textual.worker import Worker, WorkerState
 
 from sot_tui.keys.keymap import Keymap
 from sot_tui.screens import actions, alerts, clipboard, opener, show, terminal_tab, themes
 from sot_tui.screens.actions import KeyContext, key_label_for, make_key_bindings_for_context
 from sot_tui.screens.base_screen import OPENING, BaseScreen, format_worker_error
+from sot_tui.screens.internals.app import PatchedApp, get_terminal_driver, write_to_terminal
+from sot_tui.screens.internals.terminal_driver import TerminalDriver, get_original_key_press
 from sot_tui.screens.key_queue import KeyQueue, PostponableUpdate
 from sot_tui.screens.list.nav import AgentListScreen
-from sot_tui.screens.output.frame_encoder import ScreenUpdate
 from sot_tui.screens.redraw_schedule import ACTIVE_SECS, RedrawSchedule
 from sot_tui.screens.terminal import key_values
 from sot_tui.screens.terminal.cells import UnderlineStyleFilter
-from sot_tui.screens.terminal_driver import TerminalDriver, get_original_key_press
 from sot_tui.screens.window_state import WindowState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from rich.console import RenderableType
     from textual.binding import BindingType
     from textual.screen import Screen
-    from textual.timer import Timer, TimerCallback
 
     from sot_tui.base.config import Config
     from sot_tui.engine.client import EngineClient
@@ -62,7 +58,7 @@ class FleetChanged(Message):
         return isinstance(message, FleetChanged)
 
 
-class SotApp(App[None]):
+class SotApp(PatchedApp):
     """The dashboard application. It talks to the engine through one client."""
 
     TITLE = "sot"
@@ -90,9 +86,9 @@ class SotApp(App[None]):
         self.settings: LiveSettings | None = None
         """Set only in the real dashboard."""
         if signs is not None:
-            self._filters.append(signs)
+            self.add_line_filter(signs)
         theme = themes.MONO if no_colour else theme
-        self._filters.append(UnderlineStyleFilter(lambda: self.console, colours=not no_colour))
+        self.add_line_filter(UnderlineStyleFilter(lambda: self.console, colours=not no_colour))
         self.window_state = WindowState(
             client, editor, on_outcome=self._refresh_status_lines, on_marks=self.post_fleet_changed
         )
@@ -106,7 +102,7 @@ class SotApp(App[None]):
         """The role that this dashboard had when it last loaded the drafts."""
         for custom_theme in themes.CUSTOM_THEMES:
             self.register_theme(custom_theme)
-        self._set_initial_theme(theme if theme in self.available_themes else themes.DEFAULT)
+        self.set_initial_theme(theme if theme in self.available_themes else themes.DEFAULT)
         self._unsubscribe: Callable[[], None] | None = None
         self._osc, self._bell = osc, bell
         self.reports_tab_status = True
@@ -116,19 +112,8 @@ class SotApp(App[None]):
         self._last_overview: AgentListSnapshot | None = None
         self.shown = asyncio.Event()
         """Set once the first frame is painted."""
-        self.crash: BaseException | None = None
-        """The unhandled exception that ended the app."""
         if self.theme != theme:
             self._report_unknown_theme(theme)
-
-    def _set_initial_theme(self, theme: str) -> None:
-        """Set the theme before the first frame, without the reload of all style sheets that Textual would do."""
-        self.set_reactive(App.theme, theme)
-        dark = self.current_theme.dark
-        self.set_class(dark, "-dark-mode", update=False)
-        self.set_class(not dark, "-light-mode", update=False)
-        self._refresh_truecolor_filter(self.ansi_theme)
-        self.stylesheet.set_variables(self.get_css_variables())
 
     def _report_unknown_theme(self, theme: str) -> None:
         key = key_label_for("change_theme", KeyContext.EVERYWHERE)
@@ -164,7 +149,7 @@ class SotApp(App[None]):
     def adapt_theme_to_terminal(self) -> None:
         """Switch to the 16-colour theme if the terminal has only 16 colours. Called only if no theme is configured."""
         if self.console.color_system == "standard" and not self.no_color:
-            self._set_initial_theme(themes.ANSI)
+            self.set_initial_theme(themes.ANSI)
 
     # -- events --------------------------------------------------------------------------------------------------------
 
@@ -179,53 +164,20 @@ class SotApp(App[None]):
         self.stylesheet.read_all([*opener.list_deferred_stylesheets()])
         self.set_timer(_UNPAINTED_SECS, self.shown.set)
 
+    def before_paint(self) -> None:
+        self._redraws.record_that_screen_was_painted()
+
     def post_display_hook(self) -> None:
         """Signal that the first frame is painted, so that deferred loading can start."""
         self.shown.set()
-
-    def _display(self, screen: Screen[object], renderable: RenderableType | None) -> None:
-        """Draw through sot-tui's own driver, which sends only the changed cells and never waits for the terminal."""
-        if renderable is not None:
-            self._redraws.record_that_screen_was_painted()
-        if isinstance(self._driver, TerminalDriver) and isinstance(renderable, ScreenUpdate):
-            if self._running and not self._closed and not self._batch_count:  # Textual's own conditions
-                self._driver.draw_frame(renderable)
-            renderable = None
-        super()._display(screen, renderable)
-
-    def set_timer(
-        self, delay: float, callback: TimerCallback | None = None, *, name: str | None = None, pause: bool = False
-    ) -> Timer:
-        """Start a timer that fires even if it is already overdue when it starts.
-
-        Textual would skip it. Its resize timer takes 8 ms, and once that is skipped, every later resize is ignored.
-        """
-        timer = super().set_timer(delay, callback, name=name, pause=pause)
-        timer._skip = False  # noqa: SLF001
-        return timer
 
     def on_resize(self) -> None:
         """Redraw the whole screen, even if the size is unchanged.
 
         The terminal may have shrunk and grown back since the last frame, which erases part of its content.
         """
-        if isinstance(self._driver, TerminalDriver):
-            self._driver.redraw_every_cell()
-
-    def _handle_exception(self, error: Exception) -> None:
-        """Exit after an unhandled error, and store it for `main` to raise.
-
-        Textual's own crash report is suppressed, because it would print local variables.
-        """
-        cause = error.error if isinstance(error, WorkerFailed) else error
-        if self._exit and isinstance(cause, NoMatches):
-            return  # a screen was opening as the app closed, and Textual no longer mounts its widgets
-        self.crash = self.crash or cause
-        super()._handle_exception(error)
-        self._exit_renderables.clear()
-
-    def _fatal_error(self) -> None:
-        self.panic()
+        if driver := get_terminal_driver(self):
+            driver.redraw_every_cell()
 
     async def on_unmount(self) -> None:
         """Stop listening to the engine, and save the user's drafts and per-agent settings before exiting."""
@@ -281,8 +233,8 @@ class SotApp(App[None]):
     async def _deliver_input_event(self, event: Event) -> None:
         """Send an input event to the agent terminal that the user is typing in, or else let Textual handle it."""
         self._redraws.record_activity()
-        if isinstance(self._driver, TerminalDriver):
-            self.window_state.screen_lag = self._driver.output.display_lag_seconds(event.time)
+        if driver := get_terminal_driver(self):
+            self.window_state.screen_lag = driver.output.display_lag_seconds(event.time)
         if isinstance(event, MouseDown):  # its action can run before the event has bubbled up to the screen
             self.window_state.typed_at = self.window_state.clicked_at = event.time
         elif isinstance(event, Key | Paste):
@@ -361,32 +313,32 @@ class SotApp(App[None]):
         When the dashboard runs in a browser, only the title is set.
         """
         content = terminal_tab.build_terminal_tab_title_and_status(self.window_state)
-        if isinstance(self._driver, TerminalDriver):
-            self._driver.tab.set_title_and_status(
+        if driver := get_terminal_driver(self):
+            driver.tab.set_title_and_status(
                 content if self.reports_tab_status else terminal_tab.TabTitleAndStatus(content.title)
             )
         elif content.title != self.title:
-            self._write_to_terminal(terminal_tab.encode_title(content.title))
+            write_to_terminal(self, terminal_tab.encode_title(content.title))
         self.title = content.title
 
     def watch_app_focus(self, focused: bool) -> None:
-        if focused and isinstance(self._driver, TerminalDriver):
-            self._driver.tab.resend_status_in_tmux()
+        if focused and (driver := get_terminal_driver(self)):
+            driver.tab.resend_status_in_tmux()
 
     def _announce_waiting_agents(self) -> None:
         """Send the configured terminal notification or beep when an agent starts to need the user.
 
         Does nothing when the dashboard is shown in a browser.
         """
-        if not isinstance(self._driver, TerminalDriver) or (self._osc == alerts.OFF and not self._bell):
+        if not get_terminal_driver(self) or (self._osc == alerts.OFF and not self._bell):
             return
         notices = [
             text for source in self._get_notification_collectors() for text in source.take_waiting_agent_notifications()
         ]
         for notice in notices:
-            self._write_to_terminal(alerts.build_notification_escape_sequence(self._osc, notice, os.environ))
+            write_to_terminal(self, alerts.build_notification_escape_sequence(self._osc, notice, os.environ))
         if notices and self._bell:
-            self._write_to_terminal(alerts.BELL)
+            write_to_terminal(self, alerts.BELL)
 
     def _get_notification_collectors(self) -> list[alerts.NewNotificationCollector]:
         """Return the notification collector of each connected machine, creating one when it first connects.
@@ -430,10 +382,6 @@ class SotApp(App[None]):
         self.post_message(
             Notify(alerts.ToastNotification(text, severity="information" if good else "error", timeout=secs))
         )
-
-    def _write_to_terminal(self, sequence: str) -> None:
-        if self._driver is not None and not self.is_headless:
-            self._driver.write(sequence)
 
     def _refresh_status_lines(self) -> None:
         self._redraws.record_activity()

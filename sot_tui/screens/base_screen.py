@@ -11,7 +11,6 @@ from inspect import isawaitable
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from textual import on, work
-from textual._styles_cache import StylesCache
 from textual.events import MouseDown, ScreenResume
 from textual.screen import ModalScreen, Screen
 from textual.widget import Widget
@@ -20,7 +19,7 @@ from textual.worker import Worker, WorkerState, get_current_worker
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.output.compositor import CroppingCompositor
+from sot_tui.screens.internals.widgets import PatchedScreen, clear_style_cache
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import (
@@ -36,7 +35,6 @@ if TYPE_CHECKING:
 
     from textual.content import Content
     from textual.events import Key
-    from textual.geometry import Size
     from textual.widget import AwaitMount
 
     from sot_tui.screens.window_state import WindowState
@@ -60,7 +58,7 @@ HIGH_FROM = 24
 _HEIGHTS: list[tuple[int, str]] | None = [(0, LOW), (HIGH_FROM, HIGH)]
 
 
-class BaseScreen(Screen[T]):
+class BaseScreen(PatchedScreen[T]):
     """Base class of every dashboard screen. It binds keys from the action table and adds the top bar."""
 
     WHERE: ClassVar[KeyContext]
@@ -75,7 +73,6 @@ class BaseScreen(Screen[T]):
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__()
-        self._compositor = CroppingCompositor()
         self.window_state = window_state
         self._parts: dict[str, Widget] = {}
         self.workers_awaiting_user: set[object] = set()
@@ -115,7 +112,7 @@ class BaseScreen(Screen[T]):
     def on_screen_suspend(self) -> None:
         """Clear Textual's style cache when the screen closes: it would keep the last 1,024 widgets in memory."""
         if not self.is_open:
-            StylesCache.get_inner_outer.cache_clear()
+            clear_style_cache()
 
     # -- actions -----------------------------------------------------------------------------------------------------
 
@@ -124,17 +121,8 @@ class BaseScreen(Screen[T]):
         """The group of key bindings that is active now."""
         return self.WHERE
 
-    def _extend_compose(self, widgets: list[Widget]) -> None:
-        """Add the top bar, and set the layout classes now. Setting them later would restyle every widget."""
-        for cells, steps in zip(self.app.size, (_LAYOUTS, _HEIGHTS), strict=True):
-            self.add_class(*self._get_breakpoint_classes(cells, steps or []), update=False)
-        widgets.insert(0, TopBar(self.window_state, self.list_has_focus))
-        super()._extend_compose(widgets)
-
-    def _screen_resized(self, size: Size) -> None:
-        """Lay the screen out again only if its size has changed. At startup the terminal reports an unchanged size."""
-        if size != self.outer_size:
-            super()._screen_resized(size)
+    def create_header(self) -> Widget:
+        return TopBar(self.window_state, self.list_has_focus)
 
     def list_has_focus(self) -> bool:
         return False

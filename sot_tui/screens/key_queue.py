@@ -10,14 +10,15 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
+
+from sot_tui.screens.internals.widgets import has_unprocessed_messages
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
     from textual.app import App
     from textual.events import Event
-    from textual.message_pump import MessagePump
 
 WAIT_SECS = 10.0
 """The longest that queued keys wait, in total, for one blocker. A hung task must not freeze the keyboard."""
@@ -73,7 +74,7 @@ class KeyQueue:
         while idle_rounds < _IDLE_ROUNDS and app.screen_stack:
             busy = {
                 *self._blockers(),
-                *filter(_has_unprocessed_widget_messages, (app, *app.screen.walk_children(with_self=True))),
+                *filter(has_unprocessed_messages, (app, *app.screen.walk_children(with_self=True))),
             }
             if monotonic() >= deadline:
                 self._hung = busy
@@ -114,12 +115,3 @@ class PostponableUpdate:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-
-
-def _has_unprocessed_widget_messages(pump: MessagePump) -> bool:
-    """Return whether a widget's message queue is non-empty, or it is still handling a message.
-
-    This reads private attributes, because the pinned version of Textual has no public API for it.
-    """
-    queue: Any = pump._message_queue  # noqa: SLF001
-    return pump._task is not None and bool(queue.values or not queue.ready_event._waiters)  # noqa: SLF001

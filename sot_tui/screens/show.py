@@ -20,6 +20,7 @@ from textual.widgets import Static
 from sot_tui.base import clock
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.fleet.values import State
+from sot_tui.screens.internals.widgets import clear_cached_size
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -278,7 +279,7 @@ class SanitizedTextWidget(Static):
         if not isinstance(content, Content):
             raise TypeError("only a Content may be shown")
         if layout:  # Textual keeps the cached size if an earlier update still waits for its layout, as during a resize
-            self._box_model_cache.clear()
+            clear_cached_size(self)
         super().update(content, layout=layout)
 
 

@@ -9,7 +9,7 @@ import threading
 import pytest
 from textual.drivers._writer_thread import MAX_QUEUED_WRITES, WriterThread
 
-from sot_tui.screens.terminal_driver import UnbufferedTerminalWriter
+from sot_tui.screens.internals.terminal_driver import UnbufferedTerminalWriter
 
 
 @pytest.mark.parametrize("lines", [1, 3 * MAX_QUEUED_WRITES])

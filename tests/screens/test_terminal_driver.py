@@ -6,7 +6,7 @@ import io
 
 from textual.drivers._writer_thread import MAX_QUEUED_WRITES, WriterThread
 
-from sot_tui.screens.terminal_driver import TerminalDriver
+from sot_tui.screens.internals.terminal_driver import TerminalDriver
 
 
 def test_write_when_nobody_takes_what_is_written_then_it_is_dropped_and_does_not_wait() -> None:

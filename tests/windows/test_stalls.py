@@ -215,7 +215,7 @@ CRASHES = {
     "handler": "SotApp.on_ready = fail",
     "worker": "SotApp.on_ready = lambda self: self.run_worker(fail_later())",
     "engine thread": "from sot_tui.engine.service import Engine; Engine.__aenter__ = fail_later",
-    "input thread": "from sot_tui.screens.terminal_driver import TerminalDriver as T; T.run_input_thread = fail",
+    "input thread": "import sot_tui.screens.internals.terminal_driver as t; t.TerminalDriver.run_input_thread = fail",
     "start": "SotApp.__init__ = fail",
     "late import": "from sot_tui.screens.dialogs import set_up; set_up.offer_missing_setup = fail",
 }

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
-from textual.events import Paste
 from textual.message import Message
 from textual.widgets import Button, Input, TextArea
 
@@ -22,6 +21,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.internals.widgets import paste_text
 from sot_tui.screens.list import wording
 from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.drafts import (
@@ -39,6 +39,7 @@ from sot_tui.screens.widgets.suggestions import Autocomplete
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
+    from textual.events import Paste
     from textual.timer import Timer
 
     from sot_tui.engine.client import InboxMessage
@@ -132,9 +133,9 @@ class SanitizedTextArea(TextArea):
     class Cut(Message):
         """Posted when a paste was truncated to `PASTE_LIMIT`."""
 
-    async def _on_paste(self, event: Paste) -> None:
+    async def on_paste(self, event: Paste) -> None:
         clean = sanitize_lines(event.text.replace("\r", "\n") if "\n" not in event.text else event.text, PASTE_LIMIT)
-        await super()._on_paste(Paste(clean[:PASTE_LIMIT]))
+        await paste_text(self, clean[:PASTE_LIMIT])
         if max(len(clean), len(event.text)) > PASTE_LIMIT:
             self.post_message(self.Cut())
         event.stop()

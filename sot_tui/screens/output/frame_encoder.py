@@ -11,8 +11,7 @@ from itertools import compress, count
 from operator import is_not
 from typing import TYPE_CHECKING
 
-from textual._compositor import ChopsUpdate, LayoutUpdate
-
+from sot_tui.screens.internals.compositor import ScreenUpdate, get_screen_size, iter_strips_with_positions
 from sot_tui.screens.output import scrolling
 from sot_tui.screens.output.escape_writer import EscapeWriter
 from sot_tui.screens.output.screen_cells import UNKNOWN_CELL, make_cell, split_into_cells
@@ -21,12 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from rich.color import ColorSystem
-    from textual.strip import Strip
 
     from sot_tui.screens.output.screen_cells import OuterTerminalCell
-
-ScreenUpdate = LayoutUpdate | ChopsUpdate
-"""Textual's update of the whole screen, or of parts of it."""
 
 _MAX_REDRAWN_GAP = 4
 """Redrawing this many unchanged cells is no longer than moving the cursor past them."""
@@ -63,7 +58,7 @@ class FrameEncoder:
 
     def encode_frame(self, update: ScreenUpdate, cursor: tuple[int, int], color_system: ColorSystem) -> str:
         """Return the output that applies an update and places the cursor. It is empty if nothing changed."""
-        if (size := _screen_size(update)) != self._size:
+        if (size := get_screen_size(update)) != self._size:
             self._size = size
             self.forget_screen_contents()
             self._wanted = list(self._shown)
@@ -90,7 +85,7 @@ class FrameEncoder:
         that changed in that range.
         """
         changed_lines = defaultdict(list)
-        for x, y, strip in _iter_strips_with_positions(update):
+        for x, y, strip in iter_strips_with_positions(update):
             line = self._wanted[y]
             cells = split_into_cells(strip, color_system)[: max(0, len(line) - x)]
             if cells != line[x : x + len(cells)]:
@@ -110,28 +105,6 @@ class FrameEncoder:
         if scrolling.does_scrolling_save_bytes(self._shown[affected], scrolled, self._wanted[affected]):
             self._writer.scroll(region, width)
             self._shown[affected] = scrolled
-
-
-def _screen_size(update: ScreenUpdate) -> tuple[int, int]:
-    if isinstance(update, LayoutUpdate):
-        return update.region.width, update.region.height
-    return (update.chop_ends[0][-1] if update.chops else 0), len(update.chops)
-
-
-def _iter_strips_with_positions(update: ScreenUpdate) -> Iterator[tuple[int, int, Strip]]:
-    """Yield the column, line and content of each rendered line fragment (strip) in a Textual screen update."""
-    if isinstance(update, LayoutUpdate):
-        for y, strips in enumerate(update.strips):
-            x = 0
-            for strip in filter(None, strips):
-                yield x, y, strip
-                x += strip.cell_length
-        return
-    for y, left, right in update.spans:
-        if 0 <= y < len(update.chops):
-            for (x, chop), end in zip(update.chops[y].items(), update.chop_ends[y], strict=False):
-                if chop is not None and x < right and end > left:
-                    yield x, y, chop
 
 
 def _overwrite_cells(line: list[OuterTerminalCell], x: int, cells: list[OuterTerminalCell]) -> list[OuterTerminalCell]:

@@ -13,10 +13,12 @@ from itertools import repeat
 from typing import TYPE_CHECKING
 
 from rich.cells import split_graphemes
-from textual.strip import Strip
+
+from sot_tui.screens.internals.styles import get_sgr_codes
 
 if TYPE_CHECKING:
     from rich.color import ColorSystem
+    from textual.strip import Strip
 
 _SGR_PARAMETER = re.compile(r"[34]8;5;\d+|[34]8;2;\d+;\d+;\d+|\d+")
 _FOREGROUND, _BACKGROUND = re.compile(r"[39]\d\b"), re.compile(r"(4|10)\d\b")
@@ -60,10 +62,7 @@ def split_into_cells(strip: Strip, color_system: ColorSystem) -> list[OuterTermi
         if style is None:
             output_style = _parse_style("", "")
         else:
-            codes = style._ansi  # noqa: SLF001  (Textual is pinned, and `UnderlineStyleFilter` sets this attribute)
-            output_style = _parse_style(
-                Strip.render_ansi(style, color_system) if codes is None else codes, style.link or ""
-            )
+            output_style = _parse_style(get_sgr_codes(style, color_system), style.link or "")
         leading_marks, segment_cells = _split_styled_text_into_cells(text, output_style)
         if leading_marks and cells:  # they combine with the last character of the segment before
             at = -1 if cells[-1].text else -2

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from textual.message import Message
 
 from sot_tui.screens import actions
+from sot_tui.screens.internals.terminal_driver import get_original_key_press
 from sot_tui.screens.messages.compose import SanitizedTextArea
-from sot_tui.screens.terminal_driver import get_original_key_press
 
 if TYPE_CHECKING:
     from textual.events import Key
@@ -31,7 +31,7 @@ class ActionKeyTextArea(SanitizedTextArea):
         super().__init__(id=id, highlight_cursor_line=False)
         self._actions = {key: action.name for action in actions.actions_for_context(where) for key in action.keys}
 
-    async def _on_key(self, event: Key) -> None:
+    async def on_key(self, event: Key) -> None:
         key = get_original_key_press(event)  # Textual reports Alt+Enter as Enter
         action = "new_line" if key and key.name == "enter" and (key.alt or key.shift) else self._actions.get(event.key)
         if action == "new_line":

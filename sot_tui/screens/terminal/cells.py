@@ -24,6 +24,7 @@ from textual.filter import LineFilter
 from textual.strip import Strip
 
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.screens.internals.styles import get_color_system, set_sgr_codes
 from sot_tui.wake.cells import NAMED_COLORS, PLAIN
 from sot_tui.wake.passthrough import sanitize_link
 
@@ -231,14 +232,14 @@ class UnderlineStyleFilter(LineFilter):
     @lru_cache(256)  # noqa: B019  (the single instance lives as long as the app)
     def _add_underline_codes(self, style: Style) -> Style:
         kind, _, color = str(style.meta[_META]).partition(";")
-        system = self._console()._color_system  # noqa: SLF001  (Textual's strips read it the same way)
+        system = get_color_system(self._console())
         drawn = style.copy()
         if system is None:
             return drawn
         codes = f"{Strip.render_ansi(style, system)}m\x1b[4:{int(kind)}"
         if self._colours:
             codes += _underline_colour_code(color)
-        drawn._ansi = codes  # noqa: SLF001  (Textual is pinned; a strip draws a style from this attribute)
+        set_sgr_codes(drawn, codes)
         return drawn
 
 

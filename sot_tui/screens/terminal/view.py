@@ -15,9 +15,9 @@ from textual.message import Message
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import KeyPress, MouseInput
+from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
 from sot_tui.screens.terminal.live import AutoConnectingTerminalView
 from sot_tui.screens.terminal.picture import HISTORY_BATCH_ROWS, CellPosition
-from sot_tui.screens.terminal_driver import TerminalDriver
 
 if TYPE_CHECKING:
     from textual import events
@@ -153,22 +153,16 @@ class TerminalView(AutoConnectingTerminalView):
             return
         previous, self._cursor_state = self._cursor_state, state
         if state is None:
-            self._write_to_outer_terminal(_HIDE)
+            write_to_terminal(self.app, _HIDE)
             return
         self.app.cursor_position = state[0]
         if previous is None or previous[1] != state[1]:
-            self._write_to_outer_terminal(state[1])
+            write_to_terminal(self.app, state[1])
         # The cursor only moves with the next paint, so force one.
         self.refresh(Region(0, cursor.line if cursor else 0, self.size.width, 1))
 
-    def _write_to_outer_terminal(self, sequence: str) -> None:
-        driver = self.app._driver  # noqa: SLF001  (there is no other way to the terminal)
-        if driver is not None and not self.app.is_headless:
-            driver.write(sequence)
-
     def _sync_driver_key_parsing_mode(self) -> None:
-        driver = self.app._driver  # noqa: SLF001  (as above)
-        if isinstance(driver, TerminalDriver):
+        if driver := get_terminal_driver(self.app):
             driver.exact = self._is_typing
 
     # -- sending input -------------------------------------------------------------------------------------------------
@@ -179,7 +173,7 @@ class TerminalView(AutoConnectingTerminalView):
         self._sync_driver_key_parsing_mode()
         if self._cursor_state is not None:
             self._cursor_state = None
-            self._write_to_outer_terminal(_HIDE)
+            write_to_terminal(self.app, _HIDE)
 
     def queue_resize_to_dashboard_size(self, size: tuple[int, int], owner: str) -> None:
         """Queue a request to resize the agent's terminal to `size`. It is sent ahead of any keys typed later."""

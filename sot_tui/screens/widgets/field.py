@@ -23,11 +23,11 @@ class TextField(Input):
     intercepted_keys: frozenset[str] = frozenset()
     key_handler: Callable[[str], bool] | None = None
 
-    async def _on_key(self, event: Key) -> None:
+    async def on_key(self, event: Key) -> None:
         if event.key in self.intercepted_keys and self.key_handler is not None and self.key_handler(event.key):
             event.stop()
             event.prevent_default()
 
-    def _on_paste(self, event: Paste) -> None:
+    def on_paste(self, event: Paste) -> None:
         """Join pasted lines and strip control characters. Textual's `Input` would keep only the first line."""
         event.text = show.sanitize_for_editing(" ".join(event.text.splitlines()))

@@ -82,7 +82,7 @@ class RadioGroup(show.SanitizedTextWidget, can_focus=True):
         self.options = tuple(by_key.values())
         self._draw_options()
 
-    async def _on_key(self, event: Key) -> None:
+    async def on_key(self, event: Key) -> None:
         if event.key in {"enter", "tab"}:
             self._leave()
         elif event.key in _STEPS:

@@ -7,7 +7,7 @@ from textual.containers import Horizontal, VerticalScroll
 from textual.geometry import Region
 from textual.widgets import Static
 
-from sot_tui.screens.output.compositor import CroppingCompositor
+from sot_tui.screens.internals.compositor import CroppingCompositor
 
 
 class Panels(App):

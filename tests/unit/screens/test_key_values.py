@@ -11,8 +11,8 @@ from textual import events
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.terminal_values import TerminalInputModes
+from sot_tui.screens.internals.terminal_driver import KeyParser, _reinterpret_cursor_report_as_f3_key
 from sot_tui.screens.terminal import key_values
-from sot_tui.screens.terminal_driver import KeyParser, _reinterpret_cursor_report_as_f3_key
 
 if TYPE_CHECKING:
     from textual.message import Message

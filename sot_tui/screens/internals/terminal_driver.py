@@ -5,8 +5,6 @@
 * A frame holds only the cells that changed (`screens/output/`).
 * SIGTSTP, SIGTTIN and SIGTTOU do not stop the process, because that would stop the engine and keep its locks held.
   In the background the dashboard leaves the terminal alone, and it takes it again after `fg`.
-
-This overrides private methods, which is why Textual's version is pinned.
 """
 
 from __future__ import annotations
@@ -43,7 +41,7 @@ if TYPE_CHECKING:
     from textual.message import Message
 
     from sot_tui.engine.client import KeyPress
-    from sot_tui.screens.output.frame_encoder import ScreenUpdate
+    from sot_tui.screens.internals.compositor import ScreenUpdate
 
 _READ_BYTES = 4096
 """Bytes per read. A large paste takes several reads."""
@@ -232,7 +230,7 @@ class TerminalDriver(LinuxDriver):
         else:
             super().start_application_mode()  # type: ignore[no-untyped-call]
             if self._writer_thread is not None:
-                self._writer_thread._queue.maxsize = _QUEUED_WRITES  # noqa: SLF001  (Textual is pinned)
+                self._writer_thread._queue.maxsize = _QUEUED_WRITES
             self.tab.take_over_title_and_status()
         for number in (signal.SIGTTIN, signal.SIGTTOU):  # Textual resets them at every start
             signal.signal(number, _ignore_signal)
@@ -301,9 +299,9 @@ class TerminalDriver(LinuxDriver):
             self._drawn_screen = id(app.screen)
             self._encoder.forget_screen_contents()
         cursor = app.screen.outer_size.clamp_offset(app.cursor_position)
-        color_system = app.console._color_system or ColorSystem.TRUECOLOR  # noqa: SLF001  (as Textual's strips do)
+        color_system = app.console._color_system or ColorSystem.TRUECOLOR
         if frame := self._encoder.encode_frame(update, cursor, color_system):
-            self.write(f"{SYNC_START}{frame}{SYNC_END}" if app._sync_available else frame)  # noqa: SLF001
+            self.write(f"{SYNC_START}{frame}{SYNC_END}" if app._sync_available else frame)
 
     def redraw_every_cell(self) -> None:
         """Send the whole screen again, because the terminal may no longer show what was sent."""
@@ -317,7 +315,7 @@ class TerminalDriver(LinuxDriver):
         """
         if self._writer_thread is None:
             return True
-        queue = self._writer_thread._queue  # noqa: SLF001  (Textual is pinned)
+        queue = self._writer_thread._queue
         if not self._skipped_frame and queue.qsize() >= _BEHIND_WRITES:
             self._skipped_frame = True
             self.write("")  # so that the writer reports an empty queue even if it has just caught up
@@ -336,7 +334,7 @@ class TerminalDriver(LinuxDriver):
         try:
             self.run_input_thread()
         except Exception as error:  # noqa: BLE001  (Textual would print it, and it would miss the crash log)
-            self._app.call_later(self._app._handle_exception, error)  # noqa: SLF001
+            self._app.call_later(self._app._handle_exception, error)
 
     def run_input_thread(self) -> None:
         """Parse terminal input into Textual messages until the app exits."""
@@ -389,15 +387,15 @@ class TerminalDriver(LinuxDriver):
         """Queue output without waiting. It is dropped while an external editor has the terminal."""
         if self._writer_thread is not None:
             with suppress(Full):
-                self._writer_thread._queue.put_nowait(data)  # noqa: SLF001  (Textual is pinned)
+                self._writer_thread._queue.put_nowait(data)
 
     def close(self) -> None:
         """Flush the queued output. When the app is quitting, give up after a timeout, in case the terminal hangs."""
         thread, self._writer_thread = self._writer_thread, None
         if thread is None:
             return
-        thread._queue.maxsize = 0  # noqa: SLF001  (Textual is pinned)
-        thread._queue.put(None)  # noqa: SLF001
+        thread._queue.maxsize = 0
+        thread._queue.put(None)
         thread.join(None if self._app.is_running else _LAST_WRITE_S)
         if thread.is_alive():  # so that the parting message cannot block either
             with open(os.devnull, "wb") as nowhere:

@@ -24,8 +24,8 @@ def refresh_changed_lines(widget: Widget, painted: Sequence[Hashable], changed: 
     rendered, and `changed` as it should be now. Reused lines skip `render_line`. The widget must have no top border or
     padding.
     """
-    cache = widget._styles_cache  # noqa: SLF001
-    strips, dirty = cache._cache, cache._dirty_lines  # noqa: SLF001
+    cache = widget._styles_cache
+    strips, dirty = cache._cache, cache._dirty_lines
     may_have_scrolled = len(changed) > 2
     reusable = {painted[y]: strips[y] for y in changed if may_have_scrolled and y in strips and y not in dirty}
     width = widget.size.width

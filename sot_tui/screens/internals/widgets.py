@@ -1,0 +1,62 @@
+"""Overrides of private methods of Textual's `Screen`, and access to the queues and caches of widgets."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from textual._styles_cache import StylesCache
+from textual.events import Paste
+from textual.screen import Screen
+
+from sot_tui.screens.internals.compositor import CroppingCompositor
+
+if TYPE_CHECKING:
+    from textual.geometry import Size
+    from textual.message_pump import MessagePump
+    from textual.widget import Widget
+    from textual.widgets import TextArea
+
+T = TypeVar("T")
+
+
+class PatchedScreen(Screen[T]):
+    """A screen with a header that subclasses need not compose. It skips needless styling, layout and rendering."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._compositor = CroppingCompositor()
+
+    def create_header(self) -> Widget:
+        """Return the widget that goes before those from `compose`."""
+        raise NotImplementedError
+
+    def _extend_compose(self, widgets: list[Widget]) -> None:
+        """Add the header, and set the layout classes now. Setting them later would restyle every widget."""
+        for cells, steps in zip(self.app.size, (self.HORIZONTAL_BREAKPOINTS, self.VERTICAL_BREAKPOINTS), strict=True):
+            self.add_class(*self._get_breakpoint_classes(cells, steps or []), update=False)
+        widgets.insert(0, self.create_header())
+        super()._extend_compose(widgets)
+
+    def _screen_resized(self, size: Size) -> None:
+        """Lay the screen out again only if its size has changed. At startup the terminal reports an unchanged size."""
+        if size != self.outer_size:
+            super()._screen_resized(size)
+
+
+def has_unprocessed_messages(pump: MessagePump) -> bool:
+    """Return whether a widget's message queue is non-empty, or it is still handling a message."""
+    queue: Any = pump._message_queue
+    return pump._task is not None and bool(queue.values or not queue.ready_event._waiters)
+
+
+def clear_style_cache() -> None:
+    StylesCache.get_inner_outer.cache_clear()
+
+
+def clear_cached_size(widget: Widget) -> None:
+    widget._box_model_cache.clear()
+
+
+async def paste_text(area: TextArea, text: str) -> None:
+    """Insert text at once, with Textual's own handler for a paste."""
+    await area._on_paste(Paste(text))
