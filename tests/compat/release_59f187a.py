@@ -40,6 +40,17 @@ def sha(text):
     return hashlib.sha256(text.encode()).hexdigest()
 
 
+def adapt_search_index(home, ids, adapt):
+    """Make the stored index match the unpacked conversations, so that it is used and not rebuilt."""
+    state = home / ".local/state/sot/tui"
+    with closing(sqlite3.connect(state / "conversations-1.sqlite")) as index, index:
+        for row, name in ids["index"].items():
+            stat = next(home.glob(f".c*/**/{name}")).stat()
+            ((messages,),) = index.execute("select messages from files where id = ?", [row])
+            version = hash((stat.st_ino, stat.st_size, stat.st_ctime_ns))
+            index.execute("update files set version = ?, messages = ? where id = ?", [version, adapt(messages), row])
+
+
 def unpack(root):
     """Unpack the fixture into `root`/home as if it had been written there a moment ago, and return its ids."""
     subprocess.run(["tar", "--no-same-owner", "-xpmzf", DATA / "59f187a/state.tar.gz"], cwd=root, check=True)
@@ -76,12 +87,7 @@ def unpack(root):
         (folder / sha(OLD_ROOT + subject)[:length]).rename(folder / sha(f"{root}{subject}")[:length])
     (home / ".sot-comm/inbox-lock-manager").unlink()  # it names a file system
     ids = json.loads((root / "ids.json").read_text())
-    with closing(sqlite3.connect(state / "conversations-1.sqlite")) as index, index:
-        for row, name in ids["index"].items():
-            stat = next(home.glob(f".c*/**/{name}")).stat()
-            ((messages,),) = index.execute("select messages from files where id = ?", [row])
-            version = hash((stat.st_ino, stat.st_size, stat.st_ctime_ns))
-            index.execute("update files set version = ?, messages = ? where id = ?", [version, adapt(messages), row])
+    adapt_search_index(home, ids, adapt)
     return ids
 
 

@@ -1,0 +1,98 @@
+"""Terminals, plugins, daemons and dashboards of b35f239 keep running after an upgrade, and work with today's."""
+
+import json
+import re
+import shutil
+import subprocess
+import time
+from pathlib import Path
+from uuid import uuid4
+
+import pytest
+
+from tests.answers.scripted_claude import ScriptedClaude, wait_for_file_text
+from tests.compat.release_b35f239 import unpack
+from tests.machine import AgentInRow, until
+
+pytestmark = pytest.mark.e2e
+
+
+def test_terminal_when_the_release_started_it_then_a_new_dashboard_shows_types_and_ends_it(machine, old_commands):
+    new_commands, machine.commands = machine.commands, old_commands
+    row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec sh")
+    shell = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
+    machine.stop()
+
+    machine.commands = new_commands
+    dashboard = machine.start_in_tmux("sot-tui")
+    dashboard.wait_for_text("Api")
+    dashboard.type("/Api\r")
+    dashboard.wait_for_text(shell)
+    dashboard.type("\recho again-pid$$.\r")
+    dashboard.wait_for_text(f"again-{shell}")
+    row.type("printf '\\033]7501;state=blocked\\007'; exec cat\r")
+    row.wait_for_state("blocked")
+    assert machine.run_engine_command("end_row", row=row.id, remove=True)["good"]
+
+
+@pytest.mark.skipif(not shutil.which("node"), reason="needs node")
+@pytest.mark.parametrize("channel", ["released", "upgraded"])
+def test_plugin_when_the_release_installed_it_then_it_takes_prompts(machine, old_commands, tmp_path, channel):
+    unpack(tmp_path)
+    program = (old_commands if channel == "released" else machine.commands) / "sot-tui"
+    for module in tmp_path.glob("home/.claude/skills/sot-tui/hooks/*.ts"):  # they are plain JavaScript
+        source = module.read_text().replace(f"{tmp_path}/home/.local/bin/sot-tui", str(program))
+        (tmp_path / f"{module.stem}.mjs").write_text(source.replace('.ts"', '.mjs"'))
+    machine.start()
+    command, log = ["claude", Path(__file__).with_name("plugin_host.mjs"), tmp_path], tmp_path / "log"
+    with log.open("w") as output, subprocess.Popen(command, executable="node", stdout=output) as claude:
+        try:
+            session = {"sessionId": str(uuid4()), "cwd": str(machine.project), "status": "idle"}
+            machine.write(f".claude/sessions/{claude.pid}.json", session | {"statusUpdatedAt": int(time.time() * 1000)})
+            until(lambda: machine.ask("tui.fleet")["sessions"])
+            for text in ("one", "two"):
+                fields = {"to": f"session:claude:{session['sessionId']}", "text": text, "id": text}
+                until(lambda fields=fields: machine.run_engine_command("send_prompt", **fields)["delivered"])
+            assert wait_for_file_text(log) == "prompted: one\nprompted: two\n"
+        finally:
+            claude.kill()
+
+
+def test_hook_server_when_asked_as_by_the_released_plugin_then_it_answers_in_its_format(machine):
+    machine.run("join")
+    call = {"hook_event_name": "PreToolUse", "tool_name": "Bash", "agent_id": "a1"}
+    lines = ({"event": "subagent", "env": {"SOT_COMM_HOOKS": ""}}, call | {"tool_input": {"command": "sot-tui poll"}})
+    answer = machine.run("hook", "serve", stdin_text="".join(f"{json.dumps(line)}\n" for line in lines))
+    assert answer.endswith("\n\n")
+    assert json.loads(answer)["hookSpecificOutput"]["permissionDecision"] == "deny"
+
+
+@pytest.mark.parametrize("released_side", ["daemon", "dashboard"])
+def test_machines_when_one_runs_the_release_then_agents_are_listed_answered_and_typed_into(
+    machine, other_machines, old_commands, released_side
+):
+    atlas = other_machines.add("atlas", listed=False)
+    (atlas if released_side == "daemon" else machine).commands = old_commands
+    atlas.set_login(PATH=f"{atlas.commands}:/usr/bin:/bin")
+    machine.run("machine", "add", "atlas")
+    row = AgentInRow(atlas, atlas.start_row("sh", "-c", "echo pid$$.; exec sh"))
+    shell = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
+    dashboard = machine.start_in_tmux(f"{machine.commands}/sot-tui")
+    dashboard.wait_for_text("@atlas")
+    dashboard.type("/atlas\r")
+    dashboard.wait_for_text(shell)
+    dashboard.type("\recho again-pid$$.\r")
+    dashboard.wait_for_text(f"again-{shell}")
+
+    claude = ScriptedClaude(atlas)
+    with subprocess.Popen(claude.command, cwd=atlas.project, env=atlas.env) as process:
+        try:
+            hook = claude.ask()
+            dashboard.wait_for_text("1 needs you")
+            (need,) = until(lambda: [n for n in json.loads(machine.run("needs", "--json"))["needs"] if n["answers"]])
+            machine.run("answer", need["id"], "1")
+            assert hook.decision()["behavior"] == "allow"
+        finally:
+            process.kill()
+    (listed,) = machine.list_json()["machines"]
+    assert listed["version"] in subprocess.check_output([atlas.commands / "sot-tui", "--version"], text=True)
