@@ -37,8 +37,8 @@ from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import ConfirmedMergeRequest, MessageKind, UserConfirmedMergePlan, UserMergeOptions
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
-from sot_tui.fleet.state import make_agent_key_for_session, make_agent_key_for_terminal
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.messages.mail import InboxScreen
@@ -137,7 +137,7 @@ def _build_scene(folder: Path) -> Scene:
     rows, sessions = dict(scene.fleet.rows), {}
     for name, turn in AGENT_TURNS.items():
         session = _build_session(folder, name, turn)
-        sessions[make_agent_key_for_session(session) if turn.place else make_agent_key_for_terminal(name)] = session
+        sessions[make_conversation_key(session) if turn.place else make_terminal_agent_id(name)] = session
         if row := rows.get(name):
             says = f"approve Bash: {turn.text}" if turn.state == "?" else ""
             report = row.report._replace(state=session.report.state, says=says, since=NOW - 240)
@@ -382,7 +382,7 @@ def store_merges(sample_data: SampleData) -> None:
     for number, name in enumerate(("docs", "parser", "billing", "mobile")):
         failed, branch = name == "billing", f"wt/{name}"
         shown = UserConfirmedMergePlan(
-            make_agent_key_for_terminal(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main"
+            make_terminal_agent_id(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main"
         )
         state, text = (
             (MergeState.FAILED, "The check failed (exit 2)")

@@ -20,7 +20,8 @@ from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.fleet import registry_entry, state as rules
+from sot_tui.fleet import registry_entry
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.session import entry_updates
 from sot_tui.session.entry_updates import StatusUpdate
@@ -40,7 +41,7 @@ RETRY_SECS = 5.0
 
 
 def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent, StatusUpdate]:
-    """Return {agent: status update} for each dialog that has opened or closed without the registry recording it.
+    """Return {entry: status update} for each dialog that has opened or closed without the registry recording it.
 
     `waited` holds the addresses of agents that were seen blocked by a dialog. It is updated in place.
     """
@@ -48,25 +49,26 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
     waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}
     if fleet.registry.reading is not RegistryReadStatus.PRESENT or not (fleet.rows or fleet.sessions or fleet.links):
         return missing
-    for agent in fleet.agents.values():
-        if agent.fact not in {"floor", "dialog"}:
+    for agent in get_roster(fleet):
+        entry = agent.entry
+        if entry.fact not in {"floor", "dialog"}:
             continue
-        evidence, row = rules.collect_agent_state_inputs(fleet, agent), rules.find_terminal(fleet, agent)
+        evidence, row = agent.evidence, agent.row
         report, is_screen_read = (
             evidence.best_status_report,
             row is not None and catalog.get_agent_definition(row.agent).woken,
         )
         if report.is_blocked or evidence.screen.is_blocked:
-            waited.add(agent.handle)
-            if is_screen_read and agent.fact == "floor" and not evidence.ended:
-                missing[agent] = StatusUpdate(
+            waited.add(entry.handle)
+            if is_screen_read and entry.fact == "floor" and not evidence.ended:
+                missing[entry] = StatusUpdate(
                     StatusSubcommand.DIALOG, (evidence.screen.says or report.says)[:MAX_LINE_CHARS]
                 )
-        elif agent.fact == "dialog":
-            newer = agent.handle in waited or report.since >= (parse_timestamp(agent.status_at) or 0.0)
+        elif entry.fact == "dialog":
+            newer = entry.handle in waited or report.since >= (parse_timestamp(entry.status_at) or 0.0)
             has_stopped = bool(report.state) and not report.unsure and newer
             if has_stopped or evidence.ended or evidence.link.gone or (is_screen_read and evidence.screen.source):
-                missing[agent] = StatusUpdate(StatusSubcommand.RESUMED)
+                missing[entry] = StatusUpdate(StatusSubcommand.RESUMED)
     return missing
 
 
@@ -79,9 +81,9 @@ async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable
             changed.clear()
             before = find_unrecorded_dialog_changes(core.fleet, waited)
             await asyncio.sleep(DEBOUNCE_SECS)
-            for agent, fact in find_unrecorded_dialog_changes(core.fleet, waited).items() if before else ():
-                if before.get(agent) == fact:
-                    await _write_status_to_registry(core, agent, fact)
+            for entry, fact in find_unrecorded_dialog_changes(core.fleet, waited).items() if before else ():
+                if before.get(entry) == fact:
+                    await _write_status_to_registry(core, entry, fact)
             mark_healthy()
             if not before:
                 await changed.wait()
@@ -89,18 +91,18 @@ async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable
         unsubscribe()
 
 
-async def _write_status_to_registry(core: EngineCore, agent: Agent, fact: StatusUpdate) -> None:
-    def apply_status_if_entry_unchanged(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
+async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: StatusUpdate) -> None:
+    def apply_status_if_entry_unchanged(stored: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         is_unchanged = (
-            registry_entry.parse_agent(agent.handle, entry) == agent
+            registry_entry.parse_agent(entry.handle, stored) == entry
         )  # otherwise a hook has updated the entry since
-        return facts.apply_status_to_registry_entry(entry, fact.verb, fact.text, "", now) if is_unchanged else None
+        return facts.apply_status_to_registry_entry(stored, fact.verb, fact.text, "", now) if is_unchanged else None
 
     await core.may_write.wait()
     write = partial(
         entry_updates.edit_registry_entry,
         core.home,
-        agent.handle,
+        entry.handle,
         None,
         apply_status_if_entry_unchanged,
         RegistryLockTimeout.TOUCH,
@@ -109,9 +111,9 @@ async def _write_status_to_registry(core: EngineCore, agent: Agent, fact: Status
     core.rescan_requested.set()
     if isinstance(result, registry.RegistryWriteFailed):
         core.apply_event(
-            LogOnlyEvent(EventTopic.WAKE, f"@{agent.handle}: its dialog was not stamped: {result.message}", good=False)
+            LogOnlyEvent(EventTopic.WAKE, f"@{entry.handle}: its dialog was not stamped: {result.message}", good=False)
         )
         await asyncio.sleep(RETRY_SECS)
     else:
         message = "its question has closed" if fact.text is None else f"a dialog waits on you: {fact.text}"
-        core.apply_event(LogOnlyEvent(EventTopic.WAKE, f"@{agent.handle}: {message}"))
+        core.apply_event(LogOnlyEvent(EventTopic.WAKE, f"@{entry.handle}: {message}"))

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.engine.maintenance import restart
 from sot_tui.engine.rows.row import TerminalPhase
-from sot_tui.fleet import state
 from sot_tui.fleet.merges import count_pending_merges
+from sot_tui.fleet.roster import get_roster
 from sot_tui.setup import services
 from sot_tui.wire import daemon_lock, endpoints
 
@@ -49,12 +49,9 @@ def count_external_agents_needing_daemon(fleet: Fleet, now: float) -> int:
 
     On Linux such agents need no daemon, so the count is always 0.
     """
-    joined = (
-        agent
-        for agent in fleet.agents.values()
-        if state.is_local(fleet, agent) and agent.handle != fleet.operator and agent.workspace_id not in fleet.rows
-    )
-    live = sum(agent.handle in fleet.sessions or state.has_recent_heartbeat(fleet, agent, now) for agent in joined)
+    joined = (agent for agent in get_roster(fleet) if agent.is_registered and agent.is_local and not agent.is_user)
+    outside = (agent for agent in joined if agent.workspace_id not in fleet.rows)
+    live = sum(agent.address in fleet.sessions or agent.is_live(now) for agent in outside)
     return 0 if sys.platform == "linux" else live
 
 

@@ -24,8 +24,8 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalPhase, TerminalRequestRefused
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import find_agent, get_agent_work_folder, make_agent_key_for_terminal
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.roster import get_roster
 from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ async def _create_terminal(context: CommandContext, command: CreateRow) -> Start
     result = await _prepare_and_start_terminal(context, context.require_row_supervisor(), command)
     if result.good:
         context.running.forget_turn(result.row)
-        key = rules.make_agent_key_for_terminal(result.row)
+        key = make_terminal_agent_id(result.row)
         if (
             command.instead_of and key in context.core.fleet.queues
         ):  # the queued prompts were written for another conversation
@@ -121,8 +121,8 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
     rows = context.require_row_supervisor()
     async with context.opening_shell:
         if row := rows.find_terminal(command.beside):
-            agent = find_agent(context.core.fleet, make_agent_key_for_terminal(row.id))
-            entered = get_agent_work_folder(context.core.fleet, agent) if agent else ""
+            agent = get_roster(context.core.fleet).find_in_terminal(row.id)
+            entered = agent.work_folder if agent else ""
             folder = entered if entered.startswith(f"{row.root}/") else row.folder
             wanted = NewTerminalSpec(row.label, row.root, folder=folder, beside=row.beside or row.id)
         elif command.beside.startswith("/"):

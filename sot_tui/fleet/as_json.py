@@ -1,6 +1,6 @@
 """Serializes all agents' status for `--json` output and daemon responses (docs/reference/json.md).
 
-States and reasons for needing the user come from `fleet.state`, as they do for the dashboard. Keys are never omitted:
+States and reasons for needing the user come from the roster, as they do for the dashboard. Keys are never omitted:
 an unknown value is null, and so is a count that failed (never 0).
 """
 
@@ -8,25 +8,26 @@ from __future__ import annotations
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import explanation, labels, prompts, state as rules, usage
-from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.fleet import explanation, labels, usage
 from sot_tui.fleet.status.attention import (
     collect_attention_items,
     compute_dashboard_header_counts,
     get_reason_agent_needs_user,
     is_snoozed,
-    sorted_agent_keys,
+    sort_agents,
 )
 from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import MailCountStatus, RegistryLockPhase
 
 if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Agent, Fleet, InboxSummary, RegistryLockState, RowSnapshot
+    from sot_tui.fleet.values import Fleet, InboxSummary, RegistryLockState, RowSnapshot
 
 _VERSION_LIMIT = 1 << 53
 """Larger integers lose precision in many JSON parsers, and are not valid protocol versions."""
@@ -38,7 +39,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
     Agents are in list order, with those that need the user first.
     """
     counts = compute_dashboard_header_counts(fleet, now)
-    agents = [agent for key in sorted_agent_keys(fleet, now) if (agent := rules.find_agent(fleet, key))]
+    agents = sort_agents(fleet, now)
     version = fleet.registry.version
     is_valid_version = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT
     return {
@@ -53,39 +54,31 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
             **{state.value: number for state, number in counts.by_state.items()},
             "working?": counts.doubted,
         },
-        "needs_you": [serialize_attention_item(fleet, need) for need in collect_attention_items(fleet, now)],
+        "needs_you": [serialize_attention_item(need) for need in collect_attention_items(fleet, now)],
         "registry_lock": _serialize_registry_lock(fleet.lock, now),
-        "agents": [
-            serialize_agent(fleet, agent, now, marks)
-            for agent in agents
-            if not rules.is_unregistered_external_session(agent)
-        ],
+        "agents": [serialize_agent(fleet, agent, now, marks) for agent in agents if not agent.is_bare_session],
         "sessions": [
-            {**serialize_agent(fleet, agent, now, marks), **_serialize_session(fleet.sessions[agent.handle])}
+            {**serialize_agent(fleet, agent, now, marks), **_serialize_session(agent.session)}
             for agent in agents
-            if rules.is_unregistered_external_session(agent)
+            if agent.session and agent.is_bare_session
         ],
     }
 
 
-def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
+def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
     """Serialize one agent. Its address (`handle`) is null if it is not in the agent registry."""
-    row = rules.find_terminal(fleet, agent)
-    status, verdict, session = (
-        build_display_status(fleet, agent, now),
-        rules.get_state_with_source(fleet, agent, now),
-        rules.find_session(fleet, agent),
-    )
-    need, queue = get_reason_agent_needs_user(fleet, agent, now), prompts.get_prompt_queue(fleet, agent)
+    row = agent.row
+    status, verdict, session = build_display_status(fleet, agent, now), agent.status(now), agent.session
+    need, queue = get_reason_agent_needs_user(fleet, agent, now), agent.queue
     label = labels.build_agent_label(fleet, agent, marks)
     return {
-        "handle": None if agent.label else agent.handle,
+        "handle": agent.address if agent.is_registered else None,
         "listed_as": label.name,
         "title": label.title or None,
         "agent": label.agent or None,
         "place": label.place or None,
         "host": agent.host or None,
-        "here": rules.is_local(fleet, agent),
+        "here": agent.is_local,
         "state": status.state.value,
         "word": status.word,
         "summary": status.summary,
@@ -94,13 +87,13 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
         "since": _format_timestamp(status.since),
         "age_s": _age_seconds(status.since, now),
         "needs_you": need.why.name.lower() if need else None,
-        "set_aside": is_snoozed(fleet, agent),
-        "live": rules.has_recent_heartbeat(fleet, agent, now),
-        "last_seen": agent.last_seen or None,
-        "done": agent.done,
-        "fact": verdict.fact or (agent.fact if agent.state is verdict.state else "") or None,
-        "turn_by": agent.by or None,
-        "mail": _serialize_mail(fleet.get_mail(agent.handle)),
+        "set_aside": is_snoozed(agent),
+        "live": agent.is_live(now),
+        "last_seen": agent.entry.last_seen or None,
+        "done": agent.entry.done,
+        "fact": verdict.fact or (agent.entry.fact if agent.entry.state is verdict.reported else "") or None,
+        "turn_by": agent.entry.by or None,
+        "mail": _serialize_mail(agent.mail),
         "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
         "row": agent.workspace_id or (row.id if row else None),
         "run": _serialize_terminal_process(row),
@@ -109,8 +102,8 @@ def serialize_agent(fleet: Fleet, agent: Agent, now: float, marks: UserMarks | N
         "limited_until": _format_timestamp(verdict.until or None),
         "repo": agent.repo or None,
         "root": agent.root or None,
-        "work_folder": get_agent_work_folder(fleet, agent) or None,
-        "expertise": list(agent.expertise),
+        "work_folder": agent.work_folder or None,
+        "expertise": list(agent.entry.expertise),
     }
 
 
@@ -119,7 +112,7 @@ def _serialize_terminal_process(row: RowSnapshot | None) -> dict[str, Any] | Non
         return None
     return {
         "label": row.label,
-        "program": rules.get_terminal_program_name(row),
+        "program": get_terminal_program_name(row),
         "phase": row.phase,
         "ended": row.ended or None,
         "error": row.error or None,
@@ -143,12 +136,12 @@ def _serialize_session(session: Session) -> dict[str, Any]:
     }
 
 
-def serialize_attention_item(fleet: Fleet, need: AttentionItem) -> dict[str, Any]:
-    agent = rules.find_agent(fleet, need.handle)
-    session = agent and rules.find_session(fleet, agent)
+def serialize_attention_item(need: AttentionItem) -> dict[str, Any]:
+    agent = need.agent
+    session = agent and agent.session
     return {
         "kind": need.why.name.lower(),
-        "handle": agent.handle if agent and not agent.label else None,
+        "handle": agent.address if agent and agent.is_registered else None,
         "row": (agent and agent.workspace_id) or None,
         "session_id": session.id if session else None,
         "words": need.why.value,

@@ -2,7 +2,9 @@
 
 These cases are tried in order: the process has ended; a dialog is open; the turn failed; the agent is working; the turn
 was interrupted; the turn has ended (the registry entry may add detail); only the registry entry has a state; the
-program is a shell; nothing is known. A failure or dialog caused by a usage limit gives the state `limited`.
+program is a shell; nothing is known. A failure or dialog caused by a usage limit gives the state `limited`. An open
+question by mail gives `blocked`. A registered agent with no recent heartbeat is `stale`, unless it was just started, or
+its session or terminal provides evidence. No state defaults to idle.
 
 When sources disagree, status reports that the agent sends to its terminal win, then its session files, then the text on
 its screen. No I/O: the current time is an argument.
@@ -11,16 +13,37 @@ its screen. No I/O: the current time is an argument.
 from __future__ import annotations
 
 from sot_tui.agents import limit_messages
-from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, NO_REPORT, REPORT, WORKING, BackgroundTask, StatusReport
+from sot_tui.agents.report import (
+    BLOCKED,
+    DONE,
+    ERROR,
+    FILE,
+    IDLE,
+    NO_REPORT,
+    REPORT,
+    WORKING,
+    BackgroundTask,
+    StatusReport,
+)
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
-from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.values import Agent, State
+from sot_tui.fleet.values import DOUBT_SECS, MAIL, Agent, PendingAgentRequest, State
 
 COMMAND_SECS = 600.0
 """How long a background command counts as work. An older one is assumed to be a server or to hang."""
+
+UNPROVED_NEED_SECS = 86400.0
+"""How long a session in a container counts as a need. It cannot be proved alive, and its file may be left over."""
+
+STARTING = "starting"
+"""The summary of an agent that was just started and has not reported a status yet."""
+START_SECS = 30.0
+"""How long a new agent that reports nothing is shown as starting."""
+FIRST_HEARTBEAT_SECS = 90.0
+"""The same for one that has never been seen. The daemon's first heartbeat for it can take a minute."""
 
 PROCESS, REGISTRY, NONE = "process", "registry", "none"
 """Sources of evidence, in addition to those in `agents.report`."""
@@ -29,15 +52,16 @@ NO_STATUS = "no status reported yet"
 NO_REASON = "its turn failed; its terminal says why"
 SESSION_ENDED = "its session has ended"
 CUT_OFF = "its turn was cut off when its terminal ended"
-NO_LINK, NO_SESSION = HandleSessionLink(), Session("", "")
+NO_ENTRY, NO_LINK, NO_SESSION = Agent(""), HandleSessionLink(), Session("", "")
 
+_NEVER = float("inf")
 _DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a question"}
 
 
 class AgentStateInputs(NamedTuple):
     """All inputs from which one agent's state is derived."""
 
-    entry: Agent = Agent("")
+    entry: Agent = NO_ENTRY
     """The registry entry. It has no facts if its state is None."""
     link: HandleSessionLink = NO_LINK
     session_report: StatusReport = NO_REPORT
@@ -53,6 +77,16 @@ class AgentStateInputs(NamedTuple):
     interrupted: float = 0.0
     session: Session = NO_SESSION
     """Provides the transcript's text, and whether the user has seen the last answer."""
+    is_user: bool = False
+    is_out_of_reach: bool = False
+    """All that is known of it is the file of a session in a container or on another machine."""
+    mailed_questions: tuple[PendingAgentRequest, ...] = ()
+    live_secs: float | None = None
+    """How long a heartbeat lasts; None if the agent sends none."""
+    doubt_secs: float = DOUBT_SECS
+    agent_phase: str = ""
+    """The row's phase, if it was started as an agent."""
+    started: float = 0.0
 
     @property
     def status_note(self) -> str:
@@ -87,15 +121,130 @@ class DerivedAgentState(NamedTuple):
     unsure: bool = False
     until: float = 0.0
     """When the usage limit resets; 0 if unknown."""
+    masked: State | None = None
+    """The state that the sources give, if `state` is another: the agent is offline, malformed or the user."""
+    is_starting: bool = False
+    """It was started so recently that its first heartbeat or status may still be to come."""
+    is_offline: bool = False
+    """It is registered, has no recent heartbeat, and is not starting."""
+    is_doubted: bool = False
+    """It is said to be working, but only by an old registry entry or an unsure guess."""
+
+    @property
+    def reported(self) -> State:
+        """The state that the sources last gave. For example, a question stays open while its agent is offline."""
+        return self.masked or self.state
+
+    @property
+    def statement(self) -> tuple[object, ...]:
+        """What the sources last said. Unlike the whole value, it stays equal when the agent goes offline."""
+        return self.reported, self.summary, self.source, self.since, self.fact
 
     def has_usage_limit_reset(self, now: float) -> bool:
         """Return whether the usage limit that stopped the agent is known to have reset."""
         return 0 < self.until <= now
 
 
-def derive_agent_state(evidence: AgentStateInputs, now: float) -> DerivedAgentState:
+class Moment:
+    """The current time. It notes the deadlines that it is compared with, so that a result can be cached safely."""
+
+    __slots__ = ("now", "since", "until")
+
+    def __init__(self, now: float) -> None:
+        self.now = now
+        self.since, self.until = -_NEVER, _NEVER
+        """Every comparison so far gives the same answer from `since` to just before `until`."""
+
+    def note_deadline(self, deadline: float) -> None:
+        if self.since < deadline <= self.now:
+            self.since = deadline
+        elif self.now < deadline < self.until:
+            self.until = deadline
+
+    def has_reached(self, deadline: float) -> bool:
+        self.note_deadline(deadline)
+        return self.now >= deadline
+
+    def is_between(self, start: float, end: float) -> bool:
+        return self.has_reached(start) and not self.has_reached(end)
+
+
+def derive_agent_state(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
     """Work out an agent's state (working, done, stopped by a usage limit, ...) from all that is known about it."""
-    verdict, session_report = _derive_state_ignoring_usage_limit(evidence, now), evidence.session_report
+    verdict = _derive_reported_state(evidence, moment)
+    if _is_starting(evidence, moment):
+        verdict = verdict._replace(is_starting=True)
+        if verdict.source == NONE:
+            verdict = verdict._replace(summary=STARTING, since=None)
+    elif _lacks_heartbeat(evidence, moment):
+        verdict = verdict._replace(is_offline=True)
+    if verdict.state is State.WORKING:
+        is_old = verdict.source == REGISTRY and moment.has_reached((verdict.since or -_NEVER) + evidence.doubt_secs)
+        if is_old or verdict.unsure:
+            verdict = verdict._replace(is_doubted=True)
+    mask = _find_masking_state(evidence, verdict)
+    return verdict if mask is None else verdict._replace(state=mask, masked=verdict.state)
+
+
+def derive_lasting_state(evidence: AgentStateInputs) -> DerivedAgentState:
+    """Return what the sources will report once all deadlines have passed, such as those of background commands."""
+    return _derive_reported_state(evidence, Moment(_NEVER))
+
+
+def _is_starting(evidence: AgentStateInputs, moment: Moment) -> bool:
+    if evidence.in_row and evidence.agent_phase != "ready":
+        return evidence.agent_phase == "starting"
+    if evidence.in_row and moment.is_between(evidence.started, evidence.started + START_SECS):
+        return True
+    return is_newly_registered(evidence.entry, moment)
+
+
+def is_newly_registered(entry: Agent, moment: Moment) -> bool:
+    """Return whether `spawn` added an agent to the registry so recently that it may not have reported yet."""
+    registered = parse_timestamp(entry.joined) if entry.status == "spawning" else None
+    limit = START_SECS if entry.last_seen else FIRST_HEARTBEAT_SECS
+    return registered is not None and moment.is_between(registered - CLOCK_SLACK_SECS, registered + limit)
+
+
+def _lacks_heartbeat(evidence: AgentStateInputs, moment: Moment) -> bool:
+    last_seen, live_secs = evidence.entry.last_seen, evidence.live_secs
+    if live_secs is None:
+        return False
+    if (seen := parse_timestamp(last_seen)) is not None:
+        moment.note_deadline(seen + live_secs)
+    elif last_seen:  # an impossible date still counts as a heartbeat, and expires at an unknown time
+        moment.since = moment.until = moment.now
+    return not is_last_seen_recent(last_seen, moment.now, live_secs)
+
+
+def _find_masking_state(evidence: AgentStateInputs, verdict: DerivedAgentState) -> State | None:
+    if evidence.is_user:
+        return State.YOU
+    if evidence.entry.malformed:
+        return State.SILENT
+    if not verdict.is_offline:
+        return None
+    is_remembered = verdict.source in {REGISTRY, NONE, MAIL} or (verdict.state is State.ENDED and not evidence.in_row)
+    return State.STALE if is_remembered else None
+
+
+def _derive_reported_state(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
+    if evidence.is_out_of_reach:
+        report = evidence.session.report
+        if not (report.is_blocked or report.state == ERROR) or moment.has_reached(report.since + UNPROVED_NEED_SECS):
+            summary = f"last {report.state or 'seen'}, in a container or on another machine"
+            return DerivedAgentState(State.ELSEWHERE, summary, FILE, report.since or None)
+    verdict = _derive_state_of_turn(evidence, moment)
+    if not evidence.mailed_questions or evidence.ended or evidence.is_user:
+        return verdict
+    if verdict.state is State.BLOCKED and verdict.fact != "question":  # a dialog comes first
+        return verdict
+    question = evidence.mailed_questions[0]
+    return DerivedAgentState(State.BLOCKED, question.title, MAIL, question.since or None)
+
+
+def _derive_state_of_turn(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
+    verdict, session_report = _derive_state_ignoring_usage_limit(evidence, moment), evidence.session_report
     if (
         verdict.state is State.BLOCKED
         and evidence.best_status_report.vague
@@ -124,7 +273,7 @@ def derive_agent_state(evidence: AgentStateInputs, now: float) -> DerivedAgentSt
     return verdict._replace(state=State.LIMITED, until=until, fact="")
 
 
-def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, now: float) -> DerivedAgentState:
+def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
     entry, report = evidence.entry, evidence.best_status_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
@@ -141,7 +290,7 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, now: float) -
             report.since or None,
             report.says,
         )
-    busy = active_background_tasks(report, now)
+    busy = active_background_tasks(report, moment) if report.parts else []
     # If the session file cannot distinguish work from a permission prompt, the hook's `dialog` fact decides.
     if (report.state == WORKING and not (report.unsure and entry.fact == "dialog")) or busy:
         return _derive_working_state(evidence, report, busy)
@@ -163,12 +312,18 @@ def derive_state_ignoring_background_tasks(report: StatusReport) -> State:
 
     This decides when to notify the agent of mail, which need not wait for those tasks.
     """
-    return _derive_state_ignoring_usage_limit(AgentStateInputs(report=report._replace(parts=())), report.since).state
+    return _derive_state_ignoring_usage_limit(
+        AgentStateInputs(report=report._replace(parts=())), Moment(report.since)
+    ).state
 
 
-def active_background_tasks(report: StatusReport, now: float) -> list[BackgroundTask]:
+def active_background_tasks(report: StatusReport, moment: Moment) -> list[BackgroundTask]:
     """Return the background tasks that count as work: sub-agents, and recent commands that are not servers."""
-    return [part for part in report.parts if not part.command or (not part.port and now - part.since < COMMAND_SECS)]
+    return [
+        part
+        for part in report.parts
+        if not part.command or not (part.port or moment.has_reached(part.since + COMMAND_SECS))
+    ]
 
 
 def _with_background_task_ports(report: StatusReport, session_report: StatusReport) -> StatusReport:

@@ -10,24 +10,14 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
 from sot_tui.fleet import notice_policy, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, DerivedAgentState
-from sot_tui.fleet.state import (
-    describe_how_program_ended,
-    find_session,
-    find_terminal,
-    get_state,
-    get_state_with_source,
-    get_terminal_program_name,
-    has_recent_heartbeat,
-    is_local,
-    is_starting,
-    is_working_state_uncertain,
-)
 from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze, is_snoozed
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
-from sot_tui.fleet.values import MAIL, Agent, Fleet, InboxSummary, MailCountStatus, MailNoticeFailure, State
+from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
+from sot_tui.fleet.values import MAIL, Fleet, InboxSummary, MailCountStatus, MailNoticeFailure, State
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.agent_view import AgentView
 
 _TIME_FORMAT = "%H:%M:%S"
 
@@ -72,36 +62,32 @@ class StateExplanationLine(NamedTuple):
     text: str
 
 
-def explain_agent_state(fleet: Fleet, agent: Agent, now: float) -> tuple[StateExplanationLine, ...]:
+def explain_agent_state(fleet: Fleet, agent: AgentView, now: float) -> tuple[StateExplanationLine, ...]:
     """Explain an agent's state, followed by details such as its liveness, mail, usage and location."""
-    reasons = [StateExplanationLine("why", _explain_state(fleet, agent, now))]
+    reasons = [StateExplanationLine("why", _explain_state(agent, now))]
     need = get_attention_item_ignoring_snooze(fleet, agent, now)
-    if need is not None and is_snoozed(fleet, agent):
+    if need is not None and is_snoozed(agent):
         reasons.append(StateExplanationLine("set aside", f"by you, until something changes: {need.why.value}"))
     elif need is not None:
         reasons.append(StateExplanationLine("needs you", need.why.value))
-    if not agent.label:
-        reasons.append(StateExplanationLine("live", _describe_liveness(fleet, agent, now)))
-        reasons.append(
-            StateExplanationLine(
-                "mail", _describe_mail(fleet.get_mail(agent.handle), ended=has_session_ended(fleet, agent.handle, now))
-            )
-        )
-    session = find_session(fleet, agent)
+    if agent.is_registered:
+        reasons.append(StateExplanationLine("live", _describe_liveness(agent, now)))
+        reasons.append(StateExplanationLine("mail", _describe_mail(agent.mail, ended=has_session_ended(agent, now))))
+    session = agent.session
     reasons += map(StateExplanationLine._make, usage.describe_usage(session.usage, now) if session else ())
-    if agent.handle in fleet.unwoken and (
-        notice_policy.is_notified_by_typed_prompt(fleet, agent) or not (session and session.door)
+    if agent.address in fleet.unwoken and (
+        notice_policy.is_notified_by_typed_prompt(agent) or not (session and session.door)
     ):
-        reasons.append(StateExplanationLine("wake", _describe_mail_notice_failure(fleet.unwoken[agent.handle], now)))
-    if agent.workspace_id or find_terminal(fleet, agent) is not None:
-        reasons.append(StateExplanationLine("row", _describe_agent_terminal(fleet, agent)))
+        reasons.append(StateExplanationLine("wake", _describe_mail_notice_failure(fleet.unwoken[agent.address], now)))
+    if agent.workspace_id or agent.row is not None:
+        reasons.append(StateExplanationLine("row", _describe_agent_terminal(agent)))
     elif session is not None:
         reasons.append(StateExplanationLine("runs", describe_where_session_runs(session)))
     reasons.append(StateExplanationLine("root", agent.root or "unknown"))
     if (
-        not agent.label
-        and not has_session_ended(fleet, agent.handle, now)
-        and (way := notice_policy.describe_notification_method(fleet, agent))
+        agent.is_registered
+        and not has_session_ended(agent, now)
+        and (way := notice_policy.describe_notification_method(agent))
     ):
         reasons.append(StateExplanationLine("alerted by", way))
     return tuple(reasons)
@@ -115,9 +101,9 @@ def translate_explain_label_for_display(label: str) -> str:
     return _DISPLAY_LABELS.get(label, label)
 
 
-def has_session_ended(fleet: Fleet, handle: str, now: float) -> bool:
-    """Return whether the agent with this mail address (handle) is known to have ended."""
-    return handle in fleet.agents and get_state_with_source(fleet, fleet.agents[handle], now).state is State.ENDED
+def has_session_ended(agent: AgentView, now: float) -> bool:
+    """Return whether an agent is known to have ended, even if it is shown as offline."""
+    return agent.status(now).reported is State.ENDED
 
 
 def describe_where_session_runs(session: Session) -> str:
@@ -138,18 +124,18 @@ def _describe_mail_notice_failure(unwoken: MailNoticeFailure, now: float) -> str
     return f"not told of its messages: {unwoken.reason}, for {format_age(max(0.0, now - unwoken.since))}"
 
 
-def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
-    if agent.malformed:
+def _explain_state(agent: AgentView, now: float) -> str:
+    if agent.entry.malformed:
         return "its entry in the address book is not a JSON object"
-    if agent.handle == fleet.operator:
+    if agent.is_user:
         return "this is your own address"
-    derived = get_state_with_source(fleet, agent, now)
-    if derived.source == NONE and is_starting(fleet, agent, now):
+    derived = agent.status(now)
+    if derived.source == NONE and derived.is_starting:
         return "it was just started, and has not reported a status yet"
     if derived.source == NONE:
         return "no status has come from its terminal, its session file or a hook"
     evidence, since = _describe_reason_for_state(agent, derived), derived.since
-    if get_state(fleet, agent, now) is State.STALE:
+    if derived.state is State.STALE:
         return f"it was not seen for ten minutes or more; before that: {evidence}"
     when = (
         f"{format_age(now - since)} ago (at {_format_local_time(since)})" if since is not None else "at an unknown time"
@@ -157,36 +143,36 @@ def _explain_state(fleet: Fleet, agent: Agent, now: float) -> str:
     if since is None and derived.source == PROCESS:
         return evidence
     caveat = ""
-    if is_working_state_uncertain(fleet, derived, now):
+    if derived.is_doubted:
         caveat = (
             "; it does not log requests for permission"
             if derived.unsure
             else "; no heartbeat since, so it may have stopped"
         )
-    if derived.state is State.DONE and not is_local(fleet, agent):
+    if derived.reported is State.DONE and not agent.is_local:
         caveat = f"; {DONE_ON_OTHER_MACHINE}"
     return f"{evidence}, {when}{caveat}"
 
 
-def _describe_reason_for_state(agent: Agent, derived: DerivedAgentState) -> str:
+def _describe_reason_for_state(agent: AgentView, derived: DerivedAgentState) -> str:
     if derived.source == PROCESS:
-        return "its process is gone" if derived.state is State.ENDED else "no agent runs in its terminal"
+        return "its process is gone" if derived.reported is State.ENDED else "no agent runs in its terminal"
     if derived.source in _SOURCE_PHRASES and not derived.fact:
-        return f"{_SOURCE_PHRASES[derived.source]} {_STATE_PHRASES[derived.state]}"
+        return f"{_SOURCE_PHRASES[derived.source]} {_STATE_PHRASES[derived.reported]}"
     return {
         "dialog": "its agent shows a dialog",
         "question": "it asked a question",
-        "floor": "a user started this turn" if agent.by == facts.USER else "a program started this turn",
+        "floor": "a user started this turn" if agent.entry.by == facts.USER else "a program started this turn",
         "waiting": "it reported that it is waiting",
         "done": "its turn ended with nothing pending",
-    }.get(derived.fact, f"it reported the status {derived.state.value}")
+    }.get(derived.fact, f"it reported the status {derived.reported.value}")
 
 
-def _describe_agent_terminal(fleet: Fleet, agent: Agent) -> str:
-    row = find_terminal(fleet, agent)
+def _describe_agent_terminal(agent: AgentView) -> str:
+    row = agent.row
     if row is None:
         return agent.workspace_id
-    handle = f"address @{row.handle}" if agent.label and row.handle else ""
+    handle = f"address @{row.handle}" if row.handle and not agent.is_registered else ""
     status = (
         () if describe_how_program_ended(row) else (row.phase, row.ended, row.error)
     )  # the summary already describes an ended row
@@ -198,9 +184,9 @@ def _format_local_time(at: float) -> str:
     return time.strftime(_TIME_FORMAT, time.localtime(at))
 
 
-def _describe_liveness(fleet: Fleet, agent: Agent, now: float) -> str:
-    last_seen = parse_timestamp(agent.last_seen)
-    if not has_recent_heartbeat(fleet, agent, now) and is_starting(fleet, agent, now):
+def _describe_liveness(agent: AgentView, now: float) -> str:
+    last_seen = parse_timestamp(agent.entry.last_seen)
+    if not agent.is_live(now) and agent.status(now).is_starting:
         return "not yet: it is starting"
     if last_seen is None:
         return "no: it has never been seen, so messages to it fail"
@@ -208,8 +194,8 @@ def _describe_liveness(fleet: Fleet, agent: Agent, now: float) -> str:
         skew = format_age(last_seen - now)
         return f"probably: it was last seen {skew} in the future, so its clock or this machine's is wrong"
     ago = f"{format_age(now - last_seen)} ago"
-    if has_recent_heartbeat(fleet, agent, now):
-        if has_session_ended(fleet, agent.handle, now):
+    if agent.is_live(now):
+        if has_session_ended(agent, now):
             return f"it has ended; messages are accepted until ten minutes after it was last seen ({ago})"
         return f"yes, seen {ago}"
     return f"no: last seen {ago}, so messages to it fail"

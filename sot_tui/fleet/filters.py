@@ -76,7 +76,7 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
         entry.label.name_and_title,
         entry.label.kind_and_location,
         entry.label.agent,
-        "" if agent.label else f"@{agent.handle}",
+        agent.mention if agent.is_registered else "",
     )
     texts = (*names, *states, status.summary, agent.host, agent.repo, entry.mark.note)
     return any(term.text in text.casefold() for text in texts)

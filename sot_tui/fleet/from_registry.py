@@ -21,6 +21,13 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
 
+REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nothing was listed"
+"""The error message for an unreadable registry."""
+MISSING_REGISTRY_ADVICE = "nothing is to be done by hand: the next join makes it anew"
+"""The advice for a missing registry."""
+UNREADABLE_REGISTRY_ADVICE = "fixed by hand: move {path} aside; the next comm command creates an empty one"
+"""The protocol's advice for a registry that stays unreadable. It is never repaired automatically."""
+
 
 class ParsedRegistryAgents(NamedTuple):
     """The agents parsed from the registry, with each entry's raw text for detecting changes."""

@@ -12,20 +12,23 @@ import os
 import re
 from collections import Counter
 from functools import lru_cache
+from itertools import chain
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet
 
 YOU = "You"
 SEPARATOR = " · "
@@ -65,112 +68,107 @@ class AgentLabel(NamedTuple):
         return " ".join(filter(None, (self.agent, place, self.machine and f"on {self.machine}")))
 
 
-def build_agent_label(fleet: Fleet, agent: Agent, marks: UserMarks | None = None) -> AgentLabel:
+def build_agent_label(fleet: Fleet, agent: AgentView, marks: UserMarks | None = None) -> AgentLabel:
     """Build the name, title, kind and location shown for an agent.
 
     A name that the user assigned is only used if `marks` is given.
     """
     own_name = marks.get_agent_annotations(find_user_marks_key(fleet, agent, marks)).name if marks else ""
-    return build_agent_label_from_unique_name(fleet, agent, display_name(fleet, agent), own_name)
+    return build_agent_label_from_unique_name(agent, display_name(fleet, agent), own_name)
 
 
-def build_agent_label_from_unique_name(fleet: Fleet, agent: Agent, name: str, title_from_user: str) -> AgentLabel:
+def build_agent_label_from_unique_name(agent: AgentView, name: str, title_from_user: str) -> AgentLabel:
     """Build an agent's label from a display name that the caller has already made unique.
 
     This avoids a scan of all agents.
     """
-    row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
+    row, session = agent.row, agent.session
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
         name,
         title_from_user or (session.title if session else ""),
         kind,
         session.place if session and not row else "",
-        "" if rules.is_local(fleet, agent) else _short_host_name(agent),
+        "" if agent.is_local else _short_host_name(agent),
     )
 
 
-def stable_agent_key(fleet: Fleet, agent: Agent) -> str:
-    """Return a key for the agent that stays the same when it gains or loses a mail address in its terminal."""
-    row = rules.find_terminal(fleet, agent) if fleet.rows else None
-    return rules.make_agent_key_for_terminal(row.id) if row else agent.handle
-
-
-def find_user_marks_key(fleet: Fleet, agent: Agent, marks: UserMarks, machine: str = "") -> str:
+def find_user_marks_key(fleet: Fleet, agent: AgentView, marks: UserMarks, machine: str = "") -> str:
     """Return the storage key for the custom name, note and pin that the user gave an agent.
 
     An agent outside sot-tui's terminals is keyed by conversation, because a resumed conversation may get a different
     mail address. If nothing is stored for the conversation, the agent's address is the key, unless the data under that
     address was set for another conversation that is still open.
     """
-    own_key = prefix_key_with_machine(machine, stable_agent_key(fleet, agent))
-    conversation = (
-        prefix_key_with_machine(machine, rules.get_key_for_external_session(fleet, agent)) if marks.by_key else ""
-    )
+    own_key = prefix_key_with_machine(machine, make_terminal_agent_id(agent.row.id) if agent.row else agent.id)
+    conversation = prefix_key_with_machine(machine, agent.conversation_key) if marks.by_key else ""
     if not conversation:
         return own_key
     if key := marks.find_key_for_conversation(conversation):
         return key
     owner = marks.get_saved_preference(CONVERSATION, own_key)
-    return conversation if owner and rules.find_agent(fleet, split_machine_and_key(owner)[1]) else own_key
+    return conversation if owner and get_roster(fleet).find(split_machine_and_key(owner)[1]) else own_key
 
 
-def display_name(fleet: Fleet, agent: Agent) -> str:
+def display_name(fleet: Fleet, agent: AgentView) -> str:
     """Return the unique name under which an agent is listed."""
-    return get_display_names_by_key(fleet).get(agent.handle) or get_name_before_disambiguation(fleet, agent)
+    return get_display_names_by_key(fleet).get(agent.id) or get_name_before_disambiguation(fleet, agent)
 
 
 _cached: list[tuple[Fleet, Mapping[str, str]]] = []
 
 
 def get_display_names_by_key(fleet: Fleet) -> Mapping[str, str]:
-    """Return {agent key: unique display name} for all agents. Cached, since it is called once per agent."""
+    """Return {agent id: unique display name} for all agents. Cached, since it is called once per agent."""
     for cached_fleet, unique_names in _cached:
         if cached_fleet is fleet:
             return unique_names
     unique_names = assign_unique_names(
-        fleet, ((agent, get_name_before_disambiguation(fleet, agent)) for agent in rules.list_agents(fleet))
+        (agent, get_name_before_disambiguation(fleet, agent)) for agent in get_roster(fleet)
     )
     _cached[:] = [(fleet, unique_names)]
     return unique_names
 
 
-def assign_unique_names(fleet: Fleet, projects: Iterable[tuple[Agent, str]]) -> dict[str, str]:
-    """Return {agent key: unique display name}. `projects` pairs each agent with its project name, which may clash."""
-    groups: dict[str, list[Agent]] = {}
+def assign_unique_names(projects: Iterable[tuple[AgentView, str]]) -> dict[str, str]:
+    """Return {agent id: unique display name}. `projects` pairs each agent with its project name, which may clash."""
+    groups: dict[str, list[AgentView]] = {}
     for agent, project in projects:
         groups.setdefault(project, []).append(agent)
     unique_names: dict[str, str] = {}
     for project, group in groups.items():
-        unique_names |= _disambiguate_agent_names(fleet, project, group) if group[1:] else {group[0].handle: project}
-    # A qualified name can still equal another project's name. Fall back to the key, which is unique.
+        unique_names |= _disambiguate_agent_names(project, group) if group[1:] else {group[0].id: project}
+    # A qualified name can still equal another project's name. Fall back to the address or id, which is unique.
     uses = Counter(unique_names.values())
-    return {key: name if uses[name] == 1 or key == fleet.operator else key for key, name in unique_names.items()}
+    for agent in chain.from_iterable(groups.values()):
+        if uses[unique_names[agent.id]] > 1 and not agent.is_user:
+            unique_names[agent.id] = agent.wire_key
+    return unique_names
 
 
-def get_name_before_disambiguation(fleet: Fleet, agent: Agent) -> str:
+def get_name_before_disambiguation(fleet: Fleet, agent: AgentView) -> str:
     """Return an agent's project name, before any suffix is added to make it unique.
 
     For a worktree this is `repository/name`.
     """
-    if agent.handle == fleet.operator:
+    if agent.is_user:
         return YOU
-    row = rules.find_terminal(fleet, agent) if fleet.rows else None
+    row = agent.row
     if row and row.beside:
-        owner = rules.find_agent(fleet, rules.make_agent_key_for_terminal(row.beside))
+        owner = get_roster(fleet).find_in_terminal(row.beside)
         return f"{get_name_before_disambiguation(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
-    hosts = (agent.host, fleet.address_host if rules.is_local(fleet, agent) else "")
+    hosts = (agent.host, fleet.address_host if agent.is_local else "")
     if row:
-        handle = row.handle if agent.label else agent.handle
+        handle = agent.address or row.handle
         is_chosen = handle and _strip_host_suffix(handle, hosts) == handle
         return _format_worktree_name_with_repository(handle if is_chosen else row.label or row.slug, row.root)
-    session = rules.find_session(fleet, agent)
-    if session and (agent.label or _is_generated_handle(agent.handle, hosts, agent.root)):
+    session = agent.session
+    if session and (not agent.is_registered or _is_generated_handle(agent.address, hosts, agent.root)):
         folder = session.folder or agent.root
         return _format_worktree_name_with_repository(os.path.basename(folder) or session.agent, folder)
-    if _is_generated_handle(agent.handle, hosts, agent.root):
+    if _is_generated_handle(agent.address, hosts, agent.root):
         return _format_worktree_name_with_repository(os.path.basename(agent.root), agent.root)
-    return _format_worktree_name_with_repository(_strip_host_suffix(agent.handle, hosts), agent.root)
+    return _format_worktree_name_with_repository(_strip_host_suffix(agent.address, hosts), agent.root)
 
 
 @lru_cache(8192)
@@ -210,88 +208,84 @@ def _format_worktree_name_with_repository(name: str, root: str) -> str:
     return f"{inner[1]}/{name}" if inner and name.startswith(inner[2]) else name.replace("-wt-", "/", 1)
 
 
-def _short_host_name(agent: Agent) -> str:
+def _short_host_name(agent: AgentView) -> str:
     return agent.host.partition(".")[0] or "another machine"
 
 
-def _disambiguate_agent_names(fleet: Fleet, project: str, group: list[Agent]) -> dict[str, str]:
+def _disambiguate_agent_names(project: str, group: list[AgentView]) -> dict[str, str]:
     """Assign unique names to agents that share a project name."""
-    folders = {
-        agent.handle: _get_folder_agent_is_named_after(fleet, agent) for agent in group if rules.is_local(fleet, agent)
-    }
+    folders = {agent.id: _get_folder_agent_is_named_after(agent) for agent in group if agent.is_local}
     local_roots = set(folders.values()) - {""}
-    by_name: dict[str, list[Agent]] = {}
+    by_name: dict[str, list[AgentView]] = {}
     for agent in group:
-        if agent.handle in {project, fleet.operator}:  # commands match handles first, so this name cannot change
+        if agent.is_user or agent.wire_key == project:  # commands match handles first, so this name cannot change
             name = project
-        elif not rules.is_local(fleet, agent):
-            name = f"{project}@{_short_host_name(agent)}" if agent.host else agent.handle
+        elif not agent.is_local:
+            name = f"{project}@{_short_host_name(agent)}" if agent.host else agent.address
         elif len(local_roots) > 1:
-            name = os.path.join(os.path.basename(os.path.dirname(folders[agent.handle])), project)
+            name = os.path.join(os.path.basename(os.path.dirname(folders[agent.id])), project)
         else:
             name = project
         by_name.setdefault(name, []).append(agent)
     unique_names: dict[str, str] = {}
     for name, alike in by_name.items():
-        first, *others = sorted(alike, key=lambda agent: _rank_agent_for_name_conflict(fleet, agent, name))
-        if not others or _rank_agent_for_name_conflict(fleet, first, name) < _rank_agent_for_name_conflict(
-            fleet, others[0], name
-        ):
-            unique_names[first.handle] = name
+        first, *others = sorted(alike, key=lambda agent: _rank_agent_for_name_conflict(agent, name))
+        if not others or _rank_agent_for_name_conflict(first, name) < _rank_agent_for_name_conflict(others[0], name):
+            unique_names[first.id] = name
         else:
             others.append(first)
-        unique_names |= _make_names_unique_with_suffixes(fleet, name, others)
+        unique_names |= _make_names_unique_with_suffixes(name, others)
     return unique_names
 
 
-def _get_folder_agent_is_named_after(fleet: Fleet, agent: Agent) -> str:
+def _get_folder_agent_is_named_after(agent: AgentView) -> str:
     """Return the folder that an agent is named after.
 
     A session outside sot-tui's terminals uses its working folder rather than the project root in its registry entry.
     Otherwise a session in a subfolder would be renamed when it registers.
     """
-    session = None if rules.find_terminal(fleet, agent) else rules.find_session(fleet, agent)
+    session = None if agent.row else agent.session
     return (session.folder if session else "") or agent.root
 
 
-def _rank_agent_for_name_conflict(fleet: Fleet, agent: Agent, name: str) -> int:
+def _rank_agent_for_name_conflict(agent: AgentView, name: str) -> int:
     """Rank agents that share a name, to decide which keeps it without a suffix. The lowest rank wins.
 
     The order is: an agent whose address (handle) matches the name, an agent in a sot-tui terminal, a session running
     elsewhere, a leftover registry entry.
     """
     claims = (
-        agent.handle in {name, fleet.operator},
-        rules.find_terminal(fleet, agent),
-        rules.find_session(fleet, agent),
+        agent.is_user or agent.wire_key == name,
+        agent.row,
+        agent.session,
         True,
     )
     return next(rank for rank, claim in enumerate(claims) if claim)
 
 
-def _make_names_unique_with_suffixes(fleet: Fleet, name: str, agents: list[Agent]) -> dict[str, str]:
+def _make_names_unique_with_suffixes(name: str, agents: list[AgentView]) -> dict[str, str]:
     """Give each agent that shares `name` a unique name, by appending a suffix.
 
     The suffixes are tried in this order: the agent's kind, its terminal, the end of its id, its whole id. If none is
     unique, the agent's key is used as its name.
     """
 
-    def get_agent_kind(agent: Agent) -> str:
-        return session.agent if (session := rules.find_session(fleet, agent)) else ""
+    def get_agent_kind(agent: AgentView) -> str:
+        return agent.session.agent if agent.session else ""
 
-    def get_terminal_name(agent: Agent) -> str:
+    def get_terminal_name(agent: AgentView) -> str:
         # Unlike a pid, it outlasts a restart. The terminal of a server's thread is only a guess.
-        session = None if rules.find_terminal(fleet, agent) else rules.find_session(fleet, agent)
+        session = None if agent.row else agent.session
         return session.terminal.replace("/", "") if session and session.door != BY_SERVER else ""
 
-    def get_stable_id(agent: Agent) -> str:
-        row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
+    def get_stable_id(agent: AgentView) -> str:
+        row, session = agent.row, agent.session
         if row:
             return row.id
         # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.
         return (str(session.pid) if session.pid and session.door != BY_SERVER else session.id) if session else ""
 
-    suffixes: tuple[Callable[[Agent], str], ...] = (
+    suffixes: tuple[Callable[[AgentView], str], ...] = (
         get_agent_kind,
         get_terminal_name,
         lambda agent: get_stable_id(agent)[-4:],
@@ -302,5 +296,5 @@ def _make_names_unique_with_suffixes(fleet: Fleet, name: str, agents: list[Agent
         uses = Counter(map(suffix_of, agents))
         for agent in agents:
             if (suffix := suffix_of(agent)) and uses[suffix] == 1:
-                unique_names.setdefault(agent.handle, f"{name}~{suffix}")
-    return {agent.handle: unique_names.get(agent.handle, agent.handle) for agent in agents}
+                unique_names.setdefault(agent.id, f"{name}~{suffix}")
+    return {agent.id: unique_names.get(agent.id, agent.wire_key) for agent in agents}

@@ -13,19 +13,20 @@ from sot_tui.agents.doors.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
-from sot_tui.fleet import explanation, labels, state as rules
+from sot_tui.fleet import explanation, labels
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
-from sot_tui.fleet.values import MAIL, Agent, PendingAgentRequest
+from sot_tui.fleet.terminals import get_terminal_program_name
+from sot_tui.fleet.values import MAIL, PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
 
-HOOK, SERVER, KEYS = "hook", "server", "keys"
-"""The answer channels."""
 TERMINAL = ""
 """The answer channel of a request whose hook has exited: it can only be answered in the agent's own dialog."""
 REGISTRY_NAME = "the registry"
@@ -55,35 +56,28 @@ def list_items_needing_user(
 ) -> list[dict[str, Any]]:
     """Return a JSON object for each request, question or agent that is waiting for the user.
 
-    Items that the user can answer come first. `by_keys` maps an agent's key to the dialog on that agent's screen.
+    Items that the user can answer come first. `by_keys` maps an agent's `wire_key` to the dialog on its screen.
     """
     needs = []
     for need in collect_attention_items(fleet, now):
-        agent = rules.find_agent(fleet, need.handle)
-        requests = (
-            _merge_dialog_into_matching_request(rules.list_all_pending_requests(fleet, agent), by_keys.get(need.handle))
-            if agent
-            else []
-        )
-        if not requests and not (agent and rules.get_state_with_source(fleet, agent, now).source == MAIL):
+        agent = need.agent
+        key = agent.wire_key if agent else ""
+        requests = _merge_dialog_into_matching_request(list(agent.all_requests), by_keys.get(key)) if agent else []
+        if not requests and not (agent and agent.status(now).source == MAIL):
             summary = (build_display_status(fleet, agent, now).summary if agent else "") or need.why.value
-            need_id = make_attention_item_id(need.handle, need.why.name, agent and need.since)
+            need_id = make_attention_item_id(key, need.why.name, agent and need.since)
             plain = PendingAgentRequest(
                 need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, (summary,), ()
             )
-            requests = [by_keys.get(need.handle, plain)]
-        requests += rules.list_questions_mailed_to_user(fleet, agent) if agent else []
+            requests = [by_keys.get(key, plain)]
+        requests += agent.mailed_questions if agent else []
         needs += [
             _serialize_pending_request(fleet, agent, request, is_blocked=need.why is AttentionReason.BLOCKED)
             for request in requests
         ]
-    if operator := fleet.agents.get(fleet.operator):
+    if operator := get_roster(fleet).find(fleet.operator):
         listed_ids = {need["id"] for need in needs}
-        recent = (
-            question
-            for question in rules.list_questions_mailed_to_user(fleet, operator)
-            if now - question.since < UNLISTED_SECS
-        )
+        recent = (question for question in operator.mailed_questions if now - question.since < UNLISTED_SECS)
         needs += [
             _serialize_pending_request(fleet, operator, question, is_blocked=False)
             for question in recent
@@ -116,11 +110,11 @@ def _merge_dialog_into_matching_request(
 
 
 def _serialize_pending_request(
-    fleet: Fleet, agent: Agent | None, request: PendingAgentRequest, *, is_blocked: bool
+    fleet: Fleet, agent: AgentView | None, request: PendingAgentRequest, *, is_blocked: bool
 ) -> dict[str, Any]:
     if request.door == MAIL:
-        agent = fleet.agents.get(request.session, Agent(request.session))
-    row, session = (rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
+        agent = get_roster(fleet).at_address(request.session)
+    row, session = (agent.row, agent.session) if agent else (None, None)
     where = (
         f"terminal '{row.label}'"
         if row
@@ -132,9 +126,9 @@ def _serialize_pending_request(
         "id": request.id,
         "kind": request.kind,
         "name": labels.display_name(fleet, agent) if agent else REGISTRY_NAME,
-        "handle": agent.handle if agent and not agent.label else None,
+        "handle": agent.address if agent and agent.is_registered else None,
         "row": row.id if row else None,
-        "agent": session.agent if session else rules.get_terminal_program_name(row) or None,
+        "agent": session.agent if session else get_terminal_program_name(row) or None,
         "session": session.id if session else None,
         "folder": (session.folder if session else agent and agent.root) or None,
         "subagent": request.asker or None,

@@ -11,27 +11,28 @@ from sot_tui.agents import catalog
 from sot_tui.agents.report import ERROR, IDLE
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
 
 FALLBACK_AFTER_SECS = 60.0
 
 _CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
 
 
-def is_notified_by_typed_prompt(fleet: Fleet, agent: Agent) -> bool:
+def is_notified_by_typed_prompt(agent: AgentView) -> bool:
     """Return whether the agent is notified of mail primarily by typing a line into its terminal."""
-    row = rules.find_terminal(fleet, agent)
+    row = agent.row
     return catalog.get_agent_definition(row.agent).woken if row else False
 
 
 def find_sessions_notifiable_without_typing(fleet: Fleet) -> dict[str, Session]:
     """Return the sessions that can be told of new mail without typing into their terminal, keyed by mail address."""
-    pairs = ((agent, rules.find_session(fleet, agent)) for agent in (fleet.agents.values() if fleet.sessions else ()))
-    return {agent.handle: session for agent, session in pairs if session and session.door}
+    agents = (agent for agent in get_roster(fleet) if agent.is_registered) if fleet.sessions else ()
+    return {agent.address: agent.session for agent in agents if agent.session and agent.session.door}
 
 
 def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
@@ -46,11 +47,11 @@ def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
     return is_over and not in_turn and not report.is_blocked and report.kind != INTERRUPTED and not session.maybe_left
 
 
-def describe_notification_method(fleet: Fleet, entry: Agent) -> str:
+def describe_notification_method(agent: AgentView) -> str:
     """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
-    session, row = rules.find_session(fleet, entry), rules.find_terminal(fleet, entry)
+    session, row = agent.session, agent.row
     channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
-    if is_notified_by_typed_prompt(fleet, entry):
+    if is_notified_by_typed_prompt(agent):
         return (
             "a line typed into its terminal; it is told directly if your draft is in the way for a minute"
             if channel

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -18,17 +18,17 @@ _AT_REST = frozenset({State.DONE, State.IDLE, State.ERROR, State.ENDED, State.ST
 def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str, str]) -> list[AgentOrShellInFolder]:
     """Return every agent's folder and activity. Remote agents are included, because they may share the folder."""
     occupants = []
-    for agent in rules.list_agents(fleet):
-        row, state = rules.find_terminal(fleet, agent), rules.get_state(fleet, agent, now)
-        in_dialog = state is State.BLOCKED and rules.get_state_with_source(fleet, agent, now).fact != "question"
+    for agent in get_roster(fleet):
+        row, state = agent.row, agent.status(now).state
+        in_dialog = state is State.BLOCKED and agent.status(now).fact != "question"
         at_prompt = state is State.SHELL and row is not None and not row.running
-        folder = rules.get_agent_work_folder(fleet, agent)
+        folder = agent.work_folder
         if state is not State.YOU:
             occupants.append(
                 AgentOrShellInFolder(
-                    names.get(agent.handle) or rules.format_agent_name(agent),
+                    names.get(agent.id) or agent.mention,
                     folder if row is None or folder != agent.root else row.root,
-                    agent.handle,
+                    agent.address,
                     row.id if row else "",
                     in_turn=state is State.WORKING or in_dialog,
                     at_rest=state in _AT_REST or at_prompt,

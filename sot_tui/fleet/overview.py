@@ -10,17 +10,19 @@ from enum import IntEnum
 from operator import attrgetter
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet import labels, state as rules
+from sot_tui.fleet import labels
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
 from sot_tui.fleet.values import RegistryReadStatus, State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.labels import AgentLabel
     from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet
 
 STATE_LABELS = {
     State.BLOCKED: "Asking",
@@ -78,7 +80,7 @@ SortKey = tuple[AgentListSection, int, float, str, str]
 
 
 class AgentListEntry(NamedTuple):
-    agent: Agent
+    agent: AgentView
     label: AgentLabel
     state: State
     why: AttentionReason | None
@@ -100,7 +102,7 @@ class AgentListEntry(NamedTuple):
     @property
     def key_with_machine_prefix(self) -> str:
         """The key that identifies the agent across machines: `KEY` on this one, `@machine/KEY` on another."""
-        return prefix_key_with_machine(self.machine, self.agent.handle)
+        return prefix_key_with_machine(self.machine, self.agent.wire_key)
 
     @property
     def name(self) -> str:
@@ -125,9 +127,6 @@ class AgentListSnapshot(NamedTuple):
     """The number of agents that need the user. Messages to the user are counted separately."""
 
 
-identity = labels.stable_agent_key
-
-
 def build_agent_list_snapshot(fleet: Fleet, marks: UserMarks, now: float, machine: str = "") -> AgentListSnapshot:
     """Build the sorted agent list of one machine.
 
@@ -136,30 +135,29 @@ def build_agent_list_snapshot(fleet: Fleet, marks: UserMarks, now: float, machin
     """
     names = labels.get_display_names_by_key(fleet)
     return sort_entries_into_agent_list(
-        build_agent_list_entry(fleet, agent, names[agent.handle], marks, now, machine)
-        for agent in rules.list_agents(fleet)
+        build_agent_list_entry(fleet, agent, names[agent.id], marks, now, machine) for agent in get_roster(fleet)
     )
 
 
 def build_agent_list_entry(
-    fleet: Fleet, agent: Agent, name: str, marks: UserMarks, now: float, machine: str
+    fleet: Fleet, agent: AgentView, name: str, marks: UserMarks, now: float, machine: str
 ) -> AgentListEntry:
     """Build one agent's list entry. `name` is its unique name on its own machine.
 
     The dashboard reuses the result while the inputs that `screens/list/overview_cache.py` lists are unchanged.
     """
-    stable_key = prefix_key_with_machine(machine, identity(fleet, agent))
+    stable_key = prefix_key_with_machine(machine, agent.id)
     mark = marks.get_agent_annotations(labels.find_user_marks_key(fleet, agent, marks, machine))
-    state, need = rules.get_state(fleet, agent, now), get_reason_agent_needs_user(fleet, agent, now)
+    state, need = agent.status(now).state, get_reason_agent_needs_user(fleet, agent, now)
     why = need.why if need else None
-    if mark.unseen and why is None and state not in _BUSY and not is_snoozed(fleet, agent):
+    if mark.unseen and why is None and state not in _BUSY and not is_snoozed(agent):
         state, why = State.DONE, AttentionReason.DONE
-    label = labels.build_agent_label_from_unique_name(fleet, agent, f"{name}@{machine}" if machine else name, mark.name)
+    label = labels.build_agent_label_from_unique_name(agent, f"{name}@{machine}" if machine else name, mark.name)
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
     # key changes when a session gets an address.
     project = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
     if why is not None:
-        sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.handle)
+        sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.wire_key)
     else:
         rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
         sort_key = (
@@ -167,16 +165,16 @@ def build_agent_list_entry(
             rank,
             0.0,
             project,
-            agent.handle,
+            agent.wire_key,
         )
-    is_starting = state is State.SILENT and rules.is_starting(fleet, agent, now)
+    is_starting = state is State.SILENT and agent.status(now).is_starting
     return AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key, is_starting)
 
 
 def sort_entries_into_agent_list(entries: Iterable[AgentListEntry]) -> AgentListSnapshot:
     """Sort one machine's entries into display order, and count those that need the user."""
     ordered = sorted(entries, key=attrgetter("sort_key"))
-    return AgentListSnapshot({entry.agent.handle: entry for entry in ordered}, count_agents_needing_user(ordered))
+    return AgentListSnapshot({entry.agent.wire_key: entry for entry in ordered}, count_agents_needing_user(ordered))
 
 
 def combine_agent_lists(
@@ -191,10 +189,10 @@ def combine_agent_lists(
     entries = {entry.key_with_machine_prefix: entry for entry in local.entries.values()}
     for fleet, listed, clock_offset in remote:
         for handle, entry in listed.entries.items():
-            if not rules.is_local(fleet, entry.agent) or (entry.state is State.YOU and not entry.why):
+            if not entry.agent.is_local or (entry.state is State.YOU and not entry.why):
                 continue
             shared = local.entries.get(handle)
-            if shared and shared.label.machine and rules.is_local(fleet, shared.agent):
+            if shared and shared.label.machine and shared.agent.host.lower() == fleet.host.lower():
                 entries.pop(handle, None)
             section, rank, since, project, _ = entry.sort_key
             sort_key = (section, rank, since and since + clock_offset, project, entry.key_with_machine_prefix)

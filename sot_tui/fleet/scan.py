@@ -22,6 +22,7 @@ from sot_tui.comm import inbox, lock_inspection, names, registry
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet import from_registry, session_matching, snoozes, unopened_mail, wake_reasons
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import (
     STUCK_LOCK_SECS,
     Fleet,
@@ -138,7 +139,7 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
 
     Raises like `read_snapshot_of_all_agents`.
     """
-    from sot_tui.fleet import open_questions, prompts, queue_file, state as rules  # noqa: PLC0415  (as above)
+    from sot_tui.fleet import open_questions, queue_file  # noqa: PLC0415  (as above)
 
     scanned = from_registry.build_fleet_from_registry(home, environ, settings, snapshot)
     if scanned.operator in scanned.agents:
@@ -177,11 +178,7 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     scanned = scanned._replace(
         sessions=session_matching.match_sessions_to_agents(scanned, sessions, linked, home.clock.now())
     )
-    lines = (
-        {prompts.get_prompt_queue_key(scanned, agent): agent.handle for agent in rules.list_agents(scanned)}
-        if queues
-        else {}
-    )
+    lines = {agent.queue_key: agent.wire_key for agent in get_roster(scanned)} if queues else {}
     return scanned._replace(
         queues={key: queue.to_prompt_queue(line=lines.get(key, "")) for key, queue in queues.items()}
     )

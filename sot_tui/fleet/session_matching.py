@@ -12,7 +12,8 @@ from __future__ import annotations
 
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import prompts, state as rules
+from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
+from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -32,9 +33,7 @@ def match_sessions_to_agents(
     newest = sorted(sessions, key=lambda item: (item.elsewhere, -item.report.since))
     if not newest:
         return {}
-    local_agents = [
-        item for item in fleet.agents.values() if rules.is_local(fleet, item) and item.handle != fleet.operator
-    ]
+    local_agents = [item for item in fleet.agents.values() if fleet.is_local(item) and item.handle != fleet.operator]
     rows = {*fleet.rows, *(item.workspace_id for item in local_agents if item.workspace_id)}
     rowless = sorted((item for item in local_agents if not item.workspace_id), key=lambda item: item.joined)
     linked = {links[item.handle].session: item.handle for item in rowless if item.handle in links}
@@ -48,7 +47,7 @@ def match_sessions_to_agents(
     unmatched: list[Session] = []
     for session in newest:
         handle = by_process.get((session.id, session.pid)) or linked.get(session.id, "")
-        key = rules.make_agent_key_for_terminal(session.row) if session.row in rows else handle
+        key = make_terminal_agent_id(session.row) if session.row in rows else handle
         if key and key not in matched and not session.elsewhere:
             matched[key] = session
         else:
@@ -57,20 +56,16 @@ def match_sessions_to_agents(
         conversations = {item.workspace_id: links[item.handle].session for item in local_agents if item.handle in links}
         for row, session in _match_container_sessions(fleet, matched, unmatched, conversations, now):
             unmatched.remove(session)
-            if not rules.describe_how_program_ended(row):  # a killed container leaves its session file behind
-                matched[rules.make_agent_key_for_terminal(row.id)] = session._replace(row=row.id)
-    available = [
-        item
-        for item in rowless
-        if item.handle not in matched and item.root and rules.has_recent_heartbeat(fleet, item, now)
-    ]
+            if not describe_how_program_ended(row):  # a killed container leaves its session file behind
+                matched[make_terminal_agent_id(row.id)] = session._replace(row=row.id)
+    available = [item for item in rowless if item.handle not in matched and item.root and fleet.is_live(item, now)]
     available = [item for item in available if item.handle not in links or not links[item.handle].gone]
     for session in sorted(unmatched, key=lambda item: item.pid):
         handles = [item.handle for item in available if item.root == session.folder]
         if session.door == BY_SERVER:  # on a shared server, a linked handle belongs to its thread only
             handles = [handle for handle in handles if handle not in links or not links[handle].session]
         alone = sum(other.folder == session.folder for other in unmatched) == 1 and not session.elsewhere
-        key = handles[0] if alone and len(handles) == 1 else rules.make_agent_key_for_session(session)
+        key = handles[0] if alone and len(handles) == 1 else make_conversation_key(session)
         matched[f"{key}:{session.pid}" if key in matched else key] = session  # one conversation may be open twice
     return dict(sorted(matched.items()))
 
@@ -82,7 +77,7 @@ def _match_container_sessions(
 
     `conversations` maps row ids to conversation ids.
     """
-    rows = [row for row in fleet.rows.values() if rules.make_agent_key_for_terminal(row.id) not in matched]
+    rows = [row for row in fleet.rows.values() if make_terminal_agent_id(row.id) not in matched]
     candidates = [
         (session.id != conversations.get(row.id), abs(session.report.since - row.report.since), row, session)
         for session in unmatched
@@ -106,15 +101,15 @@ def _could_session_run_in_terminal(
     strict because a wrong match would hide the session from the list.
     """
     report = session.report
-    if rules.describe_how_program_ended(row):
+    if describe_how_program_ended(row):
         return session.id == conversation and report.since <= row.since + _SKEW_SECS
     if session.id == conversation:
         return True
-    if not row.report.state or session.agent not in {prompts.agent_kind_in_terminal(row), row.runs}:
+    if not row.report.state or session.agent not in {agent_kind_in_terminal(row), row.runs}:
         return False
     if report.is_blocked and not (row.report.is_blocked or row.screen.is_blocked) and now > report.since + _SKEW_SECS:
         return False
-    earlier = fleet.sessions.get(rules.make_agent_key_for_terminal(row.id))
+    earlier = fleet.sessions.get(make_terminal_agent_id(row.id))
     if earlier and not earlier.elsewhere:  # the agent runs locally and has just removed its file
         return False
     folders = {row.root, row.folder, earlier.folder if earlier else ""} - {""}

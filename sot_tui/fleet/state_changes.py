@@ -11,8 +11,9 @@ from sot_tui.agents.report import SCREEN, TITLE
 from sot_tui.agents.sessions import claude_files
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-from sot_tui.fleet import labels, state as rules, usage
+from sot_tui.fleet import labels, usage
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
 from sot_tui.fleet.values import State
 
@@ -20,8 +21,9 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.evidence import DerivedAgentState
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet
 
 SESSION_FILES_SERVICE = "agents' files"
 """The service name under which a failure to read sessions is reported. Sessions are then missing, but have not ended.
@@ -40,7 +42,7 @@ class UsageLimitNotice(NamedTuple):
     """A notice that agents have hit a usage limit. The caller stores `key` so that it is reported only once."""
 
     key: str
-    first_agent: Agent
+    first_agent: AgentView
     title: str
     message: str
 
@@ -53,7 +55,7 @@ def find_unreported_usage_limits(
     A plan is reported once until its limit resets, even if more of its agents stop in the meantime.
     """
     for plan, stopped in group_usage_limited_agents_by_plan(fleet, now).items():
-        agent, verdict = stopped[0]
+        agent, verdict = stopped[0], stopped[0].status(now)
         since, prefix = verdict.since or 0.0, f"limit:{plan.agent}:{plan.account!a}"
         ends = (
             end for name, _, end in (key.rpartition(":") for key in reported_keys) if name == prefix and end.isdecimal()
@@ -74,7 +76,7 @@ def find_unreported_usage_limits(
 class AgentStateChange(NamedTuple):
     """An agent's transition to a new state."""
 
-    agent: Agent
+    agent: AgentView
     state: State
     previous: State | None
     fleet: Fleet | None = None
@@ -87,9 +89,9 @@ def _is_status_text_pending(verdict: DerivedAgentState, session: Session | None)
         return True
     if session is None or not session.transcript:
         return False
-    if verdict.state is State.DONE:
+    if verdict.reported is State.DONE:
         return not session.finished
-    return verdict.state is State.BLOCKED and verdict.summary in claude_files.DIALOGS
+    return verdict.reported is State.BLOCKED and verdict.summary in claude_files.DIALOGS
 
 
 class StateChangeTracker:
@@ -113,40 +115,40 @@ class StateChangeTracker:
         """Return the changes since the last call."""
         changes, last, dates = [], self._last, self._signatures
         self._last, self._signatures = {}, {}
-        for agent in rules.list_agents(fleet):
-            row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
-            if not rules.is_local(fleet, agent) or agent.handle == fleet.operator or (row and row.beside):
+        for agent in get_roster(fleet):
+            row, session = agent.row, agent.session
+            if not agent.is_local or agent.is_user or (row and row.beside):
                 continue
             # An agent's key changes when it joins, but its row and session do not.
-            keys = list(filter(None, (row and row.id, agent.handle, session and f"{session.id}:{session.pid}")))
+            keys = list(filter(None, (row and row.id, agent.wire_key, session and f"{session.id}:{session.pid}")))
             known_key = next((key for key in keys if key in last), "")
             previous, seen_states, verdict = (
                 last.get(known_key),
                 dates.get(known_key, {}),
-                rules.get_state_with_source(fleet, agent, now),
+                agent.status(now),
             )
             if _is_status_text_pending(verdict, session) and now - (verdict.since or 0.0) < SETTLE_SECS:
-                verdict = previous or verdict._replace(state=State.SILENT)
+                verdict = previous or verdict._replace(state=State.SILENT, masked=None)
             is_old = verdict.source == SCREEN and row is not None and row.id in self._unread_rows
             signature = (verdict.since, verdict.summary)
             # Registry timestamps have one-second resolution, so an equal time may still be a new change.
-            is_repeat = seen_states.get(verdict.state) == signature and verdict.source != REGISTRY
+            is_repeat = seen_states.get(verdict.reported) == signature and verdict.source != REGISTRY
             has_left = (
                 not row
                 and not session
-                and (agent.handle in self._ended_handles or agent.handle in self._fleet.sessions)
+                and (agent.wire_key in self._ended_handles or agent.wire_key in self._fleet.sessions)
             )
-            is_reported = verdict.state is State.ENDED and has_left
+            is_reported = verdict.reported is State.ENDED and has_left
             if not is_old and not is_repeat and not is_reported and self._is_new_state_change(previous, verdict):
-                changes.append(AgentStateChange(agent, verdict.state, previous.state if previous else None))
+                changes.append(AgentStateChange(agent, verdict.reported, previous.reported if previous else None))
             self._last |= dict.fromkeys(keys, verdict)
-            self._signatures |= dict.fromkeys(keys, seen_states | {verdict.state: signature})
+            self._signatures |= dict.fromkeys(keys, seen_states | {verdict.reported: signature})
         changes += self._detect_ended_sessions(fleet, last)
         self._fleet, self._ended_handles = fleet, (self._ended_handles & fleet.agents.keys()) - fleet.sessions.keys()
         self._unread_rows -= {row.id for row in fleet.rows.values() if row.screen.source}
         for limit in list(find_unreported_usage_limits(fleet, now, self._limits)):
             self._limits.add(limit.key)
-            if (rules.get_state_with_source(fleet, limit.first_agent, now).since or 0.0) >= self._started_at:
+            if (limit.first_agent.status(now).since or 0.0) >= self._started_at:
                 changes.append(AgentStateChange(limit.first_agent, State.LIMITED, None))
         return changes
 
@@ -159,16 +161,16 @@ class StateChangeTracker:
             return
         running = {key for session in fleet.sessions.values() for key in (session.id, session.pid) if key}
         for key, session in self._fleet.sessions.items():
-            agent = None if session.id in running or session.pid in running else rules.find_agent(self._fleet, key)
-            if agent and agent.handle in last and not rules.find_terminal(self._fleet, agent):
-                self._ended_handles.add(agent.handle)
-                yield AgentStateChange(agent, State.ENDED, last[agent.handle].state, self._fleet)
+            agent = None if session.id in running or session.pid in running else get_roster(self._fleet).find(key)
+            if agent and agent.wire_key in last and not agent.row:
+                self._ended_handles.add(agent.wire_key)
+                yield AgentStateChange(agent, State.ENDED, last[agent.wire_key].reported, self._fleet)
 
     def _is_new_state_change(self, previous: DerivedAgentState | None, verdict: DerivedAgentState) -> bool:
         began = int(self._started_at) if verdict.source == REGISTRY else self._started_at
-        if verdict.state is State.LIMITED or (verdict.since or 0.0) < began:
+        if verdict.reported is State.LIMITED or (verdict.since or 0.0) < began:
             return False
-        if previous is None or previous.state is not verdict.state:
+        if previous is None or previous.reported is not verdict.reported:
             return True
         same_source = (previous.source, previous.fact) == (verdict.source, verdict.fact) and verdict.source not in {
             SCREEN,
@@ -176,7 +178,7 @@ class StateChangeTracker:
         }
         return (
             same_source
-            and verdict.state in _REPEATS
+            and verdict.reported in _REPEATS
             and verdict.since != previous.since
             and verdict.summary != previous.summary
         )

@@ -8,6 +8,7 @@ from types import MappingProxyType
 from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink  # noqa: TC001  (as below)
 from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a fleet uses its annotations)
+from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
@@ -21,6 +22,8 @@ DOUBT_SECS = 300
 """The default age at which a `working` state becomes uncertain. A running turn sends a heartbeat about once a minute.
 """
 
+HOOK, SERVER, KEYS = "hook", "server", "keys"
+"""The answer channels."""
 MAIL = "mail"
 """The answer channel, and the evidence source, of a question sent with `sot-tui ask`."""
 
@@ -62,8 +65,11 @@ class State(Enum):
     __hash__ = object.__hash__  # Enum.__hash__ is slow Python code, and this is called several times per agent
 
 
+BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, State.SILENT})
+
+
 class Agent(NamedTuple):
-    """The displayed fields of one registry entry. All strings are untrusted."""
+    """The displayed fields of one registry entry, which is one part of an `AgentView`. All strings are untrusted."""
 
     handle: str
     host: str = ""
@@ -91,7 +97,7 @@ class Agent(NamedTuple):
     malformed: bool = False
     """The registry's value for this handle is not a JSON object."""
     label: str = ""
-    """The name of a row or session that has no registry entry; empty otherwise."""
+    """Always empty. The field is part of the released window protocol."""
     question: str | None = None
     """This and the next field are facts that outlast a turn, regardless of the state; None if unset."""
     waiting: str | None = None
@@ -161,7 +167,10 @@ class PromptQueue(NamedTuple):
     waiting: str = ""
     """What delays the next prompt although the agent is idle, such as a draft in its input box."""
     stuck_line: str = ""
-    """The agent's list key if a prompt could not be delivered and the user must act."""
+    """The agent's `wire_key` if a prompt could not be delivered and the user must act."""
+
+
+NO_QUEUE = PromptQueue()
 
 
 class PendingAgentRequest(NamedTuple):
@@ -428,7 +437,7 @@ class Fleet(NamedTuple):
     lock_cleared: RegistryLockRemoval | None = None
     """Who cleared the last dead lock that this engine saw."""
     queues: Mapping[str, PromptQueue] = MappingProxyType({})
-    """The non-empty prompt queues, by `fleet.prompts.get_prompt_queue_key`."""
+    """The non-empty prompt queues, by `AgentView.queue_key`."""
     merges: Mapping[str, MergeQueueEntry] = MappingProxyType({})
     """The waiting, running and recently finished merges by id, in queue order."""
     git: Mapping[str, GitStatus] = MappingProxyType({})
@@ -443,6 +452,14 @@ class Fleet(NamedTuple):
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""
         return self.mail.get(handle, _NO_MAIL)
+
+    def is_local(self, entry: Agent) -> bool:
+        """Return whether a registry entry was made on this machine."""
+        return entry.host.lower() == self.host.lower()
+
+    def is_live(self, entry: Agent, now: float) -> bool:
+        """Return whether a registry entry's last heartbeat is recent enough for it to receive mail."""
+        return is_last_seen_recent(entry.last_seen, now, self.live_secs)
 
 
 _NO_MAIL = InboxSummary()

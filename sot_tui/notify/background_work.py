@@ -39,4 +39,4 @@ def has_background_work(home: CommHome, path: str, payload: NotifyHookPayload) -
         file.write({part.id: part.since for part in parts})
     except OSError:
         parts = [part for part in parts if not part.command]
-    return bool(evidence.active_background_tasks(StatusReport(parts=tuple(parts)), now))
+    return bool(evidence.active_background_tasks(StatusReport(parts=tuple(parts)), evidence.Moment(now)))

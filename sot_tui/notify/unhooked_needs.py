@@ -11,19 +11,22 @@ from __future__ import annotations
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ERROR, REPORT, SCREEN, TITLE
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import labels, state as rules
+from sot_tui.fleet import labels
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.evidence import COMMAND_SECS
-from sot_tui.fleet.needs import SERVER
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.user_marks import UserMarks
+from sot_tui.fleet.values import SERVER
 from sot_tui.notify import engine_pushes, event, text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.status.attention import AttentionItem
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet
 
 DIALOG_DELAY_SECS = 6.0
 """How long a dialog stays open before it is pushed, as in Claude Code. A user at the desk answers sooner."""
@@ -51,24 +54,24 @@ def build_pushes_for_waiting_agents(
     Dialogs are also skipped for a moment after `started`, the engine's start time. Until their details arrive, the
     engine cannot tell whether they were already pushed before it started.
     """
-    for key in dict.fromkeys((*map(rules.make_agent_key_for_terminal, fleet.rows), *fleet.sessions)):
-        agent = rules.find_agent(fleet, key)
+    for key in dict.fromkeys((*map(make_terminal_agent_id, fleet.rows), *fleet.sessions)):
+        agent = get_roster(fleet).find(key)
         need = agent and get_reason_agent_needs_user(fleet, agent, now)
         if (
             agent
             and need
             and need.since
-            and (dialogs or need.why is not AttentionReason.BLOCKED or not _is_answerable_from_phone(fleet, agent))
+            and (dialogs or need.why is not AttentionReason.BLOCKED or not _is_answerable_from_phone(agent))
             and (need.why is not AttentionReason.BLOCKED or now - started >= DIALOG_DELAY_SECS)
             and now - need.since < MAX_NEED_AGE_SECS
-            and _should_push_without_hook(fleet, agent, need, now, hooks_push)
+            and _should_push_without_hook(agent, need, now, hooks_push)
         ):
             summary = build_display_status(fleet, agent, now).summary or need.why.value
             heading = text.strip_markdown(labels.build_agent_label(fleet, agent, read_marks()).name_and_title)
             title = f"{text.truncate_end(heading, 64)} · {host}"
             about = engine_pushes.FINISHED if need.why is AttentionReason.DONE else engine_pushes.NEED
             body = text.truncate_end(text.strip_markdown(summary), text.COMPOSED_BYTES)
-            yield engine_pushes.QueuedPush(_make_push_dedup_key(fleet, key, agent, need, now), about, title, body, now)
+            yield engine_pushes.QueuedPush(_make_push_dedup_key(key, agent, need, now), about, title, body, now)
 
 
 def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str, str, bool]]:
@@ -77,34 +80,32 @@ def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str
     Both keys are used to avoid pushing a dialog twice. The push key includes the time at which the engine first saw the
     dialog, so it changes when the engine restarts. The request key comes from the request's id, and survives a restart.
     """
-    for key in (
-        dict.fromkeys((*map(rules.make_agent_key_for_terminal, fleet.rows), *fleet.sessions)) if fleet.requests else ()
-    ):
-        agent = rules.find_agent(fleet, key)
+    for key in dict.fromkeys((*map(make_terminal_agent_id, fleet.rows), *fleet.sessions)) if fleet.requests else ():
+        agent = get_roster(fleet).find(key)
         if (
             agent
             and (need := get_reason_agent_needs_user(fleet, agent, now))
             and need.since
             and need.why is AttentionReason.BLOCKED
         ):
-            for request in rules.list_pending_non_dialog_requests(fleet, agent)[:1]:
+            for request in agent.requests[:1]:
                 if request.door == SERVER:
                     lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
                     is_due = fleet.away or now - request.since >= DIALOG_DELAY_SECS
-                    yield _make_push_dedup_key(fleet, key, agent, need, now), lasting_key, is_due
+                    yield _make_push_dedup_key(key, agent, need, now), lasting_key, is_due
 
 
-def _make_push_dedup_key(fleet: Fleet, agent_key: str, agent: Agent, need: AttentionItem, now: float) -> str:
+def _make_push_dedup_key(agent_key: str, agent: AgentView, need: AttentionItem, now: float) -> str:
     # A screen or title has no timestamp, so its dialog counts as the same need until it is seen to close.
-    if need.why is AttentionReason.BLOCKED and rules.get_state_with_source(fleet, agent, now).source in {SCREEN, TITLE}:
+    if need.why is AttentionReason.BLOCKED and agent.status(now).source in {SCREEN, TITLE}:
         return _make_dedup_key_for_open_dialog(agent_key)
     kind = engine_pushes.FINISHED if need.why is AttentionReason.DONE else engine_pushes.NEED
     return f"{kind}:{agent_key}:{need.since:.3f}"
 
 
-def is_showing_dialog(fleet: Fleet, agent: Agent) -> bool:
+def is_showing_dialog(agent: AgentView) -> bool:
     """Return whether the agent runs in a terminal that sot-tui manages, and is showing a dialog."""
-    evidence = rules.collect_agent_state_inputs(fleet, agent)
+    evidence = agent.evidence
     return (
         evidence.in_row
         and not evidence.ended
@@ -114,12 +115,12 @@ def is_showing_dialog(fleet: Fleet, agent: Agent) -> bool:
 
 def list_sessions_answerable_by_phone(fleet: Fleet) -> list[str]:
     """Return the ids of the agent sessions whose questions could be answered with buttons on the phone."""
-    agents = ((session.id, rules.find_agent(fleet, key)) for key, session in fleet.sessions.items())
-    return [session_id for session_id, agent in agents if agent and _is_answerable_from_phone(fleet, agent)]
+    agents = ((session.id, get_roster(fleet).find(key)) for key, session in fleet.sessions.items())
+    return [session_id for session_id, agent in agents if agent and _is_answerable_from_phone(agent)]
 
 
-def _is_answerable_from_phone(fleet: Fleet, agent: Agent) -> bool:
-    return bool(rules.list_pending_non_dialog_requests(fleet, agent)) or is_showing_dialog(fleet, agent)
+def _is_answerable_from_phone(agent: AgentView) -> bool:
+    return bool(agent.requests) or is_showing_dialog(agent)
 
 
 def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
@@ -130,7 +131,7 @@ def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
         if row.ended or row.screen.source or row.running == "" or row.report.source == REPORT
     )
     return {
-        _make_dedup_key_for_open_dialog(rules.make_agent_key_for_terminal(row.id))
+        _make_dedup_key_for_open_dialog(make_terminal_agent_id(row.id))
         for row in inspected
         if not (row.screen.is_blocked or row.report.is_blocked)
     }
@@ -141,11 +142,11 @@ def _make_dedup_key_for_open_dialog(key: str) -> str:
 
 
 def _should_push_without_hook(
-    fleet: Fleet, agent: Agent, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
+    agent: AgentView, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
     evidence, row, since = (
-        rules.collect_agent_state_inputs(fleet, agent),
-        rules.find_terminal(fleet, agent),
+        agent.evidence,
+        agent.row,
         need.since or now,
     )
     session, is_old_enough = evidence.session, now - since >= DIALOG_DELAY_SECS
@@ -153,8 +154,8 @@ def _should_push_without_hook(
         session.agent or (row.agent if row else "")
     )
     # An agent with no local session file and no hook report runs in a container without our hooks.
-    has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or agent.state is not None)
-    if session.row and rules.is_unregistered_external_session(agent):
+    has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or agent.entry.state is not None)
+    if session.row and agent.is_bare_session:
         return False  # its row is not listed yet, or belongs to another engine
     if need.why is AttentionReason.DONE:
         if any(since - part.since < COMMAND_SECS for part in evidence.best_status_report.parts):

@@ -15,7 +15,7 @@ from textual.notifications import Notification
 
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
-from sot_tui.fleet import labels, overview, state as rules
+from sot_tui.fleet import labels, overview
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import RegistryReadStatus
@@ -80,7 +80,7 @@ def _alert_dedup_key(need: AttentionItem) -> tuple[str, AttentionReason]:
 
     All agents stopped by a usage limit share one key, so they cause a single alert.
     """
-    return "" if need.why is AttentionReason.LIMITED else need.handle, need.why
+    return need.agent.wire_key if need.agent and need.why is not AttentionReason.LIMITED else "", need.why
 
 
 class ShownPushTracker:
@@ -106,7 +106,7 @@ class ShownPushTracker:
 
 def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: str = "") -> str:
     """Return the notification text for an agent that needs the user: its name, the reason and its summary."""
-    agent = rules.find_agent(fleet, need.handle)
+    agent = need.agent
     summary = (
         build_display_status(fleet, agent, now).summary
         if agent is not None and need.why not in {AttentionReason.MAIL, AttentionReason.DEAF}
@@ -133,7 +133,7 @@ class NewNotificationCollector:
     def take_waiting_agent_notifications(self) -> list[str]:
         machine, texts = self.machine, []
         for need in self._needs.take_newly_waiting_agents(machine.fleet, machine.now()):
-            entry = machine.find_agent_list_entry(need.handle)
+            entry = machine.find_agent_list_entry(need.agent and need.agent.id)
             if entry is None or entry.key_with_machine_prefix in machine.all_agents.entries:
                 heading = entry.label.name_and_title if entry else machine.machine
                 texts.append(format_notification(machine.fleet, need, machine.now(), heading))

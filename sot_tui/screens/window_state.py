@@ -15,9 +15,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet import labels, overview, state as rules
+from sot_tui.fleet import labels, overview
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.overview import AgentListSnapshot
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_label_for
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import EngineClient
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
@@ -71,7 +73,7 @@ class _PerMachineState:
     def _init_state_for_machine(self, machine: str, client: EngineClient) -> None:
         self.machine, self.client = machine, client
         self.answered: dict[str, tuple[object, float]] = {}
-        """For each blocked handle that the user has answered: its verdict at that time, and the time."""
+        """For each blocked agent that the user has answered: its verdict at that time, and the time."""
         self.outage: MachineOutage | None = None
         """Set while there is no connection to this machine."""
         self._overview_cache = OverviewCache(machine)
@@ -220,13 +222,13 @@ class WindowState(_PerMachineState):
         """The agent list of this machine alone, in display order. Its keys do not start with the machine's name."""
         return self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
 
-    def get_agent_inputs_token(self, handle: str) -> object:
+    def get_agent_inputs_token(self, agent_id: str) -> object:
         """Return an opaque value that callers compare to tell whether an agent's data has changed.
 
         A change to the agent's git status alone does not change the value.
         """
         self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
-        return self._overview_cache.get_inputs_token(handle)
+        return self._overview_cache.get_inputs_token(agent_id)
 
     @property
     def all_agents(self) -> AgentListSnapshot:
@@ -274,8 +276,8 @@ class WindowState(_PerMachineState):
         entries = state.agents_on_this_machine.entries
         if own_key in entries:
             return entries[own_key]
-        agent = rules.find_agent(state.fleet, own_key)
-        return entries.get(agent.handle) if agent else None
+        agent = get_roster(state.fleet).find(own_key)
+        return entries.get(agent.wire_key) if agent else None
 
     def update_agent_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""
@@ -283,9 +285,7 @@ class WindowState(_PerMachineState):
         if entry := self.find_agent_list_entry(key):
             fleet = self.machine_state_for_entry(entry).fleet
             key = labels.find_user_marks_key(fleet, entry.agent, self.marks, entry.machine)
-            conversation = prefix_key_with_machine(
-                entry.machine, rules.get_key_for_external_session(fleet, entry.agent)
-            )
+            conversation = prefix_key_with_machine(entry.machine, entry.agent.conversation_key)
             if conversation not in {"", key} and any(values.values()):
                 values[CONVERSATION] = conversation
         self.marks = self.marks.with_preferences(key, values)
@@ -332,27 +332,21 @@ class WindowState(_PerMachineState):
         return self.drafts.get_or_add_draft(fresh)
 
     def record_user_answered_agent(self, key: str) -> None:
-        """Record that the user has just answered an agent. Ignored unless the agent is blocked."""
-        state, handle = self.split_key_into_machine_state_and_key(key)
-        if state and (agent := state.fleet.agents.get(handle)):
-            verdict = rules.get_state_with_source(state.fleet, agent, state.now())
-            if verdict.state is State.BLOCKED:
-                state.answered[handle] = (verdict, state.now())
-                self.on_answered(state.prefix_key_with_machine(handle))
+        """Record that the user has just answered an agent. Ignored unless the agent is registered and blocked."""
+        state, own_key = self.split_key_into_machine_state_and_key(key)
+        if state and (agent := get_roster(state.fleet).find(own_key)) and agent.is_registered:
+            status = agent.status(state.now())
+            if status.reported is State.BLOCKED:
+                state.answered[agent.id] = (status.statement, state.now())
+                self.on_answered(state.prefix_key_with_machine(agent.wire_key))
 
-    def get_time_user_answered_agent(self, handle: str) -> float | None:
+    def get_time_user_answered_agent(self, agent: AgentView) -> float | None:
         """Return the time at which the user answered a blocked agent.
 
         None if the user has not answered it, or if its status has changed since the answer.
         """
-        answer, agent = self.answered.get(handle), self.fleet.agents.get(handle)
-        return (
-            answer[1]
-            if answer is not None
-            and agent is not None
-            and answer[0] == rules.get_state_with_source(self.fleet, agent, self.now())
-            else None
-        )
+        answer = self.answered.get(agent.id)
+        return answer[1] if answer and answer[0] == agent.status(self.now()).statement else None
 
     def show_command_result(self, outcome: CommandOutcome) -> None:
         """Show a command's result as the status message of the open screen."""

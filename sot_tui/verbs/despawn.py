@@ -11,6 +11,7 @@ from functools import partial
 from sot_tui.base import config, options, user_input
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
+from sot_tui.fleet.roster import get_roster
 from sot_tui.session.terminal_control import despawning
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import report_usage_error
@@ -47,15 +48,11 @@ def _find_terminal_id_by_name(home: CommHome, name: str) -> str:
 
     Only an exact match is safe for stopping an agent.
     """
-    from sot_tui.fleet import labels, scan, state as rules  # noqa: PLC0415  (only needed to look up a name)
+    from sot_tui.fleet import labels, scan  # noqa: PLC0415  (only needed to look up a name)
 
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return ""
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
-    rows = (
-        rules.find_terminal(fleet, agent)
-        for agent in rules.list_agents(fleet)
-        if labels.display_name(fleet, agent) == name
-    )
+    rows = (agent.row for agent in get_roster(fleet) if labels.display_name(fleet, agent) == name)
     return next((row.id for row in rows if row), "")

@@ -15,7 +15,8 @@ from sot_tui.verbs.shared.console import print_json, report_failure, report_usag
 from sot_tui.verbs.worktree.changes import add_git_status_to_agents_json
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
 
 USAGE = """\
 Examples:
@@ -54,17 +55,17 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _reasons_as_json(fleet: Fleet, agent: Agent, now: float) -> list[dict[str, str]]:
+def _reasons_as_json(fleet: Fleet, agent: AgentView, now: float) -> list[dict[str, str]]:
     return [
         {"label": reason.label, "text": reason.text} for reason in explanation.explain_agent_state(fleet, agent, now)
     ]
 
 
-def _format_explanation(fleet: Fleet, agent: Agent, now: float) -> str:
+def _format_explanation(fleet: Fleet, agent: AgentView, now: float) -> str:
     """Format the agent's status line, followed by one line for each reason."""
     status = build_display_status(fleet, agent, now)
     age = "" if status.since is None else format_age(now - status.since)
-    name = labels.display_name(fleet, agent) if agent.label else f"@{agent.handle}"
+    name = agent.mention if agent.is_registered else labels.display_name(fleet, agent)
     lines = ["  ".join(part for part in (name, status.word, status.summary, age) if part)]
     reasons = [
         (explanation.translate_explain_label_for_display(label), text)

@@ -13,8 +13,9 @@ from sot_tui.base.text import sanitize_line, sanitize_line_for_stdout
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
-from sot_tui.fleet import labels, scan, state as rules
+from sot_tui.fleet import labels, scan
 from sot_tui.fleet.evidence import REGISTRY
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 from sot_tui.session import identity, user_check
 from sot_tui.verbs.machines import listings
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
@@ -114,18 +115,20 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
         entry = snapshot.entry(handle) or {}
         line = _format_registry_entry(handle, entry, now)
         lines.append((line.removesuffix("[]").rstrip() if is_terminal else line) + ("  <- me" if handle == me else ""))
-        lines.append(_format_status_line(fleet, fleet.agents[handle], now))
-        lines += _format_agent_title_and_location(labels.build_agent_label(fleet, fleet.agents[handle], marks))
+        lines.append(_format_status_line(get_roster(fleet).at_address(handle), now))
+        lines += _format_agent_title_and_location(
+            labels.build_agent_label(fleet, get_roster(fleet).at_address(handle), marks)
+        )
     if not snapshot.entries_by_handle:
         lines.append("  (none)")
-    others = [agent for agent in rules.list_agents(fleet) if agent.label]
+    others = [agent for agent in get_roster(fleet) if not agent.is_registered]
     if others:
         lines.append("on this machine, without an address (no messages until they run sot-tui join):")
     for agent in others:
         label = labels.build_agent_label(fleet, agent, marks)
         lines += [
             f"  {sanitize_line(label.name):<19} {sanitize_line(agent.root)}",
-            _format_status_line(fleet, agent, now),
+            _format_status_line(agent, now),
         ]
         lines += _format_agent_title_and_location(label)
     if others and is_terminal:
@@ -158,18 +161,18 @@ def _format_liveness(entry: dict[str, Any], now: float) -> str:
     return "stale" if last_seen is None else f"stale {max(0, int(now - last_seen))}s"
 
 
-def _format_status_line(fleet: Fleet, agent: Agent, now: float) -> str:
+def _format_status_line(agent: AgentView, now: float) -> str:
     """Format the status line that `sot-tui list` prints for an agent.
 
     An agent that has stopped reporting shows its last known status. Another line of the listing marks it "stale".
     """
-    if agent.handle == fleet.operator:
+    if agent.is_user:
         return f"    [{State.YOU.value}]"
-    verdict = rules.get_state_with_source(fleet, agent, now)
-    if verdict.state is State.SILENT and not rules.is_local(fleet, agent):
+    verdict = agent.status(now)
+    if verdict.reported is State.SILENT and not agent.is_local:
         return "    [idle]"  # the default without evidence, and what other clients print
     summary = verdict.summary if verdict.fact or verdict.source == REGISTRY else sanitize_line(verdict.summary)
-    parts = [f"    [{verdict.state.value}]", *([" " + summary] if summary else [])]
+    parts = [f"    [{verdict.reported.value}]", *([" " + summary] if summary else [])]
     return "".join(parts) + ("" if verdict.since is None else f" · {_format_time_ago(now - verdict.since)}")
 
 

@@ -10,7 +10,6 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet import overview
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
@@ -89,7 +88,7 @@ def _find_recipient(
     fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
         raise RefusedError("nothing was sent")
-    return engine, overview.identity(fleet, agent_lookup.resolve_agent(home, fleet, name))
+    return engine, agent_lookup.resolve_agent(home, fleet, name).id
 
 
 def _read_prompt_file(path: str) -> str:

@@ -113,7 +113,9 @@ class RecordingPlayer:
             prompt_state,
             waiting,
             decision,
-            evidence.derive_agent_state(evidence.AgentStateInputs(report=report, screen=screen_report), at),
+            evidence.derive_agent_state(
+                evidence.AgentStateInputs(report=report, screen=screen_report), evidence.Moment(at)
+            ),
         )
 
 

@@ -7,7 +7,8 @@ from sot_tui.agents.report import REPORT, SCREEN, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.clock import format_timestamp, parse_timestamp
-from sot_tui.fleet import state as rules, state_changes, usage
+from sot_tui.fleet import state_changes, usage
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze, collect_attention_items
 from sot_tui.fleet.status.stopped_agents import list_agents_at_same_usage_limit
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
@@ -80,7 +81,7 @@ def test_limit_when_of_two_accounts_then_two_needs():
 
 def test_limit_when_snoozed_then_back_at_its_reset():
     fleet = fleet_of(HIT, HIT)
-    fleet = fleet._replace(aside={"row:r0": capture_state_for_snooze(fleet, rules.find_agent(fleet, "row:r0"))})
+    fleet = fleet._replace(aside={"row:r0": capture_state_for_snooze(get_roster(fleet).find("row:r0"))})
     assert [len(collect_attention_items(fleet, now)) for now in (NOW, RESET)] == [0, 1]
 
 
@@ -114,5 +115,6 @@ def test_change_when_old_or_told_again_in_other_words_then_none():
 def test_others_at_a_limit_when_an_entry_has_changed_since_it_was_chosen_then_they_are_found_all_the_same():
     """The dialog for an account offered to move one agent alone: its entry had been stamped while it was open."""
     fleet = fleet_of(HIT, HIT, HIT)
-    first, *others = rules.list_agents(fleet)
-    assert list_agents_at_same_usage_limit(fleet, first._replace(last_seen=format_timestamp(NOW)), NOW) == others
+    first, *others = get_roster(fleet)
+    stamped = first._replace(entry=first.entry._replace(last_seen=format_timestamp(NOW)))
+    assert list_agents_at_same_usage_limit(fleet, stamped, NOW) == others

@@ -11,9 +11,11 @@ from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.routes import UnavailableRoute
 from sot_tui.engine.prompts.worker import PromptQueueWorker
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Agent, Fleet, State
 
 FAILED = Agent("api", state=State.ERROR, status_at="2026-01-01T00:00:00Z")
+FLEET = Fleet(agents={FAILED.handle: FAILED})
 
 
 class Route:
@@ -31,7 +33,7 @@ class Route:
 class ResumedQueue:
     def __init__(self):
         self.queues = {"key": StoredPromptQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
-        core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=Fleet(), apply_event=lambda _: None)
+        core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=FLEET, apply_event=lambda _: None)
         self.worker = PromptQueueWorker(core, self, self, "key", lambda: None)
 
     async def update_queue(self, key, change, _delivered=""):
@@ -45,7 +47,7 @@ class ResumedQueue:
 
     async def step_through(self, *routes):
         for self.route in routes:
-            await self.worker.deliver_next_prompt_if_ready(FAILED)
+            await self.worker.deliver_next_prompt_if_ready(get_roster(FLEET).find(FAILED.handle))
         return self.queues["key"].paused
 
 

@@ -10,7 +10,9 @@ from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.status import ChangedFileAndLineCounts, GitStatus
-from sot_tui.fleet import overview, state as rules
+from sot_tui.fleet import overview
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.roster import Roster, get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks
 from sot_tui.fleet.values import (
@@ -24,6 +26,7 @@ from sot_tui.fleet.values import (
     RowSnapshot,
     State,
 )
+from sot_tui.github.values import PullRequest, PullRequestStatus
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
 from sot_tui.screens.opener import ScreenOpener
 from sot_tui.screens.window_state import WindowState
@@ -37,7 +40,7 @@ HANDLES = ("shop-box", "shop-term-box", "api-box", "me-box")
 TERMINALS = ("ws-1", "ws-2", "ws-3")
 CONVERSATIONS = ("session:claude:a", "session:claude:b")
 ROOTS = ("/src/shop", "/old/shop", "/src/api")
-LIST_KEYS = (*HANDLES, *map(rules.make_agent_key_for_terminal, TERMINALS), *CONVERSATIONS)
+LIST_KEYS = (*HANDLES, *map(make_terminal_agent_id, TERMINALS), *CONVERSATIONS)
 REPORTS = (
     StatusReport(),
     *(StatusReport(state, "text", "report", NOW - 5) for state in ("working", "idle", "done", "blocked")),
@@ -67,6 +70,7 @@ def make_value(random, field, key):
     return {
         "mail": InboxSummary(unread=one_of(0, 1), questions=one_of((), (), (request,))),
         "git": GitStatus(NOW, key, totals=ChangedFileAndLineCounts(1, one_of(1, 2), 0)),
+        "pull_requests": PullRequestStatus(PullRequest(1, feedback=one_of((), ("comment:1",)))),
         "links": HandleSessionLink(gone=one_of(True, False)),
         "requests": request._replace(door="hook"),
         "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_line=one_of("", *LIST_KEYS)),
@@ -76,8 +80,8 @@ def make_value(random, field, key):
 def change_one_value(random, fleet):
     field, keys = random.choice(
         [("agents", HANDLES), ("rows", TERMINALS), ("sessions", LIST_KEYS)] * 4
-        + [("mail", HANDLES), ("links", HANDLES), ("mail", HANDLES), ("requests", "1"), ("queues", "1")]
-        + [("git", ROOTS)]
+        + [("mail", HANDLES), ("links", HANDLES), ("mail", HANDLES), ("requests", "1"), ("queues", LIST_KEYS[4:6])]
+        + [("git", ROOTS), ("pull_requests", ROOTS)]
     )
     key, values = random.choice(keys), dict(getattr(fleet, field))
     values[key] = make_value(random, field, key)
@@ -101,9 +105,9 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
         elif action < 0.76:
             mark = {"pinned": True, CONVERSATION: prefix + random.choice(CONVERSATIONS)}
             marks = marks.with_preferences(prefix + random.choice(LIST_KEYS), random.choice([mark, {"unseen": True}]))
-        elif action < 0.78 and (agents := rules.list_agents(fleet)):
+        elif action < 0.78 and (agents := list(get_roster(fleet))):
             agent = random.choice(agents)
-            fleet = fleet._replace(aside={agent.handle: capture_state_for_snooze(fleet, agent)})
+            fleet = fleet._replace(aside={agent.wire_key: capture_state_for_snooze(agent)})
         else:
             now = max(NOW, now + random.choice([1, 1, 1, 1, 2, 7, 25, -40]))
         client.fleet, client.moment, state.marks = fleet, now, marks
@@ -114,6 +118,16 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
                 state.record_user_answered_agent(entry.key_with_machine_prefix)
             width = 50 if random.random() < 0.02 else 120
             assert texts.get(state, entry, width) == collect_entry_text(state, entry, width)
+
+
+@given_few_or_many(st.randoms(use_true_random=True), few=20, many=1000)
+def test_roster_when_it_reuses_views_and_states_then_they_equal_those_joined_anew(random):
+    fleet = Fleet(host="box", operator="me-box")
+    for _ in range(200):
+        fleet, now = change_one_value(random, fleet), NOW + random.choice([-1, 0, 9.5, 10, 29.5, 30, 40, 900])
+        reused, fresh = get_roster(fleet), Roster(fleet, {})
+        assert [(agent, agent.status(now)) for agent in reused] == [(agent, agent.status(now)) for agent in fresh]
+        assert all(reused.find(agent.id) is reused.find(agent.wire_key) is agent for agent in reused)
 
 
 def test_pin_when_the_conversation_that_had_it_closes_then_the_next_one_at_that_address_gets_it():

@@ -12,7 +12,7 @@ from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows.row import NewTerminalSpec
 from sot_tui.engine.service import Engine
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tests.rows.real_rows import until
 
 pytestmark = pytest.mark.e2e
@@ -42,7 +42,7 @@ async def test_row_when_its_container_clears_the_conversation_then_it_stays_one_
             status = {"status": "idle", "statusUpdatedAt": time.time() * 1000}
             (sessions / "2.json").write_text(json.dumps(fields | status))
             await until(lambda: [session.id for session in engine.fleet.sessions.values()] == [conversation])
-            assert list(engine.fleet.sessions) == [rules.make_agent_key_for_terminal(row.id)]
+            assert list(engine.fleet.sessions) == [make_terminal_agent_id(row.id)]
 
         await write_session(recorded())
         await write_session("cleared")

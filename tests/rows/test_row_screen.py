@@ -13,7 +13,7 @@ from textual import events
 
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
-from sot_tui.fleet.state import make_agent_key_for_terminal
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tests.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
@@ -104,8 +104,8 @@ async def rowed(
         assert opened.engine.rows is not None
         row = await opened.engine.rows.create_terminal(NewTerminalSpec("api", str(project), command=command))
         assert isinstance(row, Row), row
-        await opened.until(lambda: make_agent_key_for_terminal(row.id) in opened.lines.line_keys, "its line")
-        opened.nav.go_to(make_agent_key_for_terminal(row.id))
+        await opened.until(lambda: make_terminal_agent_id(row.id) in opened.lines.line_keys, "its line")
+        opened.nav.go_to(make_terminal_agent_id(row.id))
         await opened.pilot.pause()
         if key:
             await opened.pilot.press(key)
@@ -147,7 +147,7 @@ async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that
 async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH) as one:
         await one.until_shown("$")
-        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_agent_key_for_terminal(one.row.id))):
+        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_terminal_agent_id(one.row.id))):
             put_entries(comm_home, api_box=said)
             await one.until_line(key)
             await one.type(*"echo ", *key[:3], "minus", "x", "enter")
@@ -159,7 +159,7 @@ async def test_selection_when_a_session_joins_in_its_row_or_leaves_then_it_goes_
     put_entries(comm_home, anna={}, zoe={})
     async with rowed(comm_home, *BASH, key="") as one:
         lines = one.opened.lines
-        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_agent_key_for_terminal(one.row.id))):
+        for said, key in (({"workspace_id": one.row.id}, "api-box"), (None, make_terminal_agent_id(one.row.id))):
             put_entries(comm_home, api_box=said)
             await one.until_listed(key)
             assert lines.selected_key == key

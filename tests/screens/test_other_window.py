@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CreateRow, StopAgentTerminal
 from sot_tui.engine.window.connection import EngineConnection
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.status.attention import sorted_agent_keys
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
@@ -98,14 +99,14 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
             app = SotApp(second)
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = OpenDashboard(home, engine_at(home), app, pilot)
-                key = rules.make_agent_key_for_terminal(done.row)
+                key = make_terminal_agent_id(done.row)
                 await opened.until(lambda: key in opened.lines.line_keys, "the row")
                 opened.nav.go_to(key)
                 seen: list[tuple[bool, str]] = []
 
                 def look() -> None:
-                    there = key in sorted_agent_keys(second.fleet, second.now())
-                    seen.append((there, rules.describe_how_program_ended(second.fleet.rows.get(done.row))))
+                    there = any(agent.wire_key == key for agent in get_roster(second.fleet))
+                    seen.append((there, describe_how_program_ended(second.fleet.rows.get(done.row))))
 
                 unheard = second.subscribe_to_changes(look)
                 await first.close()
@@ -116,9 +117,7 @@ async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(com
                 await opened.until(lambda: second.fleet.lock.phase is RegistryLockPhase.FREE, "it has looked")
                 unheard()
                 assert (await second.run_command(StopAgentTerminal(done.row, remove=False))).good
-                await opened.until(
-                    lambda: rules.describe_how_program_ended(second.fleet.rows[done.row]), "the row's end"
-                )
+                await opened.until(lambda: describe_how_program_ended(second.fleet.rows[done.row]), "the row's end")
                 assert set(seen) == {(True, "")}
                 assert opened.lines.selected_key == key
                 assert app.window_state.last_outcome is None

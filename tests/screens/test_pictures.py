@@ -5,6 +5,7 @@ import pytest
 from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
 from sot_tui.engine.client import RegistryAndInboxLockStates
 from sot_tui.fleet.proc_locks import InboxLockScan
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import (
     EngineRole,
@@ -46,7 +47,7 @@ STATES = {
     "loading": ("S", "", Fleet(home="/home/me/.sot-comm", host="box")),
     "empty": ("S", "", fleet(agents=agents({ME: ENTRIES[ME]}), mail={ME: unread_summary(0)})),
     "filtered": ("M", "slash w o r k", PLAIN),
-    "snoozed": ("S", "", fleet(aside={"MyRepo-box": capture_state_for_snooze(PLAIN, PLAIN.agents["MyRepo-box"])})),
+    "snoozed": ("S", "", fleet(aside={"MyRepo-box": capture_state_for_snooze(get_roster(PLAIN).find("MyRepo-box"))})),
     "unreadable": ("SM", "", fleet(registry=BROKEN)),
     "other-version": ("S", "", fleet(registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=2))),
     "fault": ("S", "", fleet(faults=(ServiceFailure("watch", "No such file or directory; next try in 0.5 s", NOW),))),

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from sot_tui.fleet import overview
-from sot_tui.fleet.values import Fleet, PromptQueue
+from sot_tui.fleet.values import Fleet
 from sot_tui.screens import key_queue, themes
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.window_state import WindowState
@@ -16,9 +16,7 @@ from tests.screens.fleets import NOW, FakeClient, fleet
 def worked_out(monkeypatch):
     """Record the key of each list entry that is built."""
     keys, build = [], overview.build_agent_list_entry
-    monkeypatch.setattr(
-        overview, "build_agent_list_entry", lambda *given: keys.append(given[1].handle) or build(*given)
-    )
+    monkeypatch.setattr(overview, "build_agent_list_entry", lambda *given: keys.append(given[1].id) or build(*given))
     return keys
 
 
@@ -43,7 +41,7 @@ def test_list_when_one_agent_changes_then_only_its_entry_is_built_again(worked_o
     worked_out.clear()
     changed = desk.fleet.agents["Notes-box"]._replace(summary="new")
     desk.client.fleet = desk.fleet._replace(agents={**desk.fleet.agents, "Notes-box": changed})
-    assert desk.agents_on_this_machine.entries["Notes-box"].agent == changed
+    assert desk.agents_on_this_machine.entries["Notes-box"].agent.entry == changed
     assert worked_out == ["Notes-box"]
 
 
@@ -59,13 +57,14 @@ def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
 
 
 def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(worked_out):
-    per_agent = {"agents", "mail", "links", "rows", "sessions"}  # tests/properties/test_overview_cache.py has these
+    # test_overview_cache.py has these.
+    per_agent = {"agents", "mail", "links", "rows", "sessions", "requests", "aside", "queues", "pull_requests"}
     for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS:
         desk = WindowState(FakeClient(fleet()))
         count, value = len(desk.agents_on_this_machine.entries), getattr(desk.fleet, field)
         worked_out.clear()
         changed = value + type(value)(1) if isinstance(value, str | float | int) else None if value else []
-        desk.client.fleet = desk.fleet._replace(**{field: {"x": PromptQueue()} if field == "queues" else changed})
+        desk.client.fleet = desk.fleet._replace(**{field: changed})
         assert len(desk.agents_on_this_machine.entries) == len(worked_out) == count, field
 
 

@@ -10,13 +10,9 @@ from sot_tui.engine.answers import away, mail_questions, screen_dialogs
 from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import needs
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.fleet import snoozes, state as rules
-from sot_tui.fleet.status.attention import (
-    capture_state_for_snooze,
-    get_reason_agent_needs_user,
-    has_unseen_result,
-    is_snoozed,
-)
+from sot_tui.fleet import snoozes
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.attention import capture_state_for_snooze, get_reason_agent_needs_user, is_snoozed
 from sot_tui.fleet.values import MailCountStatus
 
 if TYPE_CHECKING:
@@ -84,11 +80,11 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
     """
     core, key = context.core, command.handle
     fleet, rows = core.fleet, context.running.rows()
-    if rules.is_done_on_other_machine(fleet, key):
-        return await context.remote.mark_turn_seen(fleet, key)
-    agent = rules.find_agent(fleet, key)
-    row, session = (rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)) if agent else (None, None)
-    is_in_registry = agent is None or agent.done or not has_unseen_result(fleet, agent, core.home.clock.now())
+    agent = get_roster(fleet).find(key)
+    if agent and agent.entry.done and not agent.is_local:
+        return await context.remote.mark_turn_seen(fleet, agent.address)
+    row, session = (agent.row, agent.session) if agent else (None, None)
+    is_in_registry = agent is None or agent.entry.done or not agent.has_unseen_result(core.home.clock.now())
     if session and session.unseen:
         try:
             await core.run_in_thread(
@@ -113,23 +109,21 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
         return CommandOutcome(good=True, sentence=f"marked @{key} as seen" if written is not None else "")
     if rows and row:
         await rows.mark_turn_seen(row.id)
-    return CommandOutcome(
-        good=True, sentence=f"marked {row.label if row else rules.get_agent_label_or_address(agent)} as seen"
-    )
+    return CommandOutcome(good=True, sentence=f"marked {row.label if row else agent.label or agent.address} as seen")
 
 
 @command_handler(needs.SnoozeWaitingAgent, log=EventTopic.ASIDE, rescan=False)
 async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeWaitingAgent) -> CommandOutcome:
     core, fleet, handle = context.core, context.core.fleet, command.handle
-    agent = rules.find_agent(fleet, handle)
+    agent = get_roster(fleet).find(handle)
     if agent is None or (command.aside and get_reason_agent_needs_user(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
     name, marks = (
-        rules.format_agent_name(agent),
+        agent.mention,
         {key: mark for key, mark in fleet.aside.items() if _should_keep_snooze(fleet, key)},
     )
     if command.aside:
-        marks[handle] = capture_state_for_snooze(fleet, agent)
+        marks[handle] = capture_state_for_snooze(agent)
     else:
         marks.pop(handle, None)
     if error := await core.run_in_thread("desk", lambda: snoozes.write_snoozes(core.home, core.environ, marks)):
@@ -146,7 +140,7 @@ def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:
     It is needed while the snooze lasts. It is also kept until the agent's unread mail has been counted, because the
     count can decide whether the snooze has ended.
     """
-    agent = rules.find_agent(fleet, handle)
+    agent = get_roster(fleet).find(handle)
     if agent is None:
         return False
-    return is_snoozed(fleet, agent) or (not agent.label and fleet.get_mail(handle).trust is not MailCountStatus.COUNTED)
+    return is_snoozed(agent) or (agent.is_registered and fleet.get_mail(handle).trust is not MailCountStatus.COUNTED)

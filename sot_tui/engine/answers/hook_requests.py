@@ -28,6 +28,7 @@ from sot_tui.engine.answers.requests import NOT_CONFIRMED, TOO_LATE, PendingRequ
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import needs
+from sot_tui.fleet.values import HOOK
 from sot_tui.hooks import plugin
 from sot_tui.wire import hook_to_engine
 
@@ -182,7 +183,7 @@ class _HookRequest:
             request_id,
             session.id,
             self.asker,
-            needs.HOOK,
+            HOOK,
             self._since,
             form,
             _refuse_answer_outside_terminal,

@@ -27,6 +27,7 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import notice_policy
+from sot_tui.fleet.roster import get_roster
 from sot_tui.session import announced_mail
 
 if TYPE_CHECKING:
@@ -110,7 +111,7 @@ class MailNoticeService:
             return
         now = self._home.clock.monotonic()
         batch.idle_since = batch.idle_since or now
-        is_typed = notice_policy.is_notified_by_typed_prompt(fleet, fleet.agents[handle])
+        is_typed = notice_policy.is_notified_by_typed_prompt(get_roster(fleet).at_address(handle))
         if now < batch.not_before or (is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS):
             return
         if session.door != BY_SIGNAL_FILE:  # no hook checks again, and the last scan may be seconds old

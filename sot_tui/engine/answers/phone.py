@@ -20,12 +20,11 @@ from sot_tui.engine.client import AnswerAgentRequest, Command, EventTopic, ReadK
 from sot_tui.engine.core import SHUTDOWN_SECS
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.fleet import state as rules
 from sot_tui.fleet.labels import build_agent_label
-from sot_tui.fleet.needs import KEYS
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values import MAIL, Agent, PendingAgentRequest
+from sot_tui.fleet.values import KEYS, MAIL, PendingAgentRequest
 from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch
@@ -39,6 +38,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.pushing import PushService
+    from sot_tui.fleet.agent_view import AgentView
 
 T = TypeVar("T")
 
@@ -62,7 +62,7 @@ class PendingRequestWithAgent(NamedTuple):
     """A pending request and the agent that made it."""
 
     request: PendingAgentRequest
-    agent: Agent
+    agent: AgentView
 
 
 class PhoneButtonService:
@@ -131,15 +131,11 @@ class PhoneButtonService:
 
     def _collect_pending_requests(self) -> dict[str, PendingRequestWithAgent]:
         fleet = self._core.fleet
-        agents = rules.list_agents(fleet) if fleet.requests else ()
-        needs = [
-            PendingRequestWithAgent(request, agent)
-            for agent in agents
-            for request in rules.list_pending_non_dialog_requests(fleet, agent)
-        ]
+        agents = get_roster(fleet) if fleet.requests else ()
+        needs = [PendingRequestWithAgent(request, agent) for agent in agents for request in agent.requests]
         needs += [need for need in self._dialogs.values() if isinstance(need, PendingRequestWithAgent)]
         for request in fleet.get_mail(fleet.operator).questions:
-            needs.append(PendingRequestWithAgent(request, fleet.agents.get(request.session, Agent(request.session))))
+            needs.append(PendingRequestWithAgent(request, get_roster(fleet).at_address(request.session)))
         waiting = {
             switch.hash_secret((pending.id, pending.session, pending.lines, pending.options)): PendingRequestWithAgent(
                 pending, agent
@@ -159,13 +155,9 @@ class PhoneButtonService:
         fleet, now = self._core.fleet, self._home.clock.monotonic()
         shown: dict[tuple[object, ...], PendingRequestWithAgent] = {}
         for row in fleet.rows.values():
-            agent = rules.find_agent(fleet, rules.make_agent_key_for_terminal(row.id))
-            if (
-                agent
-                and unhooked_needs.is_showing_dialog(fleet, agent)
-                and not rules.list_pending_non_dialog_requests(fleet, agent)
-            ):
-                verdict = rules.get_state_with_source(fleet, agent, self._home.clock.now())
+            agent = get_roster(fleet).find_in_terminal(row.id)
+            if agent and unhooked_needs.is_showing_dialog(agent) and not agent.requests:
+                verdict = agent.status(self._home.clock.now())
                 unread = PendingAgentRequest(
                     f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ()
                 )
@@ -186,13 +178,14 @@ class PhoneButtonService:
 
     def _seconds_until_push(self, need: PendingRequestWithAgent, tapped: bool) -> float | None:
         """Return the seconds until an agent's request should be pushed to the phone, or None if it should not be."""
-        (request, agent), fleet, now = need, self._core.fleet, self._home.clock.now()
-        if is_snoozed(fleet, agent):
+        fleet, now = self._core.fleet, self._home.clock.now()
+        request, agent = need.request, get_roster(fleet).refresh(need.agent)
+        if is_snoozed(agent):
             return None
         if request.door == MAIL:
             # A recent question from an offline agent is still pushed, but gets new buttons only once they work.
             is_recent = now - request.since < engine_pushes.MAX_AGE_SECS and not (agent.host and tapped)
-            return 0.0 if is_recent or rules.has_recent_heartbeat(fleet, agent, now) else None
+            return 0.0 if is_recent or agent.is_live(now) else None
         return (
             0.0
             if fleet.away or request.door == KEYS

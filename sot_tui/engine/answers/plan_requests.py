@@ -17,6 +17,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.answers.requests import TOO_LATE, PendingRequest
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.fleet import needs
+from sot_tui.fleet.values import KEYS
 from sot_tui.wake.choices import ParsedDialog
 from sot_tui.wake.dialog import DialogKind
 
@@ -55,7 +56,7 @@ class CodexPlanApprovalTracker:
                     partial(self._type_answer, plan.row, menu),
                 )
                 request = PendingRequest(
-                    request_id, plan.session, "", needs.KEYS, plan.since, _build_plan_form(plan, menu), send
+                    request_id, plan.session, "", KEYS, plan.since, _build_plan_form(plan, menu), send
                 )
                 self._pending[plan] = request
                 self._requests.add(request)

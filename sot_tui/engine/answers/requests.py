@@ -12,7 +12,8 @@ from sot_tui.agents.doors.request_form import NO, PERMISSION, ReplyToAgentReques
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet import needs, state as rules
+from sot_tui.fleet import needs
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import PendingAgentRequest
 
 if TYPE_CHECKING:
@@ -119,11 +120,7 @@ class PendingRequests:
             self._publish_to_fleet()
             raise RefusedError(f"a question had the same id as a dialog, which is now {pending.id}; nothing was sent")
         name = next(
-            (
-                rules.format_agent_name(item)
-                for item in rules.list_agents(fleet)
-                if request in rules.list_pending_non_dialog_requests(fleet, item)
-            ),
+            (item.mention for item in get_roster(fleet) if request in item.requests),
             "a session",
         )
         numbers = parse_chosen_option_indexes(request, command)

@@ -7,14 +7,16 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.answers.requests import parse_chosen_option_indexes
 from sot_tui.engine.client import AnswerDialog, CommandOutcome
-from sot_tui.fleet import needs, state as rules
-from sot_tui.fleet.values import PendingAgentRequest, State
+from sot_tui.fleet import needs
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import KEYS, PendingAgentRequest, State
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import AnswerAgentRequest
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
 
 
 async def read_screen_dialogs_as_requests(
@@ -26,9 +28,9 @@ async def read_screen_dialogs_as_requests(
     opened.
     """
 
-    async def read_agent_dialog_as_request(agent: Agent) -> PendingAgentRequest | None:
-        row, verdict = rules.find_terminal(fleet, agent), rules.get_state_with_source(fleet, agent, now)
-        if row is None or verdict.state is not State.BLOCKED or rules.list_answerable_requests(fleet, agent, now):
+    async def read_agent_dialog_as_request(agent: AgentView) -> PendingAgentRequest | None:
+        row, verdict = agent.row, agent.status(now)
+        if row is None or verdict.reported is not State.BLOCKED or agent.answerable_requests(now):
             return None
         dialog = await dialogs.read_parsed_dialog(rows, row.id, enlarge=True)
         if isinstance(dialog, str):
@@ -42,7 +44,7 @@ async def read_screen_dialogs_as_requests(
         return PendingAgentRequest(
             request_id,
             row.id,
-            needs.KEYS,
+            KEYS,
             since,
             kind,
             verdict.summary,
@@ -51,9 +53,9 @@ async def read_screen_dialogs_as_requests(
             effects=dialog.option_effects,
         )
 
-    agents = rules.list_agents(fleet)
+    agents = get_roster(fleet)
     return {
-        agent.handle: request
+        agent.wire_key: request
         for agent, request in zip(agents, await asyncio.gather(*map(read_agent_dialog_as_request, agents)), strict=True)
         if request
     }

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.answers.requests import NOT_CONFIRMED, TOO_LATE, PendingRequest
 from sot_tui.fleet import needs
+from sot_tui.fleet.values import SERVER
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -46,7 +47,7 @@ class CodexServerRequestTracker:
                     request_id,
                     server_request.session,
                     server_request.asker,
-                    needs.SERVER,
+                    SERVER,
                     server_request.since,
                     server_request.form,
                     send,

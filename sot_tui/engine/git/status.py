@@ -13,8 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster
@@ -133,13 +132,11 @@ class GitStatusService:
 
     def _list_agent_folders(self) -> dict[str, _AgentFolderAndActivity]:
         fleet, now, turns = self._core.fleet, self._core.home.clock.now(), {}
-        for agent in rules.list_agents(fleet):
-            if agent.root and agent.handle != fleet.operator and rules.is_local(fleet, agent):
-                session = rules.find_session(fleet, agent)
-                turn = (agent.status_at, session and session.finished)
-                turns[agent.handle] = _AgentFolderAndActivity(
-                    get_agent_work_folder(fleet, agent), rules.get_state(fleet, agent, now), turn
-                )
+        for agent in get_roster(fleet):
+            if agent.root and not agent.is_user and agent.is_local:
+                session = agent.session
+                turn = (agent.entry.status_at, session and session.finished)
+                turns[agent.id] = _AgentFolderAndActivity(agent.work_folder, agent.status(now).state, turn)
         return turns
 
     def _queue_refreshes_after_turns(self) -> None:

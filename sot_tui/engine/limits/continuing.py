@@ -14,7 +14,9 @@ from sot_tui.engine.limits import accounts
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
 from sot_tui.engine.rows.row import TerminalRequestRefused
-from sot_tui.fleet import labels, overview, prompts, state as rules
+from sot_tui.fleet import labels
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
 from sot_tui.fleet.values import State
 
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.prompts.dispatcher import PromptDispatcher
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.fleet.values import Agent
+    from sot_tui.fleet.agent_view import AgentView
 
 CONTINUE_PROMPT = "continue"
 
@@ -34,47 +36,46 @@ class UsageLimitHandler:
     def __init__(self, core: EngineCore, dispatcher: PromptDispatcher, blocking: ThreadRunner) -> None:
         self._core, self._prompts, self._blocking = core, dispatcher, blocking
         self._continued: dict[str, float | None] = {}
-        """For each handle that was told to continue, the time at which it had stopped."""
+        """For each agent that was told to continue, the time at which it had stopped."""
 
     async def continue_stopped_agents(self, rows: RowManager, command: ContinueStoppedAgents) -> CommandOutcome:
         """Send "continue" to the stopped agents that the command selects."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
         due = {
-            agent: verdict.since
-            for agent, verdict in (
-                *list_local_usage_limited_agents(fleet, now),
-                *list_local_interrupted_agents(fleet, now),
-            )
-            if (command.early or verdict.until <= now)
-            and command.only in {"", agent.handle, overview.identity(fleet, agent)}
-            and self._continued.get(agent.handle, 0.0) != verdict.since
-            and not any(prompt.text == CONTINUE_PROMPT for prompt in prompts.get_prompt_queue(fleet, agent).prompts[:1])
+            agent: agent.status(now).since
+            for agent in (*list_local_usage_limited_agents(fleet, now), *list_local_interrupted_agents(fleet, now))
+            if (command.early or agent.status(now).until <= now)
+            and command.only in {"", agent.address, agent.id}
+            and self._continued.get(agent.id, 0.0) != agent.status(now).since
+            and not any(prompt.text == CONTINUE_PROMPT for prompt in agent.queue.prompts[:1])
         }
         if not due:
             return CommandOutcome(good=False, sentence="No agent is ready to continue")
-        self._continued |= {agent.handle: since for agent, since in due.items()}
+        self._continued |= {agent.id: since for agent, since in due.items()}
         outcomes = await asyncio.gather(
             *(self._resume_and_send_continue_prompt(rows, agent, command.asker) for agent in due)
         )
         failures = []
         for agent, outcome in zip(due, outcomes, strict=True):
             if not outcome.good:
-                self._continued.pop(agent.handle, None)
+                self._continued.pop(agent.id, None)
                 failures.append(f"{labels.display_name(fleet, agent)} ({outcome.sentence})")
         count = f"{len(due) - len(failures)} of " * bool(failures) + f"{len(due)} agent{'s' * (len(due) > 1)}"
         return CommandOutcome(
             not failures, f"Told {count} to continue" + f". Not told: {', '.join(failures)}" * bool(failures)
         )
 
-    async def _resume_and_send_continue_prompt(self, rows: RowManager, agent: Agent, caller_pid: int) -> CommandOutcome:
-        row, to = rules.find_terminal(self._core.fleet, agent), overview.identity(self._core.fleet, agent)
-        if row and rules.describe_how_program_ended(row):
+    async def _resume_and_send_continue_prompt(
+        self, rows: RowManager, agent: AgentView, caller_pid: int
+    ) -> CommandOutcome:
+        row = agent.row
+        if row and agent.ended:
             resumed = await rows.restart_agent(row.id, caller_pid)
             if isinstance(resumed, TerminalRequestRefused):
                 return CommandOutcome(good=False, sentence=resumed.sentence)
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)
-        outcome = await self._prompts.send_prompt(SendPrompt(to, CONTINUE_PROMPT), first=True)
+        outcome = await self._prompts.send_prompt(SendPrompt(agent.id, CONTINUE_PROMPT), first=True)
         return CommandOutcome(outcome.good, outcome.sentence.removeprefix("Not sent: "))
 
     async def change_account(self, rows: RowManager, command: ChangeAccount) -> CommandOutcome:
@@ -86,15 +87,15 @@ class UsageLimitHandler:
             partial(accounts.explain_account_change_refusal, row, command.account, core.environ)
         ):
             return CommandOutcome(good=False, sentence=error)
-        agent = rules.find_agent(core.fleet, rules.make_agent_key_for_terminal(row.id))
-        was_limited = agent and rules.get_state(core.fleet, agent, core.home.clock.now()) is State.LIMITED
+        agent = get_roster(core.fleet).find_in_terminal(row.id)
+        was_limited = agent and agent.status(core.home.clock.now()).state is State.LIMITED
         account = "" if command.account == DEFAULT_ACCOUNT else command.account
         copy_conversation = partial(accounts.copy_conversation_to_account, core.home, row, command.account)
         if refused := await rows.change_account(row.id, account, command.asker, copy_conversation):
             return CommandOutcome(good=False, sentence=refused.sentence)
         if was_limited:
             outcome = await self._prompts.send_prompt(
-                SendPrompt(rules.make_agent_key_for_terminal(row.id), CONTINUE_PROMPT), first=True
+                SendPrompt(make_terminal_agent_id(row.id), CONTINUE_PROMPT), first=True
             )
             if not outcome.good:
                 return CommandOutcome(

@@ -10,7 +10,7 @@ from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import mail
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail import search
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import EngineRole
 from sot_tui.session import announced_mail, scratch
 
@@ -48,8 +48,8 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
 
 async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.MessagePage) -> mail.MessagePage:
     """Flag the unread messages that the agent has already been notified of, for example by a hook."""
-    agent = context.core.fleet.agents.get(page.handle)
-    if agent is None or (session := rules.find_session(context.core.fleet, agent)) is None:
+    session = get_roster(context.core.fleet).at_address(page.handle).session
+    if session is None:
         return page
     mark = await context.core.run_in_thread(
         "inbox", lambda: scratch.read_file(context.home, announced_mail.mail_notice_record_file_name(session.id))[:18]

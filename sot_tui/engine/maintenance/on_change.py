@@ -22,9 +22,10 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.service_supervisor import wait_for_event
-from sot_tui.fleet import labels, state as rules, state_changes
+from sot_tui.fleet import labels, state_changes
 from sot_tui.fleet.evidence import SESSION_ENDED
 from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.user_marks import UserPreferencesFile
 
 if TYPE_CHECKING:
@@ -97,9 +98,9 @@ def _build_command_environment(
 ) -> dict[str, str]:
     agent = change.agent
     row, session, verdict = (
-        rules.find_terminal(fleet, agent),
-        rules.find_session(fleet, agent),
-        rules.get_state_with_source(fleet, agent, now),
+        agent.row,
+        agent.session,
+        agent.status(now),
     )
     label = labels.build_agent_label(fleet, agent, marks)
     variables = {
@@ -110,8 +111,8 @@ def _build_command_environment(
         "UNTIL": format_timestamp(verdict.until) if verdict.until else "",
         "NAME": label.name,
         "TITLE": label.title,
-        "HANDLE": "" if agent.label else agent.handle,
-        "AGENT": session.agent if session else rules.get_terminal_program_name(row),
+        "HANDLE": agent.address,
+        "AGENT": session.agent if session else get_terminal_program_name(row),
         "FOLDER": session.folder if session else agent.root,
         "ROW": row.id if row else "",
         "SESSION_ID": session.id if session else "",

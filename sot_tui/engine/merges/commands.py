@@ -27,9 +27,9 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.merges.worker_process import run_worker
 from sot_tui.engine.ops import json_values
-from sot_tui.fleet import labels, state as rules
+from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergeState
-from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.fleet.roster import get_roster
 from sot_tui.work import git
 from sot_tui.work.merge import failed_command
 
@@ -76,11 +76,11 @@ def _get_agent_key_name_and_folder(fleet: Fleet, key: str) -> tuple[str, str, st
 
     The folder is "" if the agent has none on this machine. An unknown agent gives `(key, key, "")`.
     """
-    agent = rules.find_agent(fleet, key)
+    agent = get_roster(fleet).find(key)
     if agent is None:
         return key, key, ""
-    folder = get_agent_work_folder(fleet, agent) if rules.is_local(fleet, agent) else ""
-    return labels.stable_agent_key(fleet, agent), labels.display_name(fleet, agent), folder
+    folder = agent.work_folder if agent.is_local else ""
+    return agent.id, labels.display_name(fleet, agent), folder
 
 
 @command_handler(QueueMerges, log=EventTopic.MERGE, rescan=False)

@@ -18,9 +18,9 @@ from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.merges.worker_process import WorkerDiedError, run_worker
 from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.fleet import labels, occupants, state as rules
+from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
-from sot_tui.fleet.status.attention import has_unseen_result
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import RegistryReadStatus
 
 if TYPE_CHECKING:
@@ -263,11 +263,11 @@ class MergeQueue:
     async def _mark_turn_seen(self, job: MergeJob) -> None:
         """After a merge, mark the agent's last turn as seen by the user, unless it ended after the merge was queued."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
-        agent = rules.find_agent(fleet, job.progress.agent)
-        if agent is None or not has_unseen_result(fleet, agent, now):
+        agent = get_roster(fleet).find(job.progress.agent)
+        if agent is None or not agent.has_unseen_result(now):
             return
-        if (rules.get_state_with_source(fleet, agent, now).since or 0.0) <= job.queued_at:
-            await self._run_command(MarkTurnSeen(agent.handle))
+        if (agent.status(now).since or 0.0) <= job.queued_at:
+            await self._run_command(MarkTurnSeen(agent.wire_key))
 
     # -- state ---------------------------------------------------------------------------------------------------------
 

@@ -12,8 +12,8 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
 from sot_tui.engine.ops.request import OpReply, build_error_reply
 from sot_tui.engine.rows import start_checks
-from sot_tui.fleet import labels, state as rules
 from sot_tui.fleet.queries import agent_names, turn_progress
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.session import identity, spawning, start_defaults
 
@@ -28,7 +28,7 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
     """
     if key := request.get_string("key", ""):
         fleet = context.client.fleet
-        agent = next((one for one in rules.list_agents(fleet) if labels.stable_agent_key(fleet, one) == key), None)
+        agent = next((one for one in get_roster(fleet) if one.id == key), None)
         if agent is None:
             return OpReply({"key": key, "status": "ended", "outcome": "ended", "text": "it is not in the list"})
     else:
@@ -39,12 +39,12 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
         except SotError as error:
             is_unknown = isinstance(error, agent_names.UnknownAgentError)
             return build_error_reply("unknown_agent" if is_unknown else "ambiguous_agent", error.message)
-    turn_is_due = bool(fleet.get_mail(agent.handle).unread) and turn_progress.does_new_mail_start_turn(fleet, agent)
+    turn_is_due = bool(agent.mail.unread) and turn_progress.does_new_mail_start_turn(agent)
     progress = turn_progress.check_whether_turn_has_ended(
         fleet, agent, context.client.now(), turn_is_due=turn_is_due, awaits_reply=False
     )
-    handle = None if agent.label else agent.handle
-    return OpReply({"key": labels.stable_agent_key(fleet, agent), "handle": handle, **progress._asdict()})
+    handle = agent.address if agent.is_registered else None
+    return OpReply({"key": agent.id, "handle": handle, **progress._asdict()})
 
 
 async def get_project_and_saved_arguments(context: OpContext, request: OpRequest) -> OpReply:

@@ -29,7 +29,7 @@ from sot_tui.engine.ops.request import (
 )
 from sot_tui.engine.ops.window_ops import identify_command_sender, refuse_unless_peer_is_user
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
-from sot_tui.fleet import prompts
+from sot_tui.fleet.terminals import agent_kind_in_terminal
 from sot_tui.session import start_defaults, user_check
 from sot_tui.wake import dialog
 
@@ -211,7 +211,7 @@ class TerminalTypingHandler:
                 fleet_row = fleet_row._replace(screen=fleet_row.screen._replace(state=BLOCKED))
         # In an agent's terminal a key answers a dialog or becomes a prompt.
         is_guarded = fleet_row and (
-            fleet_row.report.is_blocked or fleet_row.screen.is_blocked or prompts.agent_kind_in_terminal(fleet_row)
+            fleet_row.report.is_blocked or fleet_row.screen.is_blocked or agent_kind_in_terminal(fleet_row)
         )
         if (is_guarded or row.agent != catalog.SHELL.key) and (
             denied := await refuse_unless_peer_is_user(context, request.peer)

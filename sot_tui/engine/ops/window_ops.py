@@ -30,8 +30,9 @@ from sot_tui.engine.client import (
 from sot_tui.engine.ops import fleet_deltas, json_values
 from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandOutcome
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
-from sot_tui.fleet import as_json, state as rules
+from sot_tui.fleet import as_json
 from sot_tui.fleet.needs import list_items_needing_user as listed_needs
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
@@ -85,9 +86,7 @@ async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpRe
         lambda: switch.read_phone_answer_settings(home, environ, settings.read_push_target(home, environ))
     )
     is_open = bool(context.own_window) or any(peer.window for peer in context.roster.list_clients())
-    is_live = fleet.operator in fleet.agents and rules.has_recent_heartbeat(
-        fleet, fleet.agents[fleet.operator], home.clock.now()
-    )
+    is_live = get_roster(fleet).at_address(fleet.operator).is_live(home.clock.now())
     works = phone and not any(fault.duty == "answers" for fault in fleet.faults)
     pushes = unhooked_needs.list_sessions_answerable_by_phone(fleet) if works else []
     return OpReply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})

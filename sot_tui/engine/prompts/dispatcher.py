@@ -27,8 +27,11 @@ from sot_tui.engine.prompts.queues import PromptQueueStore
 from sot_tui.engine.prompts.routes import PromptRouter
 from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, PromptQueueWorker
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.fleet import labels, prompts, state as rules
+from sot_tui.fleet import labels
+from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.queue_file import BY_USER, StoredPrompt, StoredPromptQueue
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import NO_QUEUE
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -38,7 +41,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.session_watch import SessionWatcher
     from sot_tui.engine.window_state_store import WindowStateStore
-    from sot_tui.fleet.values import Agent
+    from sot_tui.fleet.agent_view import AgentView
 
 REPLY_SECS = 3.0
 """How long a sender waits to learn whether an idle agent accepted the prompt."""
@@ -57,7 +60,7 @@ class _QueueWorkerState:
     wake: asyncio.Event = field(default_factory=asyncio.Event)
     stepped: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the next step to start has finished."""
-    agent: Agent | None = None
+    agent: AgentView | None = None
     evidence: object = None
     conversation: str = ""
     """The key of the agent's last known conversation, if it runs outside sot-tui's terminals."""
@@ -148,7 +151,7 @@ class PromptDispatcher:
             raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
         text, (agent, key) = validate_prompt_text(command.text), await self._find_agent_and_queue(command.to)
         name, owner = labels.display_name(self._core.fleet, agent), await self._read_agent_instance_id(agent)
-        if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
+        if get_roster(self._core.fleet).refresh(agent).ended:
             raise RefusedError(f"{name} has ended; run it again first")
         await self._discard_replaced_agent_queue(key, owner)
         runner, before = self._get_or_create_queue_runner(key), self._queues.queues.get(key, StoredPromptQueue())
@@ -192,7 +195,7 @@ class PromptDispatcher:
                 return
 
     def _format_send_result(self, key: str, name: str, *, delivered: bool) -> str:
-        queue = self._core.fleet.queues.get(key, prompts.NO_QUEUE)
+        queue = self._core.fleet.queues.get(key, NO_QUEUE)
         count = len(queue.prompts)
         if delivered:
             return f"Sent to {name}" + (f", ahead of {count} queued" if count else "")
@@ -205,7 +208,7 @@ class PromptDispatcher:
         name = labels.display_name(self._core.fleet, agent)
         if key not in self._queues.queues:
             raise RefusedError(f"nothing is queued for {name}")
-        if not paused and rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
+        if not paused and agent.ended:
             raise RefusedError(f"{name} has ended; run it again first")
 
         def set_queue_paused(queue: StoredPromptQueue) -> StoredPromptQueue:
@@ -218,15 +221,15 @@ class PromptDispatcher:
         self._get_or_create_queue_runner(key).wake.set()
         return CommandOutcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 
-    async def _find_agent_and_queue(self, to: str) -> tuple[Agent, str]:
+    async def _find_agent_and_queue(self, to: str) -> tuple[AgentView, str]:
         """Return the agent that a command addresses, and the key of its queue. Raises RefusedError."""
-        agent = rules.find_agent(self._core.fleet, to)
-        if agent is None or not prompts.accepts_prompts(self._core.fleet, agent):
+        agent = get_roster(self._core.fleet).find(to)
+        if agent is None or not agent.accepts_prompts:
             await self._sessions.rescan_and_wait()  # the agent may have started since the last scan
-            agent = rules.find_agent(self._core.fleet, to)
+            agent = get_roster(self._core.fleet).find(to)
         if agent is None:
             raise RefusedError("that agent is no longer listed")
-        if key := prompts.get_prompt_queue_key(self._core.fleet, agent):
+        if key := agent.queue_key:
             return agent, key
         raise RefusedError(
             f"{labels.display_name(self._core.fleet, agent)} cannot be prompted from here; send it a message instead"
@@ -236,7 +239,7 @@ class PromptDispatcher:
 
     def _get_or_create_queue_runner(self, key: str) -> _QueueWorkerState:
         if key not in self._runners:
-            delivered = partial(self._forget_turn, key.removeprefix(rules.make_agent_key_for_terminal("")))
+            delivered = partial(self._forget_turn, parse_terminal_id(key))
             self._runners[key] = _QueueWorkerState(
                 PromptQueueWorker(self._core, self._queues, self._routes, key, delivered)
             )
@@ -245,28 +248,24 @@ class PromptDispatcher:
     def _start_and_wake_workers(self) -> None:
         """Start a task for each queue that lacks one, and wake the workers whose agent or queue has changed."""
         fleet = self._core.fleet
-        agents = (
-            {prompts.get_prompt_queue_key(fleet, entry): entry for entry in rules.list_agents(fleet)}
-            if self._queues.queues
-            else {}
-        )
+        agents = {entry.queue_key: entry for entry in get_roster(fleet)} if self._queues.queues else {}
         if self._queues.queues:
             self._runners = {
                 key: runner for key, runner in self._runners.items() if key in agents or key in self._queues.queues
             }
         for key, queue in self._queues.queues.items():
             runner, agent = self._get_or_create_queue_runner(key), agents.get(key)
-            session = agent and rules.find_session(fleet, agent)
+            session = agent and agent.session
             plugin = self.plugins.get_route_for_pid(session.pid) if session else None
             evidence = (
                 queue,
-                agent and rules.collect_agent_state_inputs(fleet, agent),
+                agent and agent.evidence,
                 session,
                 plugin and plugin.state,
             )
             runner.agent = agent
             if agent:
-                runner.conversation = rules.get_key_for_external_session(fleet, agent)
+                runner.conversation = agent.conversation_key
             if evidence != runner.evidence:
                 runner.evidence = evidence
                 runner.wake.set()
@@ -302,17 +301,16 @@ class PromptDispatcher:
     # -- queues without an agent -------------------------------------------------------------------------------------
 
     def _is_terminal_removed(self, key: str) -> bool:
-        return (
-            key.startswith(rules.make_agent_key_for_terminal(""))
-            and self._rows.find_terminal(key.removeprefix(rules.make_agent_key_for_terminal(""))) is None
-        )
+        row = parse_terminal_id(key)
+        return bool(row) and self._rows.find_terminal(row) is None
 
-    async def _read_agent_instance_id(self, agent: Agent) -> str:
+    async def _read_agent_instance_id(self, agent: AgentView) -> str:
         """Return an id that changes when another agent takes this one's place, or "" if there is none.
 
         It is made from the terminal's creation time, or else from the agent's pid and start time.
         """
-        row_view, session = rules.find_terminal(self._core.fleet, agent), rules.find_session(self._core.fleet, agent)
+        agent = get_roster(self._core.fleet).refresh(agent)
+        row_view, session = agent.row, agent.session
         if row_view and row_view.is_agent:
             row = self._rows.find_terminal(row_view.id)
             return f"created {row.created}" if row else ""

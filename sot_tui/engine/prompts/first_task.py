@@ -22,7 +22,8 @@ from sot_tui.engine.client import (
     SendPromptResult,
 )
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.fleet import prompts, state as rules
+from sot_tui.fleet.agent_keys import parse_terminal_id
+from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -61,7 +62,7 @@ class FirstTaskSender:
         outcome = await self._dispatcher.send_prompt(prompt, wait=False)
         if outcome.good:
             return SendPromptResult(good=True, sentence=outcome.sentence, id=prompt.id)
-        row = self._core.fleet.rows.get(command.to.removeprefix(rules.make_agent_key_for_terminal("")))
+        row = self._core.fleet.rows.get(parse_terminal_id(command.to))
         draft = SavedDraft(UNSENT_PROMPT + prompt.id, "", prompt.text, "First task", outcome.sentence)
         draft_outcome = await self._do(SaveDraft(draft))
         if row is None or not row.is_agent or self._can_agent_accept_prompts(prompt.to):
@@ -81,7 +82,7 @@ class FirstTaskSender:
         began, handle = clock.monotonic(), ""
         while not self._can_agent_accept_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:
             if waited > SESSION_SECS and (
-                handle := rules.find_address_of_agent_in_terminal(self._core.fleet, row, clock.now())
+                handle := get_roster(self._core.fleet).find_live_address_in_terminal(row, clock.now())
             ):
                 break
             await asyncio.sleep(POLL_SECS)
@@ -92,8 +93,8 @@ class FirstTaskSender:
             self._report_failure(outcome.sentence, draft_outcome)
 
     def _can_agent_accept_prompts(self, key: str) -> bool:
-        agent = rules.find_agent(self._core.fleet, key)
-        return agent is not None and prompts.accepts_prompts(self._core.fleet, agent)
+        agent = get_roster(self._core.fleet).find(key)
+        return agent is not None and agent.accepts_prompts
 
     def _report_failure(self, reason: str, draft_outcome: CommandOutcome) -> SendPromptResult:
         message = f"{reason}. {'The task is kept as a draft' if draft_outcome.good else draft_outcome.sentence}"

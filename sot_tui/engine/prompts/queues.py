@@ -26,7 +26,7 @@ REMEMBERED_IDS = 200
 
 
 class PromptQueueStore:
-    """Stores all agents' prompt queues, keyed by `fleet.prompts.get_prompt_queue_key`.
+    """Stores all agents' prompt queues, keyed by `AgentView.queue_key`.
 
     Methods that change a queue raise RefusedError on failure.
     """

@@ -15,7 +15,8 @@ from sot_tui.engine.prompts import keyboard, plugin_route, route, server_route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.rows.row import TerminalRequestRefused
-from sot_tui.fleet import prompts, state as rules
+from sot_tui.fleet.agent_keys import PLUGIN, SERVER
+from sot_tui.fleet.terminals import agent_kind_in_terminal
 from sot_tui.hooks.plugin import is_plugin_installed
 from sot_tui.wake import input_box
 
@@ -27,8 +28,9 @@ if TYPE_CHECKING:
     from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.queue_file import StoredPrompt
-    from sot_tui.fleet.values import Agent, RowSnapshot
+    from sot_tui.fleet.values import RowSnapshot
 
 CONNECT_SECS = 4.0
 """How long to wait for a plugin or server to connect, after the engine's start or the agent's last state change."""
@@ -128,10 +130,10 @@ class PromptRouter:
         self._core, self._rows, self._sessions, self._plugins, self._work = core, rows, sessions, plugins, work
         self._began = core.home.clock.now()
 
-    def choose_route(self, agent: Agent, prompt: StoredPrompt) -> PromptRoute:
+    def choose_route(self, agent: AgentView, prompt: StoredPrompt) -> PromptRoute:
         fleet = self._core.fleet
-        row, session = rules.find_terminal(fleet, agent), rules.find_session(fleet, agent)
-        key = session.agent if session else prompts.agent_kind_in_terminal(row)
+        row, session = agent.row, agent.session
+        key = session.agent if session else agent_kind_in_terminal(row)
         channel = catalog.get_agent_definition(key).prompts_by
         if plugin := session and self._plugins.get_route_for_pid(session.pid):
             return (
@@ -143,10 +145,10 @@ class PromptRouter:
             where = paths.abbreviate_home(folder, fleet.user_home)
             obstacle = f"its conversation is in another folder, {where}. End it and run it again"
             return UnavailableRoute(obstacle, needs_user=True)
-        if session and channel == prompts.SERVER and (direct := self._choose_codex_route(session, row, prompt)):
+        if session and channel == SERVER and (direct := self._choose_codex_route(session, row, prompt)):
             return direct
-        report = rules.collect_agent_state_inputs(fleet, agent).best_status_report
-        is_expected = channel == prompts.PLUGIN or (channel == prompts.SERVER and session is None)
+        report = agent.evidence.best_status_report
+        is_expected = channel == PLUGIN or (channel == SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
         if (
             is_expected
@@ -159,12 +161,12 @@ class PromptRouter:
             return MissingPluginRoute(folder, self._work)
         return TypingRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
 
-    def _find_unexpected_conversation_folder(self, agent: Agent) -> str:
+    def _find_unexpected_conversation_folder(self, agent: AgentView) -> str:
         """Return the folder of an agent's conversation if it is not the one that the user chose, or else ""."""
         row = self._rows.find_terminal(agent.workspace_id)
         if row and codex.has_folder_option(row.arguments):
             return ""
-        return rules.find_conversation_folder_outside_root(self._core.fleet, agent)
+        return agent.stray_folder
 
     def _choose_codex_route(
         self, session: Session, row: RowSnapshot | None, prompt: StoredPrompt
@@ -183,10 +185,10 @@ class PromptRouter:
         return server_route.CodexQueueRoute(session, self._work)
 
     async def recover_interrupted_delivery(
-        self, agent: Agent, prompt: StoredPrompt, waited: float
+        self, agent: AgentView, prompt: StoredPrompt, waited: float
     ) -> DeliveryResult | None:
         """Return the result of a delivery that an earlier engine started, or None if it should be retried later."""
-        session, result = rules.find_session(self._core.fleet, agent), None
+        session, result = agent.session, None
         may_reconnect = (
             prompt.attempt.startswith((plugin_route.ATTEMPT_PREFIX, server_route.ATTEMPT_PREFIX))
             and waited < RECOVER_SECS

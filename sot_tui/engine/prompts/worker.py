@@ -13,9 +13,8 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.keyboard import NOT_RUNNING
 from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.prompts import has_dialog_blocking_prompts
 from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -25,8 +24,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.prompts.queues import PromptQueueStore
     from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.prompts.routes import PromptRouter
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
-    from sot_tui.fleet.values import Agent
 
 TURN_END_SECS = 0.4
 """Delay after a turn ends, so that an error or question recorded by the agent's hooks can reach the fleet."""
@@ -64,15 +63,15 @@ class PromptQueueWorker:
         self._blocked_since: float | None = None
         self._recovering_since: float | None = None
 
-    async def deliver_next_prompt_if_ready(self, agent: Agent) -> float:
+    async def deliver_next_prompt_if_ready(self, agent: AgentView) -> float:
         """Deliver the next prompt if the agent is ready. Return the seconds to wait before calling this again."""
         queue = self._queues.queues.get(self._key)
         if queue is None:
             return TICK_SECS
-        prompt = queue.prompts[0]
+        prompt, agent = queue.prompts[0], get_roster(self._core.fleet).refresh(agent)
         if prompt.attempt:
             return await self._recover_interrupted_delivery(agent, prompt)
-        if rules.describe_how_program_ended(rules.find_terminal(self._core.fleet, agent)):
+        if agent.ended:
             self.readiness = PromptReadiness(busy=True)
             self._publish_waiting_reason(NOT_RUNNING if prompt.first_task else "", agent)
             if not prompt.first_task:  # a first task waits for the agent's restart
@@ -97,7 +96,7 @@ class PromptQueueWorker:
             return remaining
         return await self._deliver_prompt(prompt_route, prompt)
 
-    def _publish_waiting_reason(self, obstacle: str, agent: Agent, *, needs_user: bool = False) -> None:
+    def _publish_waiting_reason(self, obstacle: str, agent: AgentView, *, needs_user: bool = False) -> None:
         """Tell dashboards why the next prompt is delayed.
 
         The queue is flagged as stuck once the agent has been idle but unable to accept prompts for `STUCK_SECS`, or
@@ -106,21 +105,25 @@ class PromptQueueWorker:
         now = self._clock.monotonic()
         self._blocked_since = (self._blocked_since or now) if obstacle and not self.readiness.busy else None
         self._queues.set_waiting_reason(
-            self._key, obstacle, agent.handle, stuck=needs_user or now - (self._blocked_since or now) > STUCK_SECS
+            self._key, obstacle, agent.wire_key, stuck=needs_user or now - (self._blocked_since or now) > STUCK_SECS
         )
 
-    async def _check_readiness(self, agent: Agent, prompt_route: PromptRoute) -> PromptReadiness:
+    async def _check_readiness(self, agent: AgentView, prompt_route: PromptRoute) -> PromptReadiness:
         """Return whether the agent can accept a prompt.
 
         It can only if it has no open dialog and its delivery method (`prompt_route`) reports that it is ready.
         """
-        verdict = rules.get_state_with_source(self._core.fleet, agent, self._clock.now())
-        if has_dialog_blocking_prompts(self._core.fleet, agent, self._clock.now()):
+        verdict = agent.status(self._clock.now())
+        if agent.has_open_dialog(self._clock.now()):
             return PromptReadiness(busy=True, obstacle="a question is open")
         readiness = await prompt_route.check_readiness()
         if readiness.busy:
             return PromptReadiness(busy=True)
-        stop = _STOPS.get(verdict.state) or readiness.stop or (route.QUESTION if verdict.state is State.BLOCKED else "")
+        stop = (
+            _STOPS.get(verdict.reported)
+            or readiness.stop
+            or (route.QUESTION if verdict.reported is State.BLOCKED else "")
+        )
         return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
 
     def _pause_queue_if_turn_cut_short(self, queue: StoredPromptQueue, route_id: str) -> StoredPromptQueue:
@@ -165,7 +168,7 @@ class PromptQueueWorker:
         await self._record_delivery(begun, delivery)
         return RETRY_SECS if delivery.status is DeliveryStatus.NOT_NOW else 0.0
 
-    async def _recover_interrupted_delivery(self, agent: Agent, prompt: StoredPrompt) -> float:
+    async def _recover_interrupted_delivery(self, agent: AgentView, prompt: StoredPrompt) -> float:
         self._recovering_since = self._recovering_since or self._clock.monotonic()
         delivery = await self._routes.recover_interrupted_delivery(
             agent, prompt, self._clock.monotonic() - self._recovering_since

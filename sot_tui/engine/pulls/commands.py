@@ -20,22 +20,22 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.roster import get_roster
 from sot_tui.github.cache import PullRequestCache
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import Agent
+    from sot_tui.fleet.agent_view import AgentView
 
 
-def _find_local_agent(context: CommandContext, key: str) -> Agent:
-    agent = rules.find_agent(context.core.fleet, key)
-    if agent is None or not (agent.root and rules.is_local(context.core.fleet, agent)):
+def _find_local_agent(context: CommandContext, key: str) -> AgentView:
+    agent = get_roster(context.core.fleet).find(key)
+    if agent is None or not (agent.root and agent.is_local):
         raise RefusedError("That agent has no folder on this machine")
     return agent
 
 
 def _find_agent_folder(context: CommandContext, key: str) -> str:
-    return rules.get_agent_work_folder(context.core.fleet, _find_local_agent(context, key))
+    return _find_local_agent(context, key).work_folder
 
 
 async def _publish_pull_request_statuses(context: CommandContext, _: PullRequestJobProgress | None = None) -> None:
@@ -47,7 +47,7 @@ async def _start_pull_request_preview_job(
     context: CommandContext, command: PlanNextPullRequestStep
 ) -> PullRequestJobProgress:
     agent = _find_local_agent(context, command.agent)
-    session = rules.find_session(context.core.fleet, agent)
+    session = agent.session
     request = {
         "task": "plan",
         "home": context.home.path,

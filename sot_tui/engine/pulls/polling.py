@@ -17,8 +17,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import SotError
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import EngineRole
 from sot_tui.github.cache import CachedRepositoryPullRequests, PullRequestCacheContents
 from sot_tui.github.values import CLOSED
@@ -132,9 +131,7 @@ class PullRequestPoller:
         followed = {folder for folder, status in fleet.pull_requests.items() if status.pull and status.pull.is_open}
         if fleet.stance is not EngineRole.HOST or not (followed or self._to_look_up) or not self._has_gh:
             return ""
-        folders = {
-            get_agent_work_folder(fleet, agent) for agent in rules.list_agents(fleet) if rules.is_local(fleet, agent)
-        }
+        folders = {agent.work_folder for agent in get_roster(fleet) if agent.is_local}
         self._to_look_up = {folder: checkout for folder, checkout in self._to_look_up.items() if folder in folders}
         wanted = {contents.links[folder].git_dir for folder in followed & folders & contents.links.keys()}
         wanted = {key for key in wanted if key in contents.repositories and contents.repositories[key].address.host}

@@ -22,7 +22,7 @@ from sot_tui.comm import names, registry
 from sot_tui.engine.client import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.session import identity, spawning, start_defaults
 from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.work import new_worktree, worktrees
@@ -206,7 +206,7 @@ def _find_folders_with_running_agent(fleet: Fleet) -> set[str]:
     return {
         os.path.realpath(row.root)
         for row in fleet.rows.values()
-        if not row.beside and not rules.describe_how_program_ended(row)
+        if not row.beside and not describe_how_program_ended(row)
     }
 
 

@@ -5,24 +5,26 @@ from __future__ import annotations
 from sot_tui.base import user_input
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import labels, state as rules
+from sot_tui.fleet import labels
+from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet
 
 
 class UnknownAgentError(RefusedError):
     """No agent has the given name."""
 
 
-def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = False) -> Agent:
+def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = False) -> AgentView:
     """Return the agent with this name. Raises RefusedError if it is unknown or, unless `first` is set, ambiguous."""
     name = user_input.parse_handle(query)
     if name in fleet.agents:
-        return fleet.agents[name]
+        return get_roster(fleet).at_address(name)
     matches = find_matching_agents(fleet, marks, name)
     if len(matches) > 1 and not first:
         listed = ", ".join(sorted(labels.display_name(fleet, agent) for agent in matches))
@@ -36,24 +38,24 @@ def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = F
     raise UnknownAgentError(f"no agent is called @{name}{suggestion}")
 
 
-def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[Agent]:
+def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[AgentView]:
     """Return the agents that best match a name typed by the user.
 
     The name is compared with mail addresses first, then display names, ids, nicknames and projects. Case is ignored
     unless there is an exact match. Raises UsageError if the name could mean several addresses.
     """
-    aliases = {agent: _agent_aliases(fleet, agent, marks) for agent in rules.list_agents(fleet)} if name else {}
+    aliases = {agent: _agent_aliases(fleet, agent, marks) for agent in get_roster(fleet)} if name else {}
     for spelled in (name, user_input.parse_handle(name, fleet.agents)):
         if matches := _find_best_matching_agents(aliases, spelled.__eq__):
             return matches
     return _find_best_matching_agents(aliases, lambda alias: alias.casefold() == name.casefold())
 
 
-def _agent_aliases(fleet: Fleet, agent: Agent, marks: UserMarks) -> tuple[tuple[str, ...], ...]:
+def _agent_aliases(fleet: Fleet, agent: AgentView, marks: UserMarks) -> tuple[tuple[str, ...], ...]:
     """Return the names by which a command can refer to an agent, grouped by priority: its mail address comes first."""
-    session = rules.find_session(fleet, agent)
+    session = agent.session
     return (
-        (agent.handle,),
+        (agent.wire_key,),
         (labels.display_name(fleet, agent),),
         (agent.workspace_id, session.id if session else ""),
         (marks.get_agent_annotations(labels.find_user_marks_key(fleet, agent, marks)).name,),
@@ -62,8 +64,8 @@ def _agent_aliases(fleet: Fleet, agent: Agent, marks: UserMarks) -> tuple[tuple[
 
 
 def _find_best_matching_agents(
-    aliases: Mapping[Agent, tuple[tuple[str, ...], ...]], is_match: Callable[[str], bool]
-) -> list[Agent]:
+    aliases: Mapping[AgentView, tuple[tuple[str, ...], ...]], is_match: Callable[[str], bool]
+) -> list[AgentView]:
     for tier in zip(*aliases.values(), strict=True):
         if matches := [agent for agent, names in zip(aliases, tier, strict=True) if any(map(is_match, names))]:
             return matches

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet import notice_policy, prompts, state as rules
+from sot_tui.fleet import notice_policy
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
 
 _STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}
 
@@ -25,31 +26,27 @@ class TurnWaitStatus(NamedTuple):
     text: str = ""
 
 
-def does_new_mail_start_turn(fleet: Fleet, agent: Agent) -> bool:
+def does_new_mail_start_turn(agent: AgentView) -> bool:
     """Return whether this agent gets notified of new mail, which makes it start a turn."""
-    return bool(
-        notice_policy.is_notified_by_typed_prompt(fleet, agent)
-        or agent.handle in notice_policy.find_sessions_notifiable_without_typing(fleet)
-    )
+    has_channel = agent.is_registered and agent.session and agent.session.door
+    return bool(has_channel) or notice_policy.is_notified_by_typed_prompt(agent)
 
 
 def check_whether_turn_has_ended(
-    fleet: Fleet, agent: Agent, now: float, *, turn_is_due: bool, awaits_reply: bool
+    fleet: Fleet, agent: AgentView, now: float, *, turn_is_due: bool, awaits_reply: bool
 ) -> TurnWaitStatus:
     """Return an agent's status and, if `sot-tui wait` can stop, the outcome.
 
     The agent is not done while unread mail is about to start a turn, or while prompts are queued for it.
     """
-    status, evidence = build_display_status(fleet, agent, now), rules.collect_agent_state_inputs(fleet, agent)
+    status, evidence = build_display_status(fleet, agent, now), agent.evidence
     words = ": ".join(filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary)))
     if status.state is State.YOU:
-        return TurnWaitStatus(
-            "no answer yet", None if rules.has_recent_heartbeat(fleet, agent, now) else "ended", "nobody is there"
-        )
+        return TurnWaitStatus("no answer yet", None if agent.is_live(now) else "ended", "nobody is there")
     if status.state in {State.ENDED, State.STALE}:
         return TurnWaitStatus(words, "ended", status.summary)
     if status.state in {State.DONE, State.IDLE} and not (awaits_reply or turn_is_due):
-        queue = prompts.get_prompt_queue(fleet, agent)
+        queue = agent.queue
         return TurnWaitStatus(words, None if queue.prompts and not queue.paused else "done", status.summary)
     if evidence.link.gone and not evidence.best_status_report.state:  # the dashboard still shows its last turn's result
         return TurnWaitStatus(words, "ended", "its session has ended")

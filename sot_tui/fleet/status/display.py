@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from sot_tui.base.clock import format_age, parse_timestamp
-from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.state import (
-    choose_displayed_state,
-    describe_pull_request_updates,
-    find_terminal,
-    get_state_with_source,
-    is_local,
-    is_working_state_uncertain,
-)
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_at_same_usage_limit
 from sot_tui.fleet.usage import format_usage_limit_summary
-from sot_tui.fleet.values import Agent, Fleet, State
+from sot_tui.fleet.values import BETWEEN_TURNS, Fleet, State
+from sot_tui.github import status_text
+from sot_tui.github.values import MERGED
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.agent_view import AgentView
 
 DONE_ON_OTHER_MACHINE = "done, its machine clears it"
 """The summary of a finished agent on another machine."""
@@ -32,18 +29,18 @@ class AgentDisplayStatus(NamedTuple):
     """The status may be out of date, and is shown dimmed."""
 
 
-def build_display_status(fleet: Fleet, agent: Agent, now: float) -> AgentDisplayStatus:
+def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDisplayStatus:
     """Return the state, summary and age that the list displays for an agent."""
-    derived = get_state_with_source(fleet, agent, now)
-    state, summary = choose_displayed_state(fleet, agent, derived, now), derived.summary
+    derived = agent.status(now)
+    state, summary = derived.state, derived.summary
     if state is State.YOU:
-        return _build_status_for_users_own_inbox(fleet, agent)
-    if agent.malformed:
+        return _build_status_for_users_own_inbox(agent)
+    if agent.entry.malformed:
         return AgentDisplayStatus(
             State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True
         )
     if state is State.STALE:
-        return _build_stale_agent_status(fleet, agent, now)
+        return _build_stale_agent_status(agent, now)
     if state is State.LIMITED:
         others = (
             len(list_agents_at_same_usage_limit(fleet, agent, now))
@@ -51,9 +48,9 @@ def build_display_status(fleet: Fleet, agent: Agent, now: float) -> AgentDisplay
             else 0
         )
         summary = format_usage_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
-    if is_working_state_uncertain(fleet, derived, now):
+    if derived.is_doubted:
         return AgentDisplayStatus(state, "working?", summary, derived.since, doubtful=True)
-    if state is State.DONE and not is_local(fleet, agent):
+    if state is State.DONE and not agent.is_local:
         return AgentDisplayStatus(
             state,
             state.value,
@@ -61,28 +58,40 @@ def build_display_status(fleet: Fleet, agent: Agent, now: float) -> AgentDisplay
             derived.since,
             doubtful=True,
         )
-    row = find_terminal(fleet, agent)
+    row = agent.row
     if row is not None and state is not State.ENDED and row.phase not in {"starting", "ready"}:
         summary = " · ".join(filter(None, (row.phase, row.error, summary)))
-    summary = " · ".join(filter(None, (describe_pull_request_updates(fleet, agent, state), summary)))
+    summary = " · ".join(filter(None, (describe_pull_request_updates(agent, state), summary)))
     dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))
     return AgentDisplayStatus(state, state.value, summary, derived.since, dim)
 
 
-def _build_status_for_users_own_inbox(fleet: Fleet, agent: Agent) -> AgentDisplayStatus:
-    mail = fleet.get_mail(agent.handle)
+def _build_status_for_users_own_inbox(agent: AgentView) -> AgentDisplayStatus:
+    mail = agent.mail
     if mail.unseen_count:
         summary = f"{mail.unseen_count} message{'s' if mail.unseen_count > 1 else ''} for you"
         return AgentDisplayStatus(State.YOU, State.YOU.value, summary, parse_timestamp(mail.oldest_unseen_at))
     return AgentDisplayStatus(State.YOU, State.YOU.value, "no new mail", None, doubtful=True)
 
 
-def _build_stale_agent_status(fleet: Fleet, agent: Agent, now: float) -> AgentDisplayStatus:
-    last_seen = parse_timestamp(agent.last_seen)
+def _build_stale_agent_status(agent: AgentView, now: float) -> AgentDisplayStatus:
+    last_seen = parse_timestamp(agent.entry.last_seen)
     parts = [f"last seen {format_age(now - last_seen)} ago" if last_seen is not None else "never seen"]
-    unread = fleet.get_mail(agent.handle).unread
+    unread = agent.mail.unread
     if unread:
         parts.insert(0, f"{unread} unread")
-    if agent.state is not None and agent.state is not State.IDLE:
-        parts.append(f"was {agent.state.value}{': ' + agent.summary if agent.summary else ''}")
+    if agent.entry.state is not None and agent.entry.state is not State.IDLE:
+        parts.append(f"was {agent.entry.state.value}{': ' + agent.entry.summary if agent.entry.summary else ''}")
     return AgentDisplayStatus(State.STALE, State.STALE.value, " · ".join(parts), last_seen, doubtful=True)
+
+
+def describe_pull_request_updates(agent: AgentView, state: State) -> str:
+    """Describe the news on an agent's pull request: new feedback, ready to merge, or merged. Empty if there is none."""
+    status = agent.pull_request
+    if status.pull is None or state not in BETWEEN_TURNS:
+        return ""
+    if status.pull.new_feedback:
+        return status_text.describe_new_feedback(status.pull)
+    if status.pull.is_ready_to_merge and status.is_for_checked_out_commit:
+        return status_text.describe_pull_request(status.pull)
+    return f"PR #{status.pull.number} merged" if status.pull.state == MERGED else ""

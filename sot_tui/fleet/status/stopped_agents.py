@@ -4,31 +4,20 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.state import (
-    choose_displayed_state,
-    collect_agent_state_inputs,
-    find_agent,
-    find_session,
-    get_state_with_source,
-    is_local,
-    list_agents,
-    make_agent_key_for_terminal,
-)
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import UsagePlan
-from sot_tui.fleet.values import Agent, Fleet, State
+from sot_tui.fleet.values import Fleet, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.fleet.evidence import DerivedAgentState
+    from sot_tui.fleet.agent_view import AgentView
 
 
-_last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[tuple[Agent, DerivedAgentState]]]]] = []
+_last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[AgentView]]]] = []
 
 
-def group_usage_limited_agents_by_plan(
-    fleet: Fleet, now: float
-) -> Mapping[UsagePlan, list[tuple[Agent, DerivedAgentState]]]:
+def group_usage_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan, list[AgentView]]:
     """Group the agents that are stopped by a usage limit by their subscription plan.
 
     Only the first of each group is shown as needing the user. The last result is cached, because this is called once
@@ -37,57 +26,44 @@ def group_usage_limited_agents_by_plan(
     for cached_fleet, second, plans in _last_limited:
         if cached_fleet is fleet and second == int(now):
             return plans
+
+    def rank(agent: AgentView) -> tuple[bool, float, str]:
+        status = agent.status(now)
+        return status.has_usage_limit_reset(now), status.since or 0.0, agent.wire_key
+
     plans = {}
-    stopped = [
-        (agent, derived)
-        for agent in list_agents(fleet)
-        if (derived := get_state_with_source(fleet, agent, now)).state is State.LIMITED
-    ]
-    for agent, derived in sorted(
-        stopped, key=lambda pair: (pair[1].has_usage_limit_reset(now), pair[1].since or 0.0, pair[0].handle)
-    ):
-        session, table = (
-            find_session(fleet, agent),
-            catalog.find_agent_by_app_name(collect_agent_state_inputs(fleet, agent).report.app),
-        )
-        unknown = UsagePlan((table or catalog.DEFAULT).key, "", "" if is_local(fleet, agent) else agent.host or "?")
-        if choose_displayed_state(fleet, agent, derived, now) is State.LIMITED:
-            plans.setdefault(UsagePlan(session.agent, session.account) if session else unknown, []).append(
-                (agent, derived)
-            )
+    for agent in sorted((agent for agent in get_roster(fleet) if agent.status(now).state is State.LIMITED), key=rank):
+        plans.setdefault(_find_plan(agent), []).append(agent)
     _last_limited[:] = [(fleet, int(now), plans)]
     return plans
 
 
-def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedAgentState]]:
+def _find_plan(agent: AgentView) -> UsagePlan:
+    if agent.session:
+        return UsagePlan(agent.session.agent, agent.session.account)
+    table = catalog.find_agent_by_app_name(agent.evidence.report.app) or catalog.DEFAULT
+    return UsagePlan(table.key, "", "" if agent.is_local else agent.host or "?")
+
+
+def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[AgentView]:
     """Return the local agents that are stopped by a usage limit, across all plans."""
-    return [
-        pair
-        for plan, stopped in group_usage_limited_agents_by_plan(fleet, now).items()
-        if not plan.host
-        for pair in stopped
-    ]
+    groups = group_usage_limited_agents_by_plan(fleet, now).values()
+    return [agent for group in groups for agent in group if agent.is_local]
 
 
-def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[tuple[Agent, DerivedAgentState]]:
+def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[AgentView]:
     """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
-    agents = (find_agent(fleet, make_agent_key_for_terminal(row.id)) for row in fleet.rows.values() if row.interrupted)
-    verdicts = ((agent, get_state_with_source(fleet, agent, now)) for agent in agents if agent)
-    return [(agent, derived) for agent, derived in verdicts if derived.state in {State.INTERRUPTED, State.ENDED}]
+    agents = (get_roster(fleet).find_in_terminal(row.id) for row in fleet.rows.values() if row.interrupted)
+    return [agent for agent in agents if agent and agent.status(now).reported in {State.INTERRUPTED, State.ENDED}]
 
 
-def list_agents_at_same_usage_limit(fleet: Fleet, agent: Agent, now: float) -> list[Agent]:
+def list_agents_at_same_usage_limit(fleet: Fleet, agent: AgentView, now: float) -> list[AgentView]:
     """Return the other agents that are stopped by the same usage limit."""
-    groups = (
-        {other.handle: other for other, _ in stopped}
-        for stopped in group_usage_limited_agents_by_plan(fleet, now).values()
-    )
-    return [
-        other for group in groups if agent.handle in group for other in group.values() if other.handle != agent.handle
-    ]
+    for group in group_usage_limited_agents_by_plan(fleet, now).values():
+        if any(other.id == agent.id for other in group):
+            return [other for other in group if other.id != agent.id]
+    return []
 
 
-def is_first_to_hit_usage_limit(fleet: Fleet, agent: Agent, now: float) -> bool:
-    return any(
-        stopped[0][0].handle == agent.handle for stopped in group_usage_limited_agents_by_plan(fleet, now).values()
-    )
+def is_first_to_hit_usage_limit(fleet: Fleet, agent: AgentView, now: float) -> bool:
+    return any(group[0].id == agent.id for group in group_usage_limited_agents_by_plan(fleet, now).values())

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents.doors import effects
 from sot_tui.agents.doors.request_form import NO, PERMISSION, QUESTION
 from sot_tui.base.text import sanitize_line
-from sot_tui.fleet.needs import KEYS
+from sot_tui.fleet.values import KEYS
 from sot_tui.notify import text
 from sot_tui.notify.phone.envelope import TEXT_BYTES
 from sot_tui.notify.phone.risk import PhoneApprovalLevel

@@ -7,7 +7,7 @@ import re
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.fleet.needs import KEYS
+from sot_tui.fleet.values import KEYS
 from sot_tui.notify.phone import harmless_commands, warning_signs
 from sot_tui.notify.phone.warning_signs import CREDENTIALS, DELETE, OUTSIDE
 

@@ -208,11 +208,9 @@ class ChangesScreen(BaseScreen[None]):
         fleet, line = self.window_state.fleet, self.window_state.find_agent_list_entry(self._key)
         if not self.is_open or not self._shown.status.at:
             return
-        if line and self._last_delivery_state != (
-            now := (fleet.get_mail(line.agent.handle), fleet.events, line.state, fleet.queues)
-        ):
+        if line and self._last_delivery_state != (now := (line.agent.mail, fleet.events, line.state, fleet.queues)):
             self._last_delivery_state = now
-            self._update_delivery_status(line.agent.handle)
+            self._update_delivery_status(line.agent.wire_key)
         status = fleet.git.get(self._folder)
         busy = self._editor.editing_id or self.diff.range_from or self._loading_lock.locked()
         if status and status.at >= self._shown.status.at and not busy:
@@ -426,7 +424,7 @@ class ChangesScreen(BaseScreen[None]):
             (
                 f"{self._agent_name} cannot get messages until it runs sot-tui join. Press "
                 f"{key_label_for('copy', KeyContext.CHANGES)} to copy the comments"
-            ): (name == "send" and line and not recipient_for_agent(self.window_state.fleet, line)),
+            ): (name == "send" and line and not recipient_for_agent(line)),
             "Your comments are being sent": name == "send" and self.comments.is_sending,
         }
         return super().explain_why_action_unavailable(name) or next(
@@ -551,9 +549,7 @@ class ChangesScreen(BaseScreen[None]):
         """Send the comments. Sending continues if the screen is closed."""
         if line := self.window_state.find_agent_list_entry(self._key):
             self._mark_shown_diff_seen()
-            self.comments.send_task = asyncio.create_task(
-                self.comments.send(recipient_for_agent(self.window_state.fleet, line), line.name)
-            )
+            self.comments.send_task = asyncio.create_task(self.comments.send(recipient_for_agent(line), line.name))
             await asyncio.shield(self.comments.send_task)
             self._show_comments()
 

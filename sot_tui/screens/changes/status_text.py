@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.fleet.status.display import describe_pull_request_updates
 from sot_tui.fleet.values import State
 from sot_tui.github import status_text as pull_request_text
 from sot_tui.screens import show
@@ -27,15 +26,15 @@ _NAMES_BRANCH_FROM, _MAX_BRANCH_CELLS = 70, 20
 _COUNTS_OTHERS_FROM = 100
 
 
-def find_agent_folder(fleet: Fleet, line: AgentListEntry | None) -> str:
+def find_agent_folder(line: AgentListEntry | None) -> str:
     """Return the folder that an agent works in, or "" if the agent runs on another machine than `fleet` describes."""
-    is_agent_here = line and line.state is not State.YOU and rules.is_local(fleet, line.agent)
-    return get_agent_work_folder(fleet, line.agent) if line and is_agent_here else ""
+    is_agent_here = line and line.state is not State.YOU and line.agent.is_local
+    return line.agent.work_folder if line and is_agent_here else ""
 
 
 def find_git_status(fleet: Fleet, line: AgentListEntry | None) -> GitStatus | None:
     """Return the git status of an agent's folder, or None if it has not been read yet."""
-    return fleet.git.get(find_agent_folder(fleet, line)) if fleet.git else None
+    return fleet.git.get(find_agent_folder(line)) if fleet.git else None
 
 
 def format_line_counts(added: int | None, removed: int | None) -> list[StyledTextSpan]:
@@ -71,26 +70,24 @@ def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list
     """Return the end of an agent's list entry: its pull request number and its added and removed line counts."""
     status = find_git_status(fleet, line)
     counts = format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
-    if line.state is State.SHELL or rules.describe_pull_request_updates(fleet, line.agent, line.state):
+    if line.state is State.SHELL or describe_pull_request_updates(line.agent, line.state):
         return counts  # the summary names the pull request already
-    badge = pull_request_text.format_pull_request_badge(rules.find_pull_request_status(fleet, line.agent))
+    badge = pull_request_text.format_pull_request_badge(line.agent.pull_request)
     return (
         [StyledTextSpan(f" {show.sanitize(badge)}", "removed" if "✗" in badge else "dim"), *counts] if badge else counts
     )
 
 
-def describe_pull_request(fleet: Fleet, line: AgentListEntry, now: float, *, detailed: bool = False) -> str:
+def describe_pull_request(line: AgentListEntry, now: float, *, detailed: bool = False) -> str:
     """Describe an agent's pull request. `detailed` adds its failed checks, its link and any error from GitHub."""
-    return pull_request_text.describe_pull_request_status(
-        rules.find_pull_request_status(fleet, line.agent), now, detailed=detailed
-    )
+    return pull_request_text.describe_pull_request_status(line.agent.pull_request, now, detailed=detailed)
 
 
 def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
     """Return the phrases of the git summary that is shown above an agent's terminal, with any conflicts first."""
     status = find_git_status(fleet, line)
     conflicts = map(summary.describe_conflict, _get_conflicts_unless_agent_is_busy(status, line))
-    pull_request = rules.find_pull_request_status(fleet, line.agent).error or describe_pull_request(fleet, line, now)
+    pull_request = line.agent.pull_request.error or describe_pull_request(line, now)
     return [*conflicts, *summary.build_git_summary_parts(status, now, pull_request)] if status else []
 
 
@@ -100,7 +97,7 @@ def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[t
         return []
     conflicts = [summary.describe_conflict(conflict) for conflict in _get_conflicts_unless_agent_is_busy(status, line)]
     conflicts += [f"conflicts not known: {status.conflicts_error}"] * bool(status.conflicts_error)
-    checks = ("checks", describe_pull_request(fleet, line, now, detailed=True))
+    checks = ("checks", describe_pull_request(line, now, detailed=True))
     return [
         ("git", " · ".join(summary.build_git_summary_parts(status, now))),
         checks,

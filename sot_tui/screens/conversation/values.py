@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet import state as rules
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -50,7 +49,7 @@ def get_client_if_machine_is_remote(machine: WindowState) -> EngineClient | None
 def transcript_for_agent(window_state: WindowState, line: AgentListEntry | None) -> Transcript | None:
     """Return an agent's conversation, or None if it has no log in a supported format."""
     machine = window_state.local_machine_state.machine_state_for_entry(line)
-    session = rules.find_session(machine.fleet, line.agent) if line else None
+    session = line.agent.session if line else None
     if session is None or not session.transcript or not logs.has_transcript_reader(session.agent):
         return None
     return Transcript(

@@ -9,7 +9,7 @@ from textual import on
 from textual.containers import Vertical
 
 from sot_tui.agents import catalog
-from sot_tui.fleet import state as rules, usage
+from sot_tui.fleet import usage
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
@@ -36,7 +36,7 @@ class AccountPicker(Dialog[str]):
         super().__init__(window_state)
         self._line, self._accounts = line, accounts
         session, plans = (
-            rules.find_session(window_state.fleet, line.agent),
+            line.agent.session,
             usage.find_highest_usage_window_per_plan(window_state.fleet, window_state.now()),
         )
         self._current = self._account_name(session.account) if session else ""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual.containers import VerticalScroll
 from textual.content import Content
 
-from sot_tui.fleet import explanation, overview, state as rules
+from sot_tui.fleet import explanation, overview
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
@@ -50,7 +50,7 @@ class AgentDetailsDialog(Dialog[None]):
         facts = [
             ("status", wording.format_agent_state_and_summary(fleet, line, now)),
             ("your note", line.mark.note),
-            ("address", "" if agent.label else rules.format_agent_name(agent)),
+            ("address", agent.mention if agent.is_registered else ""),
             ("agent", line.label.kind_and_location if line.label.agent else ""),
             ("machine", agent.host),
             *status_text.format_git_details(fleet, line, now),

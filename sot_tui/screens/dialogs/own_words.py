@@ -41,7 +41,7 @@ class TextAnswerDialog(Dialog[bool]):
     ) -> None:
         super().__init__(window_state)
         self._line, self._question, self._request = line, question, request
-        self._recipient = recipient_for_agent(window_state.fleet, line)
+        self._recipient = recipient_for_agent(line)
         self._slot = f"{UNSENT_PROMPT}answer-{request.id}"
         self._is_sending = False
 

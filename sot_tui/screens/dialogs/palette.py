@@ -106,11 +106,7 @@ class ActionAndAgentProvider(Provider):
             window_state = screen.window_state
             for key, line in list(window_state.all_agents.entries.items())[:max_agents]:
                 machine = window_state.machine_state_for_entry(line)
-                name = (
-                    line.label.name_and_title
-                    if line.agent.label
-                    else f"{line.label.name_and_title}  @{line.agent.handle}"
-                )
+                name = line.label.name_and_title + f"  {line.agent.mention}" * line.agent.is_registered
                 yield (
                     show.sanitize(name),
                     partial(_go_to_agent, screen, key),

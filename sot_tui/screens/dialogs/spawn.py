@@ -17,7 +17,7 @@ from textual.widgets import Button, Input, TextArea
 from sot_tui.agents import catalog
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
@@ -476,7 +476,7 @@ class StartAgentDialog(Dialog[str]):
 
     async def _handle_agent_started(self, result: StartRowResult, folder: str) -> None:
         row = result.row
-        window_state, key = self.window_state, rules.make_agent_key_for_terminal(row)
+        window_state, key = self.window_state, make_terminal_agent_id(row)
         window_state.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
         if name := self._form.name.strip():
             window_state.update_agent_marks(key, name=name)

@@ -14,7 +14,7 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs.worktree_names import is_branch_name_taken, join_first_words, make_unique
@@ -222,14 +222,12 @@ def find_name_of_agent_using_folder(machine: WindowState, project: str, *, count
 
     Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.
     """
-    fleet = machine.fleet
     for line in machine.agents_on_this_machine.entries.values():
-        if row := rules.find_terminal(fleet, line.agent):
-            root = "" if row.beside or rules.describe_how_program_ended(row) else row.root
+        if row := line.agent.row:
+            root = "" if row.beside or describe_how_program_ended(row) else row.root
         else:
-            has_ended = (link := fleet.links.get(line.agent.handle)) is not None and link.gone
-            counts = counts_outside_agents and line.agent.handle != fleet.operator and not has_ended
-            root = line.agent.root if counts and rules.is_local(fleet, line.agent) else ""
+            counts = counts_outside_agents and not line.agent.is_user and not line.agent.link.gone
+            root = line.agent.root if counts and line.agent.is_local else ""
         if root == project:
             return line.name
     return ""

@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.base import paths
 from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindAlternativeResumeFolders, ListFolders
-from sot_tui.fleet import explanation, state as rules
+from sot_tui.fleet import explanation
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.worktree_names import join_first_words, make_unique, start_with_free_worktree_name
 
@@ -32,7 +34,7 @@ def find_open_session(window_state: WindowState, hit: ConversationSearchHit) -> 
     sessions = (
         session
         for session in window_state.fleet.sessions.values()
-        if session.id == conversation_id and not rules.describe_how_program_ended(rows.get(session.row))
+        if session.id == conversation_id and not describe_how_program_ended(rows.get(session.row))
     )
     return max(sessions, key=lambda session: session.row in rows, default=None)
 
@@ -45,7 +47,7 @@ async def resume_conversation(
     if not fork and (session := find_open_session(window_state, hit)):
         if session.row in window_state.fleet.rows:
             window_state.show_success("This conversation is open here already")
-            return rules.make_agent_key_for_terminal(session.row)
+            return make_terminal_agent_id(session.row)
         lines = (
             ("Where", explanation.describe_where_session_runs(session)),
             ("Fork", "Continues here in a copy."),
@@ -93,7 +95,7 @@ async def _start_agent_resuming_conversation(
         f"{_abbreviate_home(screen, result.worktree or request.root)}"
         f"{_describe_renamed_agents(window_state, names_before)}"
     )
-    return rules.make_agent_key_for_terminal(result.row)
+    return make_terminal_agent_id(result.row)
 
 
 def _describe_renamed_agents(window_state: WindowState, names_before: Mapping[str, str]) -> str:
@@ -137,11 +139,11 @@ async def _choose_resume_folder(
     if row is None:
         return request
     has_shell = any(other.beside == row.id for other in window_state.fleet.rows.values())
-    if rules.describe_how_program_ended(row) and (has_shell or row.agent != request.agent):
+    if describe_how_program_ended(row) and (has_shell or row.agent != request.agent):
         return request  # the engine replaces the ended row and keeps the shell
     choice = (
         2
-        if rules.describe_how_program_ended(row)
+        if describe_how_program_ended(row)
         else await _ask_how_to_resume_in_occupied_folder(screen, row, can_branch=folders.in_git)
     )
     if choice == 1:
@@ -177,9 +179,7 @@ async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: R
     Return 1 to use a new worktree, 2 to replace the running agent, or 0 to cancel.
     """
     name = (
-        line.name
-        if (line := screen.window_state.find_agent_list_entry(rules.make_agent_key_for_terminal(row.id)))
-        else row.label
+        line.name if (line := screen.window_state.find_agent_list_entry(make_terminal_agent_id(row.id))) else row.label
     )
     options = (
         ("Worktree", "Continues in a new worktree, without the changes that are not committed."),

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.doors.effects import DENY
 from sot_tui.agents.doors.request_form import PERMISSION
 from sot_tui.engine.client import ReadDialogInEnlargedTerminal, ReadTerminalDialog
-from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import wording
@@ -102,24 +101,24 @@ class QuestionAnswerer:
 
     def _explain_why_no_question_is_shown(self, line: AgentListEntry) -> str:
         machine = self._window_state.machine_state_for_entry(line)
-        fleet, now, asked = machine.fleet, machine.now(), self._pane.shown_question
+        now, asked = machine.now(), self._pane.shown_question
         if line.state is State.YOU:
-            is_asked = rules.list_questions_mailed_to_user(fleet, line.agent)
+            is_asked = line.agent.mailed_questions
             return (
                 f"Press {key_label_for('messages')}, then reply to the question"
                 if is_asked
                 else "Select an agent first"
             )
-        if line.state is State.STALE and rules.list_questions_mailed_to_user(fleet, line.agent):
+        if line.state is State.STALE and line.agent.mailed_questions:
             return (
                 f"{line.name} is offline and cannot get an answer. Press {key_label_for('snooze')} to snooze "
                 f"it, or {key_label_for('end')} to remove it"
             )
         if line.state is not State.BLOCKED:
             return f"{line.name} is not asking anything"
-        by_mail = rules.get_state_with_source(fleet, line.agent, now).fact == "question" and asked.question is None
-        if asked.underlying_request is None and (by_mail or rules.find_terminal(fleet, line.agent) is None):
-            return wording.explain_how_to_answer_question(fleet, line, now)
+        by_mail = line.agent.status(now).fact == "question" and asked.question is None
+        if asked.underlying_request is None and (by_mail or line.agent.row is None):
+            return wording.explain_how_to_answer_question(line, now)
         return ""
 
     def explain_why_cannot_answer(self, line: AgentListEntry) -> str:
@@ -196,7 +195,7 @@ class QuestionAnswerer:
 
     async def _read_question_from_terminal(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
         machine = self._window_state.machine_state_for_entry(line)
-        row = rules.find_terminal(machine.fleet, line.agent)
+        row = line.agent.row
         if row is None:
             self._window_state.show_command_result(sending.make_too_late_to_answer_outcome(line))
             return None
@@ -277,12 +276,9 @@ class QuestionAnswerer:
             return  # another may follow within seconds, and the user's next digit is meant for that one
         if request is None:
             # A question that the agent reports now is a new one. Only the registry lags behind the answer.
-            if rules.get_state_with_source(window_state.fleet, current.agent, window_state.now()).fact:
-                window_state.record_user_answered_agent(current.agent.handle)
-        elif any(
-            other.id != request.id
-            for other in rules.list_answerable_requests(window_state.fleet, current.agent, window_state.now())
-        ):
+            if current.agent.status(window_state.now()).fact:
+                window_state.record_user_answered_agent(current.agent.id)
+        elif any(other.id != request.id for other in current.agent.answerable_requests(window_state.now())):
             return
         if answer.effect != DENY:  # a refusal is usually followed by a prompt that says what to do instead
             self.select_next_waiting_agent(line.key_with_machine_prefix)

@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.comm.names import is_valid_handle
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
 from sot_tui.fleet.values import EngineRole, State
@@ -123,9 +121,7 @@ class ActionAvailability:
         if name == "end" and all(reasons := [self.explain_why_agent_cannot_be_ended(line) for line in marked]):
             return f"No marked agent can be ended: {reasons[0]}"
         unreachable = [
-            line.key_with_machine_prefix
-            for line in marked
-            if name == "reply" and not recipient_for_agent(local.machine_state_for_entry(line).fleet, line)
+            line.key_with_machine_prefix for line in marked if name == "reply" and not recipient_for_agent(line)
         ]
         if unreachable:
             return (
@@ -142,11 +138,9 @@ class ActionAvailability:
             return f"{line.name}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
         if fleet.stance is not EngineRole.HOST:
             return f"{line.name}: {fleet.stance_why}"
-        if rules.find_terminal(fleet, agent) or not (
-            agent.label or rules.has_recent_heartbeat(fleet, agent, machine.now())
-        ):
+        if agent.row or (agent.is_registered and not agent.is_live(machine.now())):
             return ""
-        return wording.describe_where_agent_runs(fleet, line)
+        return wording.describe_where_agent_runs(line)
 
     def _why_usage_limit_action_unavailable(self, name: str) -> str:
         fleet, now, line = (
@@ -157,7 +151,7 @@ class ActionAvailability:
         if name == "continue_agents":
             stopped = self._list_usage_limited_agent_states() or list_local_interrupted_agents(fleet, now)
             return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
-        row = rules.find_terminal(fleet, line.agent) if line else None
+        row = line.agent.row if line else None
         return (
             ""
             if row and catalog.get_agent_definition(row.agent).accounts
@@ -171,7 +165,7 @@ class ActionAvailability:
             line.state for line in machine.agents_on_this_machine.entries.values()
         }:  # quicker, and usual
             return []
-        return [limit for _, limit in list_local_usage_limited_agents(machine.fleet, machine.now())]
+        return [agent.status(machine.now()) for agent in list_local_usage_limited_agents(machine.fleet, machine.now())]
 
     def _why_agent_action_unavailable(self, name: str, line: AgentListEntry) -> str:
         fleet, now, agent = (
@@ -182,29 +176,26 @@ class ActionAvailability:
         if name == "answer":
             return self._answerer.explain_why_cannot_answer(line)
         if name == "feedback":
-            pull = rules.find_pull_request_status(fleet, agent).pull
+            pull = agent.pull_request.pull
             return "" if pull and pull.is_open else f"{line.name} has no open pull request"
         if name == "queue":
-            return "" if get_prompt_queue(fleet, agent).prompts else f"No prompts are queued for {line.name}"
-        if (agent.label and name in _NEED_ADDRESS) or (name == "reply" and not recipient_for_agent(fleet, line)):
+            return "" if agent.queue.prompts else f"No prompts are queued for {line.name}"
+        if (name in _NEED_ADDRESS and not agent.is_registered) or (name == "reply" and not recipient_for_agent(line)):
             return f"{line.name} cannot get messages until it runs sot-tui join"
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.name} has no finished work to mark as seen"
-        if name == "snooze" and rules.get_state_with_source(fleet, agent, now).has_usage_limit_reset(now):
+        if name == "snooze" and agent.status(now).has_usage_limit_reset(now):
             return f"Its limit has reset. Press {key_label_for('continue_agents')} to continue"
         if name == "snooze" and not get_attention_item_ignoring_snooze(fleet, agent, now):
             return (
                 f"Press {key_label_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
             )
-        if name in {"shell", "changes"} and not (
-            rules.is_local(fleet, agent) and (agent.root or rules.find_terminal(fleet, agent))
-        ):
+        if name in {"shell", "changes"} and not (agent.is_local and (agent.root or agent.row)):
             return f"{line.name} has no folder on this machine"
-        return "That is not a valid address" if name == "copy" and not is_valid_handle(agent.handle) else ""
+        return "That is not a valid address" if name == "copy" and not is_valid_handle(agent.address) else ""
 
     def _why_terminal_action_unavailable(self, name: str, line: AgentListEntry) -> str:
-        fleet, agent = self._selection.selected_agent_machine_state.fleet, line.agent
-        row = rules.find_terminal(fleet, agent)
+        agent, row = line.agent, line.agent.row
         if name == "switch_view" and not transcript_for_agent(self._selection.selected_agent_machine_state, line):
             return f"{line.name} has no conversation to show"
         if row is None:
@@ -212,15 +203,15 @@ class ActionAvailability:
                 (name == "type" and self._selection.selected_external_session)
                 or (name in _READING and transcript_for_agent(self._selection.selected_agent_machine_state, line))
                 or (name == "end" and not self.explain_why_agent_cannot_be_ended(line))
-                or (name in {"scroll_back", "to_terminal"} and rules.is_terminal_on_other_machine(fleet, agent))
+                or (name in {"scroll_back", "to_terminal"} and agent.has_remote_terminal)
             )
             explain = wording.explain_how_to_end_external_agent if name == "end" else wording.describe_where_agent_runs
-            return "" if is_possible else explain(fleet, line)
-        if name == "run_again" and not rules.describe_how_program_ended(row):
+            return "" if is_possible else explain(line)
+        if name == "run_again" and not agent.ended:
             return f"{line.name} is still running"
         return (
             f"{line.name} has ended. Press {key_label_for('run_again')} to run it again"
-            if name == "type" and rules.describe_how_program_ended(row)
+            if name == "type" and agent.ended
             else ""
         )
 
@@ -257,7 +248,7 @@ class ActionAvailability:
             case "changes" | "merge":
                 fleet = window_state.machine_state_for_entry(line).fleet
                 git = status_text.find_git_status(fleet, line)
-                pull = line and rules.find_pull_request_status(fleet, line.agent).pull
+                pull = line and line.agent.pull_request.pull
                 return bool(git and (git.top if name == "changes" else git.can_merge or pull))
             case "continue_agents" if not (
                 line and wording.was_agent_turn_interrupted(window_state.fleet, line, window_state.now())
@@ -290,7 +281,6 @@ class ActionAvailability:
             return "terminal"
         words = self._answerer.free_text_key_hint_label
         if action.name == "reply" and not replying.get_recipients_for_prompt(
-            self._selection.selected_agent_machine_state.local_machine_state,
             self._selection,
             accepts_free_text=bool(words),
         ):

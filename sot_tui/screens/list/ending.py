@@ -13,8 +13,7 @@ from sot_tui.base import paths
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import CommandOutcome, DiscardWorktree, RemoveStaleAddress, StopAgentTerminal
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.prompts import get_prompt_queue
+from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
@@ -40,7 +39,7 @@ class _AgentToEnd(NamedTuple):
 
     @property
     def is_running(self) -> bool:
-        return self.terminal is not None and not rules.describe_how_program_ended(self.terminal)
+        return self.terminal is not None and not describe_how_program_ended(self.terminal)
 
     @property
     def state_and_summary_text(self) -> str:
@@ -62,7 +61,7 @@ class _AgentToEnd(NamedTuple):
 
 def _build_agent_to_end(window_state: WindowState, entry: AgentListEntry) -> _AgentToEnd:
     machine = window_state.machine_state_for_entry(entry)
-    return _AgentToEnd(machine, entry, rules.find_terminal(machine.fleet, entry.agent))
+    return _AgentToEnd(machine, entry, entry.agent.row)
 
 
 async def end_agents(
@@ -147,7 +146,7 @@ async def _end_agents_and_show_result(
 
 async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
     if agent.terminal is None:
-        return await agent.machine.client.run_command(RemoveStaleAddress(agent.entry.agent.handle))
+        return await agent.machine.client.run_command(RemoveStaleAddress(agent.entry.agent.address))
     current = agent.machine.fleet.rows.get(agent.terminal.id)
     if not agent.is_running and agent._replace(terminal=current).is_running:
         return CommandOutcome.failure("It is running again, so it was not removed")
@@ -161,10 +160,7 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
         facts.append(
             (
                 "End",
-                (
-                    f"Stops {rules.get_terminal_program_name(agent.terminal)} and all it started{shell}. "
-                    "You can run it again."
-                ),
+                (f"Stops {get_terminal_program_name(agent.terminal)} and all it started{shell}. You can run it again."),
             )
         )
     shell = ", and closes its shell" * (agent.has_shell_open_beside_agent and not agent.is_running)
@@ -216,7 +212,7 @@ def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:
     """
     fleet, entry = agent.machine.fleet, agent.entry
     git = status_text.find_git_status(fleet, entry)
-    folder = (git and git.top) or status_text.find_agent_folder(fleet, entry)
+    folder = (git and git.top) or status_text.find_agent_folder(entry)
     if not folder:
         return "its files stay"
     folder = paths.abbreviate_home(folder, fleet.user_home or ("" if entry.machine else os.path.expanduser("~")))
@@ -229,8 +225,8 @@ def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:
 
 
 def _describe_data_kept_after_ending(agent: _AgentToEnd) -> str:
-    fleet, listed = agent.machine.fleet, agent.entry.agent
-    session, unread = rules.find_session(fleet, listed), fleet.get_mail(listed.handle).unread
+    listed = agent.entry.agent
+    session, unread = listed.session, listed.mail.unread
     has_ended = agent.terminal is not None and agent.terminal.is_agent and not agent.is_running  # and has no session
     *others, last = [
         *["conversation"] * bool(has_ended or (session and session.transcript)),
@@ -241,6 +237,6 @@ def _describe_data_kept_after_ending(agent: _AgentToEnd) -> str:
 
 
 def _describe_queued_prompts(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
-    queued = sum(len(get_prompt_queue(agent.machine.fleet, agent.entry.agent).prompts) for agent in agents)
+    queued = sum(len(agent.entry.agent.queue.prompts) for agent in agents)
     them = "them" if agents[1:] else "it"
     return [("Queue", f"Removing {them} moves {show.pluralize(queued, 'queued prompt')} to the drafts.")] * bool(queued)

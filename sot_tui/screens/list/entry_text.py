@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet import state as rules, usage
+from sot_tui.fleet import usage
 from sot_tui.fleet.overview import AgentListSection
-from sot_tui.fleet.prompts import get_prompt_queue
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import MailCountStatus, State
 from sot_tui.screens import show
@@ -52,9 +51,9 @@ class EntryTextCache:
             self._second, self._texts = second, {}
         inputs = (
             line,
-            machine.get_agent_inputs_token(line.agent.handle),
+            machine.get_agent_inputs_token(line.agent.id),
             status_text.find_git_status(machine.fleet, line),
-            machine.answered.get(line.agent.handle),
+            machine.answered.get(line.agent.id),
             machine.outage,
             list_width,
         )
@@ -67,7 +66,7 @@ class EntryTextCache:
 def collect_entry_text(machine: WindowState, line: AgentListEntry, list_width: int) -> EntryText:
     """Return the current text of an agent that runs on `machine`."""
     fleet, now = machine.fleet, machine.now()
-    answered = machine.get_time_user_answered_agent(line.agent.handle) is not None
+    answered = machine.get_time_user_answered_agent(line.agent) is not None
     merge = progress_text.format_merge_summary_for_agent_list(fleet, line, now)
     summary = show.sanitize(merge or wording.format_agent_summary(fleet, line, now, answered=answered))
     diff_stat = [] if line.state is State.BLOCKED else status_text.format_pr_number_and_line_counts(fleet, line)
@@ -84,12 +83,12 @@ def _format_message_counts_and_age(
     fleet: Fleet, line: AgentListEntry, now: float, list_width: int
 ) -> list[StyledTextSpan]:
     narrow = list_width < layout.BELOW_FROM
-    mail, since = fleet.get_mail(line.agent.handle), build_display_status(fleet, line.agent, now).since
-    context = usage.format_context_usage_if_high(rules.find_session(fleet, line.agent), short=narrow)
+    mail, since = line.agent.mail, build_display_status(fleet, line.agent, now).since
+    context = usage.format_context_usage_if_high(line.agent.session, short=narrow)
     tail = [StyledTextSpan(context, "strong")] if context else []
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
     tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, list_width)
-    if (queue := get_prompt_queue(fleet, line.agent)).prompts:
+    if (queue := line.agent.queue).prompts:
         tail.append(
             StyledTextSpan(
                 f" {format_queued_prompt_count(queue, narrow=narrow)}", "strong" if queue.paused else "second"

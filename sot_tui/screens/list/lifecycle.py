@@ -5,8 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.state import get_agent_work_folder
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
@@ -29,7 +28,7 @@ async def start_agent(
     """Open the "Start an agent" form, preset to the selected agent's project. Then select the new agent."""
     dialog = StartAgentDialog(*choose_start_folder(screen.window_state, selection, machine), size)
     if row := await screen.push_screen_and_await_result(dialog):
-        selection.select_entry(dialog.window_state.prefix_key_with_machine(rules.make_agent_key_for_terminal(row)))
+        selection.select_entry(dialog.window_state.prefix_key_with_machine(make_terminal_agent_id(row)))
 
 
 async def open_shell(
@@ -37,13 +36,11 @@ async def open_shell(
 ) -> None:
     """Open a shell in the selected agent's folder, and focus it."""
     agent, origin = selection.get_selected_entry_or_raise().agent, TerminalLeaveDestination(line=selection.identity)
-    row = rules.find_terminal(window_state.fleet, agent)
-    beside = (row.beside or row.id) if row else get_agent_work_folder(window_state.fleet, agent)
+    row = agent.row
+    beside = (row.beside or row.id) if row else agent.work_folder
     outcome = await window_state.client.run_command(OpenShell(beside, size))
     if outcome.good and await window_state.wait_until_terminal_listed(outcome.row):
-        focus.close_screens_and_select_entry(
-            window_state.prefix_key_with_machine(rules.make_agent_key_for_terminal(outcome.row))
-        )
+        focus.close_screens_and_select_entry(window_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)))
         focus.enter_terminal(origin=origin)
     else:
         focus.ignore_keys_until_typing_stops()
@@ -58,7 +55,7 @@ async def restart_ended_agent(
     `size` is called afterwards for the terminal size, because the window may be resized during the confirmation.
     """
     window_state = screen.window_state.machine_state_for_entry(line)
-    if row := rules.find_terminal(window_state.fleet, line.agent):
+    if row := line.agent.row:
         command = await window_state.client.run_command(GetResumeCommand(row.id))
         facts = (
             ("Command", command.text),

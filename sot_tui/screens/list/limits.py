@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, ListFolders
-from sot_tui.fleet import state as rules, usage
+from sot_tui.fleet import usage
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import (
     list_agents_at_same_usage_limit,
     list_local_interrupted_agents,
@@ -41,18 +42,16 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
             f"Told {line.name} to continue",
         )
     elif interrupted := list_local_interrupted_agents(window_state.fleet, now):
-        ready = [agent for agent, limit in limited if limit.until <= now]
-        groups = (("Interrupted", [agent for agent, _ in interrupted]), ("Limit reset", ready))
+        ready = [agent for agent in limited if agent.status(now).until <= now]
+        groups = (("Interrupted", interrupted), ("Limit reset", ready))
         names = tuple(
-            (label, window_state.format_agent_names(agent.handle for agent in group))
-            for label, group in groups
-            if group
+            (label, window_state.format_agent_names(agent.id for agent in group)) for label, group in groups if group
         )
         question = f"Continue {show.pluralize(len(interrupted) + len(ready), 'agent')}?"
         if await screen.push_screen_and_await_result(ConfirmDialog(window_state, question, names, "Continue")):
             window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents()))
     else:
-        reset = min((limit.until for _, limit in limited), default=0.0)
+        reset = min((agent.status(now).until for agent in limited), default=0.0)
         facts = (("Resets", usage.format_local_time(reset, now)), ("Stopped", show.pluralize(len(limited), "agent")))
         question = "The limit has not reset yet. Try anyway?"
         if reset > now and not await screen.push_screen_and_await_result(
@@ -83,7 +82,7 @@ async def _pick_account_and_move_agents(
         return
     line = window_state.find_agent_list_entry(identity) or line  # a session may have joined in its terminal meanwhile
     agents = (line.agent, *list_agents_at_same_usage_limit(window_state.fleet, line.agent, window_state.now()))
-    rows = [row.id for agent in agents if (row := rules.find_terminal(window_state.fleet, agent))]
+    rows = [agent.row.id for agent in agents if agent.row]
     facts = (
         ("Restart", "Stops the agent and all it started, and runs it again. Text in its prompt is not kept."),
         ("Kept", f"Its conversation, which is copied to {account}."),
@@ -104,5 +103,5 @@ async def _pick_account_and_move_agents(
 
 
 def _is_stopped_by_usage_limit(window_state: WindowState, row: str) -> bool:
-    agent = rules.find_agent(window_state.fleet, rules.make_agent_key_for_terminal(row))
-    return agent is not None and rules.get_state(window_state.fleet, agent, window_state.now()) is State.LIMITED
+    agent = get_roster(window_state.fleet).find_in_terminal(row)
+    return agent is not None and agent.status(window_state.now()).state is State.LIMITED

@@ -75,7 +75,7 @@ class AgentListScreenLayout:
         Does nothing if the engine on that agent's machine does not track git.
         """
         machine = self._window_state.machine_state_for_entry(line)
-        folder = status_text.find_agent_folder(machine.fleet, line) if machine.fleet.git else ""
+        folder = status_text.find_agent_folder(line) if machine.fleet.git else ""
         previous, self._selected_folder = self._selected_folder, (machine.machine, folder)
         if folder and previous != self._selected_folder:
             self._screen.start_worker(lambda: machine.client.run_command(RefreshGitStatus(folder)))

@@ -16,10 +16,8 @@ from textual.content import Content
 from textual.events import DescendantFocus, Key, TextSelected
 
 from sot_tui.engine.client import CommandOutcome, SetAwayMode, SnoozeWaitingAgent
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.prompts import get_prompt_queue_key
-from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.fleet.status.attention import is_snoozed
+from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, find_action, key_label_for
@@ -205,9 +203,7 @@ class AgentListScreen(BaseScreen[None]):
             return
         keys = " or ".join(map(reserved_keys.format_key, self.window_state.keys.leave_terminal_keys)) or "click here:"
         back = format_key_hint(keys, f"back to the {'grid' if self.terminal.origin.wall else 'list'}")
-        rest = Content.styled(
-            f"every other key goes to the {rules.classify_terminal_program(self.pane.view.row)}", "$faint"
-        )
+        rest = Content.styled(f"every other key goes to the {classify_terminal_program(self.pane.view.row)}", "$faint")
         fits = back.cell_length + rest.cell_length + 4 <= self.app.size.width
         self.get_cached_child("keys", KeyHintLine).show_hints(
             (), [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits]
@@ -323,14 +319,14 @@ class AgentListScreen(BaseScreen[None]):
     def action_open(self, *, types: bool = True) -> None:
         from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 
-        fleet, line = self.selection.selected_agent_machine_state.fleet, self.selection.get_selected_entry_or_raise()
-        if rules.is_terminal_on_other_machine(fleet, line.agent):
-            self.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.handle))
-        elif rules.find_terminal(fleet, line.agent) or not types:
+        line = self.selection.get_selected_entry_or_raise()
+        if line.agent.has_remote_terminal:
+            self.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.address))
+        elif line.agent.row or not types:
             self.terminal.enter_terminal(types=types)
         elif session := self.selection.selected_external_session:
             self._jump_to_tmux_pane(line, session)
-        elif not line.agent.label:
+        elif line.agent.is_registered:
             self.action_messages()
 
     def action_scroll_back(self) -> None:
@@ -452,7 +448,7 @@ class AgentListScreen(BaseScreen[None]):
         self.window_state.show_success(f"Marked {self.selection.get_selected_entry_or_raise().name} as not seen")
 
     def action_copy(self) -> None:
-        handle = self.selection.get_selected_entry_or_raise().agent.handle
+        handle = self.selection.get_selected_entry_or_raise().agent.address
         self.app.copy_to_clipboard(handle)
         self.window_state.show_success(show.format_clipboard_notice(handle))
 
@@ -472,9 +468,7 @@ class AgentListScreen(BaseScreen[None]):
 
     async def action_reply(self) -> None:
         takes_words = bool(self.answerer.free_text_key_hint_label)
-        if recipients := replying.get_recipients_for_prompt(
-            self.window_state, self.selection, accepts_free_text=takes_words
-        ):
+        if recipients := replying.get_recipients_for_prompt(self.selection, accepts_free_text=takes_words):
             self.selection.stop_auto_selecting_top_entry()
             self.prompt_bar.forward_action_to_prompt_box("back")
             self.terminal.focus_list()
@@ -494,11 +488,11 @@ class AgentListScreen(BaseScreen[None]):
     @work(group="aside", exit_on_error=False)
     async def action_snooze(self) -> None:
         line = self.selection.get_selected_entry_or_raise()
-        snooze = not is_snoozed(self.selection.selected_agent_machine_state.fleet, line.agent)
+        snooze = not is_snoozed(line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
         self.window_state.show_success_or_error(
             await self.selection.selected_agent_machine_state.client.run_command(
-                SnoozeWaitingAgent(line.agent.handle, snooze)
+                SnoozeWaitingAgent(line.agent.wire_key, snooze)
             ),
             success,
         )
@@ -574,7 +568,7 @@ class AgentListScreen(BaseScreen[None]):
     def action_messages(self) -> None:
         self._seen.mark_seen(self.selection.get_selected_entry_or_raise(), explicit=False)
         self._open_inbox(
-            self.selection.selected_agent_machine_state, self.selection.get_selected_entry_or_raise().agent.handle
+            self.selection.selected_agent_machine_state, self.selection.get_selected_entry_or_raise().agent.address
         )
 
     def _open_inbox(self, machine: WindowState, handle: str) -> None:
@@ -593,7 +587,7 @@ class AgentListScreen(BaseScreen[None]):
 
         line = self.selection.get_selected_entry_or_raise()
         self._seen.mark_seen(line, explicit=False)
-        folder = get_agent_work_folder(self.selection.selected_agent_machine_state.fleet, line.agent)
+        folder = line.agent.work_folder
         self.app.push_screen(
             ChangesScreen(self.selection.selected_agent_machine_state, self.selection.identity, line.name, folder)
         )
@@ -634,7 +628,7 @@ class AgentListScreen(BaseScreen[None]):
 
         line = self.selection.get_selected_entry_or_raise()
         machine = self.selection.selected_agent_machine_state
-        self.app.push_screen(PromptQueueDialog(machine, get_prompt_queue_key(machine.fleet, line.agent), line.name))
+        self.app.push_screen(PromptQueueDialog(machine, line.agent.queue_key, line.name))
 
     def action_locks(self) -> None:
         from sot_tui.screens.locks import LocksScreen

@@ -1,7 +1,7 @@
 """Keeps one machine's sorted agent list up to date, rebuilding only the entries whose data has changed.
 
-The result always equals `overview.build_agent_list_snapshot`. An entry depends on its agent's data
-(`_get_per_agent_entry_data`), on data that all agents share (`_get_data_shared_by_all_entries`), and on the time.
+The result always equals `overview.build_agent_list_snapshot`. An entry depends on its agent's view, on data that all
+agents share (`_get_data_shared_by_all_entries`), and on the time.
 """
 
 from __future__ import annotations
@@ -10,20 +10,20 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import labels, overview, state as rules
+from sot_tui.fleet import labels, overview
 from sot_tui.fleet.overview import AgentListSnapshot
+from sot_tui.fleet.roster import JOINED_FIELDS, get_roster
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Fleet, State
 
 if TYPE_CHECKING:
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Agent
 
 AHEAD_SECS = 20
 """How far ahead an entry is computed. Time alone must not change an entry and change it back within this period."""
 _BATCH_SIZE, _BATCH_COUNT = 100, 10
 """In a long list, each batch of entries looks ahead one second less than the last, so that they expire in turn."""
-_PER_AGENT_FIELDS = ("agents", "mail", "links", "rows", "sessions")
 _UNUSED_FIELDS = ("registry", "lock", "git", "revision", "events")
 """Fields of the snapshot that change often and that no entry reads."""
 
@@ -32,8 +32,7 @@ _UNUSED_FIELDS = ("registry", "lock", "git", "revision", "events")
 class _CachedEntry:
     """A cached entry of the agent list, with the data it was built from, so that changes can be detected."""
 
-    agent: Agent
-    own_inputs: tuple[object, ...]
+    agent: AgentView
     project: str
     name: str
     entry: AgentListEntry | None = None
@@ -42,35 +41,25 @@ class _CachedEntry:
     depends_on_others: bool = False
 
 
-def _get_per_agent_entry_data(fleet: Fleet, agent: Agent) -> tuple[object, ...]:
-    """Return the per-agent data that a list entry is built from: mail, link, terminal and session."""
-    return (
-        fleet.mail.get(agent.handle),
-        fleet.links.get(agent.handle),
-        rules.find_terminal(fleet, agent) if fleet.rows else None,
-        rules.find_session(fleet, agent) if fleet.sessions else None,
-    )
-
-
 def _get_data_shared_by_all_entries(fleet: Fleet, marks: UserMarks) -> tuple[object, ...]:
     """Return the data that all list entries depend on. When it changes, every entry is rebuilt.
 
     Any new field of `Fleet` is included automatically.
     """
-    rest = fleet._replace(**dict.fromkeys(_PER_AGENT_FIELDS + _UNUSED_FIELDS))  # type: ignore[arg-type]
-    return rest, fleet.get_mail(fleet.operator).questions, marks
+    rest = fleet._replace(**dict.fromkeys(JOINED_FIELDS + _UNUSED_FIELDS))  # type: ignore[arg-type]
+    return rest, marks
 
 
-def _depends_on_other_agents(fleet: Fleet, entry: AgentListEntry, marks: UserMarks, now: float) -> bool:
+def _depends_on_other_agents(entry: AgentListEntry, marks: UserMarks, now: float) -> bool:
     """Return whether this list entry must be rebuilt when any other agent changes.
 
     Name clashes between agents are handled separately and do not count.
     """
-    terminal = rules.find_terminal(fleet, entry.agent)
+    terminal = entry.agent.row
     return (
         bool(terminal and terminal.beside)  # a side shell is named after its agent
         or entry.identity in marks.by_key  # the marks may follow a conversation to another agent
-        or rules.get_state_with_source(fleet, entry.agent, now).state is State.LIMITED  # only the first needs the user
+        or entry.agent.status(now).reported is State.LIMITED  # only the first needs the user
     )
 
 
@@ -80,6 +69,7 @@ class OverviewCache:
     def __init__(self, machine: str) -> None:
         self._machine = machine
         self._fleet, self._marks = Fleet(), UserMarks()
+        self._roster = get_roster(self._fleet)
         self._shared_inputs: tuple[object, ...] = ()
         self._entries: dict[str, _CachedEntry] = {}
         self._agents_per_project: Counter[str] = Counter()
@@ -90,15 +80,15 @@ class OverviewCache:
         second = int(now)
         if fleet is self._fleet and marks is self._marks and second in self._valid_seconds:
             return self._overview
-        previous, self._fleet, self._marks = self._fleet, fleet, marks
+        self._fleet, self._marks = fleet, marks
+        previous, self._roster = self._roster, get_roster(fleet)
         shared_inputs = _get_data_shared_by_all_entries(fleet, marks)
         has_clock_gone_back = second < self._valid_seconds.start
-        changed_fields = [name for name in _PER_AGENT_FIELDS if getattr(fleet, name) != getattr(previous, name)]
         if shared_inputs != self._shared_inputs or has_clock_gone_back:
             self._shared_inputs, self._entries = shared_inputs, {}
             self._discard_changed_entries()
-        elif changed_fields:
-            self._discard_changed_entries(only_registry_changed=changed_fields == ["agents"])
+        elif self._roster is not previous:
+            self._discard_changed_entries()
         elif second in self._valid_seconds:
             return self._overview
         updated = overview.sort_entries_into_agent_list(self._build_missing_and_expired_entries(now))
@@ -108,33 +98,28 @@ class OverviewCache:
         self._valid_seconds = range(second, expiry)
         return self._overview
 
-    def get_inputs_token(self, handle: str) -> object:
+    def get_inputs_token(self, agent_id: str) -> object:
         """Return an opaque value that callers compare to tell whether the data behind an agent's list entry changed."""
-        return self._entries.get(handle) or object()
+        return self._entries.get(agent_id) or object()
 
-    def _discard_changed_entries(self, *, only_registry_changed: bool = False) -> None:
+    def _discard_changed_entries(self) -> None:
         """Drop the cached list entry of each agent that is gone, or whose data or display name has changed."""
         fleet, previous, self._entries = self._fleet, self._entries, {}
         may_rename = False
-        for agent in rules.list_agents(fleet):
-            cached = old = previous.get(agent.handle)
-            if (
-                cached is None
-                or cached.depends_on_others
-                or (cached.agent is not agent and cached.agent != agent)
-                or (not only_registry_changed and cached.own_inputs != _get_per_agent_entry_data(fleet, agent))
-            ):
+        for agent in self._roster:
+            cached = old = previous.get(agent.id)
+            if cached is None or cached.depends_on_others or (cached.agent is not agent and cached.agent != agent):
                 project = labels.get_name_before_disambiguation(fleet, agent)
-                cached = _CachedEntry(agent, _get_per_agent_entry_data(fleet, agent), project, old.name if old else "")
+                cached = _CachedEntry(agent, project, old.name if old else "")
                 may_rename |= old is None or old.project != project or self._agents_per_project[project] > 1
-            self._entries[agent.handle] = cached
+            self._entries[agent.id] = cached
         if may_rename or len(previous) != len(self._entries):
             self._assign_unique_display_names()
 
     def _assign_unique_display_names(self) -> None:
         projects = [(cached.agent, cached.project) for cached in self._entries.values()]
         self._agents_per_project = Counter(project for _, project in projects)
-        names = labels.assign_unique_names(self._fleet, projects)
+        names = labels.assign_unique_names(projects)
         for key, cached in self._entries.items():
             if cached.name != names[key]:
                 cached.name, cached.entry = names[key], None
@@ -150,7 +135,7 @@ class OverviewCache:
                     cached.entry = None
             if cached.entry is None:
                 cached.entry, cached.valid_until = self._build_entry(cached, now), second + 1
-                cached.depends_on_others = _depends_on_other_agents(self._fleet, cached.entry, self._marks, now)
+                cached.depends_on_others = _depends_on_other_agents(cached.entry, self._marks, now)
             entries.append(cached.entry)
         return entries
 

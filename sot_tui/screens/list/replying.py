@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.screens.prompts.recipients import is_mail_recipient, recipient_for_agent
 
@@ -16,17 +14,13 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-def get_recipients_for_prompt(
-    window_state: WindowState, selection: AgentSelection, *, accepts_free_text: bool
-) -> tuple[str, ...]:
+def get_recipients_for_prompt(selection: AgentSelection, *, accepts_free_text: bool) -> tuple[str, ...]:
     """Return the agents to which the reply key (`r`) would send a prompt.
 
     The result is empty if the key would instead write a message or answer a question.
     """
     if marked := selection.marked_entries:
-        recipients = tuple(
-            sorted(recipient_for_agent(window_state.machine_state_for_entry(line).fleet, line) for line in marked)
-        )
+        recipients = tuple(sorted(recipient_for_agent(line) for line in marked))
         return () if all(map(is_mail_recipient, recipients)) else recipients
     line = selection.selected_entry
     if (
@@ -35,8 +29,7 @@ def get_recipients_for_prompt(
         or _find_question_answerable_by_mail(selection.selected_agent_machine_state, line)
     ):
         return ()
-    fleet = selection.selected_agent_machine_state.fleet
-    return (recipient_for_agent(fleet, line),) if accepts_prompts(fleet, line.agent) else ()
+    return (recipient_for_agent(line),) if line.agent.accepts_prompts else ()
 
 
 def make_message_dialog(window_state: WindowState, selection: AgentSelection) -> ComposeScreen:
@@ -50,9 +43,9 @@ def make_message_dialog(window_state: WindowState, selection: AgentSelection) ->
         return compose.compose_to_many_recipients(window_state, handles, "They take no prompts, so this is a message")
     line, window_state = selection.get_selected_entry_or_raise(), selection.selected_agent_machine_state
     if question := _find_question_answerable_by_mail(window_state, line):
-        return compose.make_dialog_quoting_agent_question(window_state, line.agent.handle, question)
+        return compose.make_dialog_quoting_agent_question(window_state, line.agent.address, question)
     return compose.make_compose_dialog_for_address(
-        window_state, line.agent.handle, "It cannot be prompted, so this is a message"
+        window_state, line.agent.address, "It cannot be prompted, so this is a message"
     )
 
 
@@ -61,7 +54,7 @@ def _find_question_answerable_by_mail(window_state: WindowState, line: AgentList
 
     A message cannot answer a dialog in the agent's terminal.
     """
-    if line.why is not AttentionReason.BLOCKED or line.agent.label:
+    if line.why is not AttentionReason.BLOCKED or not line.agent.is_registered:
         return ""
-    verdict = rules.get_state_with_source(window_state.fleet, line.agent, window_state.now())
-    return verdict.summary if verdict.fact == "question" or not accepts_prompts(window_state.fleet, line.agent) else ""
+    verdict = line.agent.status(window_state.now())
+    return verdict.summary if verdict.fact == "question" or not line.agent.accepts_prompts else ""

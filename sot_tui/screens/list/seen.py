@@ -5,8 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import MarkTurnSeen
-from sot_tui.fleet import state as rules
-from sot_tui.fleet.status.attention import has_unseen_result
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
@@ -25,7 +23,7 @@ class SeenWorkTracker:
     def has_unseen_work(self, line: AgentListEntry) -> bool:
         """Return whether an agent has finished work that the user has not seen."""
         machine = self._window_state.machine_state_for_entry(line)
-        return line.mark.unseen or has_unseen_result(machine.fleet, line.agent, machine.now())
+        return line.mark.unseen or line.agent.has_unseen_result(machine.now())
 
     @property
     def can_undo(self) -> bool:
@@ -49,7 +47,7 @@ class SeenWorkTracker:
             line
             and not machine.outage
             and self.has_unseen_work(line)
-            and (explicit or (fleet.stance is EngineRole.HOST and rules.is_local(fleet, line.agent)))
+            and (explicit or (fleet.stance is EngineRole.HOST and line.agent.is_local))
         ):
             self._screen.start_worker(lambda: self._mark_agent_work_seen(line, explicit=explicit))
 
@@ -58,13 +56,11 @@ class SeenWorkTracker:
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
             window_state.update_agent_marks(identity, unseen=False)
-        if has_unseen_result(window_state.fleet, line.agent, window_state.now()):
-            outcome = await window_state.client.run_command(MarkTurnSeen(line.agent.handle))
+        if line.agent.has_unseen_result(window_state.now()):
+            outcome = await window_state.client.run_command(MarkTurnSeen(line.agent.wire_key))
             if not outcome.good:
                 self._history = [other for other in self._history if other != identity]
-            if not (
-                outcome.good and rules.is_local(window_state.fleet, line.agent)
-            ):  # for another machine, this is only a request
+            if not (outcome.good and line.agent.is_local):  # for another machine, this is only a request
                 window_state.show_command_result(outcome)
                 return
         if explicit and identity in self._history:

@@ -7,8 +7,9 @@ from operator import attrgetter
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import filters, overview, state as rules
+from sot_tui.fleet import filters, overview
 from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -76,18 +77,16 @@ class AgentSelection:
     @property
     def selected_external_session(self) -> Session | None:
         """The selected agent's session, if it runs in a terminal outside the dashboard."""
-        fleet, line = self.selected_agent_machine_state.fleet, self.selected_entry
-        return rules.find_session(fleet, line.agent) if line and not rules.find_terminal(fleet, line.agent) else None
+        line = self.selected_entry
+        return line.agent.session if line and not line.agent.row else None
 
     def can_type_into_terminal(self) -> bool:
         """Return whether the selected agent has a terminal that this window may type into."""
-        row = self.selected_entry and rules.find_terminal(
-            self.selected_agent_machine_state.fleet, self.selected_entry.agent
-        )
+        row = self.selected_entry and self.selected_entry.agent.row
         return (
             row is not None
             and not self.selected_agent_machine_state.outage
-            and not rules.describe_how_program_ended(row)
+            and not describe_how_program_ended(row)
             and self.selected_agent_machine_state.fleet.stance is EngineRole.HOST
         )
 
@@ -232,4 +231,4 @@ class AgentSelection:
 
     def _has_open_question(self, line: AgentListEntry) -> bool:
         machine = self._window_state.machine_state_for_entry(line)
-        return line.why is AttentionReason.BLOCKED and machine.get_time_user_answered_agent(line.agent.handle) is None
+        return line.why is AttentionReason.BLOCKED and machine.get_time_user_answered_agent(line.agent) is None

@@ -6,7 +6,6 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.git.worktree_paths import split_worktree_path
-from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -27,7 +26,7 @@ def choose_start_folder(
     machine = machine or window_state.machine_state_for_entry(entry)
     if entry is None or window_state.machine_state_for_entry(entry) is not machine:
         return machine, ""
-    if entry.state is State.YOU or not rules.is_local(machine.fleet, entry.agent):
+    if entry.state is State.YOU or not entry.agent.is_local:
         return machine, ""
     return machine, _find_main_checkout(entry.agent.root, machine.fleet.git.get(entry.agent.root))
 

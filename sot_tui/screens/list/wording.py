@@ -18,18 +18,14 @@ from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.program import get_own_command_name_or_path
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.engine.client import MessageKind
-from sot_tui.fleet import explanation, state as rules
+from sot_tui.fleet import explanation
 from sot_tui.fleet.evidence import REGISTRY
+from sot_tui.fleet.from_registry import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE
 from sot_tui.fleet.labels import SEPARATOR
-from sot_tui.fleet.state import (
-    MISSING_REGISTRY_ADVICE,
-    REGISTRY_UNREADABLE,
-    UNREADABLE_REGISTRY_ADVICE,
-    get_agent_work_folder,
-)
 from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
-from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.status.display import build_display_status, describe_pull_request_updates
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
+from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -84,7 +80,7 @@ def describe_how_agent_exited(row: RowSnapshot) -> str:
 
 def was_agent_turn_interrupted(fleet: Fleet, line: AgentListEntry, now: float) -> bool:
     """Return whether an agent's last turn was interrupted. The agent may have been restarted since."""
-    return any(agent.handle == line.agent.handle for agent, _ in list_local_interrupted_agents(fleet, now))
+    return any(agent.id == line.agent.id for agent in list_local_interrupted_agents(fleet, now))
 
 
 def _capitalize_first(text: str) -> str:
@@ -99,33 +95,29 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
     if line.why is AttentionReason.UNDELIVERED:
         text = "A prompt was not delivered"
     elif line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE} and (
-        news := rules.describe_pull_request_updates(fleet, agent, state)
+        news := describe_pull_request_updates(agent, state)
     ):
         text = news if line.why is AttentionReason.FEEDBACK or state is State.ENDED else text
     elif state is State.INTERRUPTED:
         text = "Interrupted in the middle of a turn"
     elif state is State.ENDED:
-        row = rules.find_terminal(fleet, agent)
+        row = agent.row
         text = describe_how_agent_exited(row) if row else ""
         if row and row.interrupted:
             text = f"{text} in the middle of a turn" if row.crashed else "Interrupted, and not running"
     elif state is State.SHELL:
         text = text.replace("running", "Running", 1) if text.startswith("running") else ""
     elif state is State.STALE:
-        text = (
-            f"Offline, {show.pluralize(unread, 'unread message')}"
-            if (unread := fleet.get_mail(agent.handle).unread)
-            else ""
-        )
+        text = f"Offline, {show.pluralize(unread, 'unread message')}" if (unread := agent.mail.unread) else ""
     elif state is State.DONE:
-        text = rules.get_state_with_source(fleet, agent, now).summary
+        text = agent.status(now).summary
     elif state in _DASHBOARD_SUMMARY_STATES:
         text = _capitalize_first(text).replace("new mail", "new messages")
     elif state is State.WAITING and text.startswith("for "):
         text = f"Waiting {text}"
     elif state is State.WORKING and derived.doubtful:
         text = f"Working? {text}".strip()
-    prefix = "Snoozed · " if is_snoozed(fleet, agent) and not line.why else "Answered · " if answered else ""
+    prefix = "Snoozed · " if is_snoozed(agent) and not line.why else "Answered · " if answered else ""
     return prefix + (text or line.state_label)
 
 
@@ -143,16 +135,16 @@ def format_pane_header(
     fleet: Fleet, line: AgentListEntry, now: float, view_status: str, width: int, git: Sequence[str] = ()
 ) -> Content:
     """Return the header line above the terminal. `view_status` is shown at its right end."""
-    agent, row, session = line.agent, rules.find_terminal(fleet, line.agent), rules.find_session(fleet, line.agent)
-    folder = get_agent_work_folder(fleet, agent)
+    agent, row, session = line.agent, line.agent.row, line.agent.session
+    folder = agent.work_folder
     if folder == agent.root:
         folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
     home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
     state_name = line.state_label + "?" * build_display_status(fleet, agent, now).word.endswith("?")
-    program = session.agent if session else rules.get_terminal_program_name(row)
+    program = session.agent if session else get_terminal_program_name(row)
     is_outside = bool(line.label.place)
     title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()
-    stray_folder = rules.find_conversation_folder_outside_root(fleet, agent)
+    stray_folder = agent.stray_folder
     details = [
         state_name,
         stray_folder and f"works in {paths.abbreviate_home(stray_folder, home)}, not in its own folder",
@@ -161,7 +153,7 @@ def format_pane_header(
         "" if is_outside or program == state_name.lower() else program,
         paths.abbreviate_home(folder, home),
     ]
-    details = [*([] if line.state is State.YOU else details), "" if agent.label else f"@{agent.handle}"]
+    details = [*([] if line.state is State.YOU else details), agent.mention if agent.is_registered else ""]
     left = Content("  ").join(
         filter(
             None,
@@ -176,23 +168,23 @@ def format_pane_header(
     return left.truncate(max(1, width - len(right)), ellipsis=True, pad=True) + Content.styled(right, "$faint")
 
 
-def describe_where_agent_runs(fleet: Fleet, line: AgentListEntry) -> str:
+def describe_where_agent_runs(line: AgentListEntry) -> str:
     """Return a message on where an agent runs, for one that has no terminal in this dashboard."""
-    if not rules.is_local(fleet, line.agent):
+    if not line.agent.is_local:
         return f"{line.name} runs on {line.agent.host or 'another machine'}"
-    session = rules.find_session(fleet, line.agent)
+    session = line.agent.session
     return f"{line.name} was started outside this dashboard" + (
         f": {explanation.describe_where_session_runs(session)}" if session else ""
     )
 
 
-def explain_how_to_answer_question(fleet: Fleet, line: AgentListEntry, now: float) -> str:
+def explain_how_to_answer_question(line: AgentListEntry, now: float) -> str:
     """Return instructions for answering a question that the number keys cannot answer."""
-    if rules.get_state_with_source(fleet, line.agent, now).fact == "question":
+    if line.agent.status(now).fact == "question":
         return f"Press {key_label_for('reply')} to write your answer"
-    if rules.find_terminal(fleet, line.agent):
+    if line.agent.row:
         return f"Press {key_label_for('open')} to answer in its terminal"
-    session = rules.find_session(fleet, line.agent)
+    session = line.agent.session
     if session and session.missing_step in {SET_UP, RESTART}:
         advice = (
             f"To answer here next time, press {key_label_for('set_up_terminals')}"
@@ -201,12 +193,12 @@ def explain_how_to_answer_question(fleet: Fleet, line: AgentListEntry, now: floa
         )
         place = f" ({session.attach or session.place})" if session.attach or session.place else ""
         return f"Answer in its own terminal{place}. {advice}"
-    return f"Answer in its own terminal. {describe_where_agent_runs(fleet, line)}"
+    return f"Answer in its own terminal. {describe_where_agent_runs(line)}"
 
 
-def explain_how_to_end_external_agent(fleet: Fleet, line: AgentListEntry) -> str:
+def explain_how_to_end_external_agent(line: AgentListEntry) -> str:
     """Return instructions for ending an agent that this dashboard did not start."""
-    return f"End it in its own terminal. {describe_where_agent_runs(fleet, line)}"
+    return f"End it in its own terminal. {describe_where_agent_runs(line)}"
 
 
 def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -> Content:
@@ -214,12 +206,12 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
 
     The note shows a question that is not visible in the terminal, a usage limit, a failure, or how the agent ended.
     """
-    verdict = rules.get_state_with_source(fleet, line.agent, now)
+    verdict = line.agent.status(now)
     if line.state is State.BLOCKED and (verdict.fact or verdict.source == REGISTRY):
         return _LINES.join(
             [
                 show.make_sanitized_content(verdict.summary, "$state-blocked"),
-                show.make_sanitized_content(explain_how_to_answer_question(fleet, line, now), "$second"),
+                show.make_sanitized_content(explain_how_to_answer_question(line, now), "$second"),
             ]
         )
     if line.state is State.LIMITED:
@@ -255,14 +247,15 @@ def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now
         )
     elif was_agent_turn_interrupted(fleet, line, now):
         advice = f"Press {key_label_for('continue_agents')} to continue it"
-    elif rules.find_terminal(fleet, line.agent):
+    elif line.agent.row:
         advice = reason and f"No terminal to show: {reason}"
     elif line.state is State.BLOCKED:
-        advice = explain_how_to_answer_question(fleet, line, now)
+        advice = explain_how_to_answer_question(line, now)
     else:
-        advice = describe_where_agent_runs(
-            fleet, line
-        ) + f". Press {key_label_for('open')} to see its screen" * rules.is_terminal_on_other_machine(fleet, line.agent)
+        advice = (
+            describe_where_agent_runs(line)
+            + f". Press {key_label_for('open')} to see its screen" * line.agent.has_remote_terminal
+        )
     headline = show.make_sanitized_content(
         format_agent_summary(fleet, line, now), "$state-blocked" if line.why is AttentionReason.BLOCKED else ""
     )

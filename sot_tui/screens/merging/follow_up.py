@@ -5,9 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.engine.client import CommandOutcome, DismissFinishedMerge, MarkTurnSeen, PlanMergeUndo, UndoMerge
-from sot_tui.fleet import overview
 from sot_tui.fleet.merges import find_unresolved_merge
-from sot_tui.fleet.status.attention import has_unseen_result
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
@@ -26,7 +24,7 @@ def explain_why_fix_cannot_be_requested(machine: WindowState, agent: str, *, has
     if not has_prompt:
         return NOTHING_TO_FIX
     line = machine.find_agent_list_entry(agent)
-    return "" if line and recipient_for_agent(machine.fleet, line) else "This agent can no longer be prompted"
+    return "" if line and recipient_for_agent(line) else "This agent can no longer be prompted"
 
 
 async def send_fix_prompt(
@@ -36,13 +34,13 @@ async def send_fix_prompt(
     line = machine.find_agent_list_entry(agent)
     if line is None:
         return CommandOutcome.failure(f"Not sent: {AGENT_REMOVED_MESSAGE}")
-    if has_unseen_result(machine.fleet, line.agent, machine.now()):
+    if line.agent.has_unseen_result(machine.now()):
         # Before sending, because the agent may finish again immediately.
-        await machine.client.run_command(MarkTurnSeen(line.agent.handle))
-    sent = await send_prompt_or_message(machine, recipient_for_agent(machine.fleet, line), prompt, source)
+        await machine.client.run_command(MarkTurnSeen(line.agent.wire_key))
+    sent = await send_prompt_or_message(machine, recipient_for_agent(line), prompt, source)
     if not sent.good:
         return CommandOutcome.failure(format_remote_command_failure("sent", sent.sentence))
-    failure = find_unresolved_merge(machine.fleet.merges, overview.identity(machine.fleet, line.agent))
+    failure = find_unresolved_merge(machine.fleet.merges, line.agent.id)
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissFinishedMerge(failure.id, handed_back=True))
     message = (

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.github.values import CLOSED
 from sot_tui.screens.merging.other_marked import OtherMarkedAgents
@@ -30,7 +29,7 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     already_queued = []
     for entry in entries:
         fleet = window_state.machine_state_for_entry(entry).fleet
-        merge = find_unresolved_merge(fleet.merges, overview.identity(fleet, entry.agent))
+        merge = find_unresolved_merge(fleet.merges, entry.agent.id)
         if merge and merge.is_pending:
             already_queued.append(entry)
         else:
@@ -42,7 +41,7 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     identities = [entry.identity for entry in first]
 
     machine = window_state.machine_state_for_entry(first[0])
-    pull = rules.find_pull_request_status(machine.fleet, first[0].agent).pull
+    pull = first[0].agent.pull_request.pull
     if len(entries) == 1 and pull and pull.state != CLOSED:
         key = identities[0]
         app.push_screen(

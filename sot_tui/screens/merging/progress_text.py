@@ -6,7 +6,6 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet import overview
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
@@ -39,7 +38,7 @@ _LIST_BADGES = {
 
 
 def _find_unresolved_merge_of_agent(fleet: Fleet, line: AgentListEntry) -> MergeQueueEntry | None:
-    return find_unresolved_merge(fleet.merges, overview.identity(fleet, line.agent)) if fleet.merges else None
+    return find_unresolved_merge(fleet.merges, line.agent.id) if fleet.merges else None
 
 
 def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | None:

@@ -16,7 +16,6 @@ from textual.widgets import Button, Input, TextArea
 
 from sot_tui.base.text import sanitize_lines
 from sot_tui.comm.names import is_valid_handle
-from sot_tui.fleet import state as rules
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
@@ -252,7 +251,7 @@ class ComposeScreen(Dialog[None]):
             return show.make_sanitized_content("This is your own address", "$warning")
         if agent is None:
             return show.make_sanitized_content(f"@{to} is not known here; other machines will be tried", "$warning")
-        if not rules.has_recent_heartbeat(fleet, agent, now):
+        if not fleet.is_live(agent, now):
             return show.make_sanitized_content(f"@{to} is offline and cannot get messages", "$warning")
         return show.make_sanitized_content(f"@{to} is online", "$state-done")
 
@@ -441,7 +440,7 @@ def suggest_recipient_handles(fleet: Fleet, typed: str, now: float) -> list[str]
     matches = [
         handle
         for handle, agent in fleet.agents.items()
-        if query in handle.lower() and handle != fleet.operator and rules.has_recent_heartbeat(fleet, agent, now)
+        if query in handle.lower() and handle != fleet.operator and fleet.is_live(agent, now)
     ]
     return sorted(matches, key=lambda handle: (not handle.lower().startswith(query), handle.lower(), handle))
 
@@ -457,7 +456,7 @@ def _format_broadcast_status(fleet: Fleet, recipients: list[str], now: float, *,
 
 def _is_agent_live(fleet: Fleet, handle: str, now: float) -> bool:
     agent = fleet.agents.get(handle)
-    return agent is not None and rules.has_recent_heartbeat(fleet, agent, now)
+    return agent is not None and fleet.is_live(agent, now)
 
 
 def _parse_handle(typed: str) -> str:

@@ -31,6 +31,7 @@ from sot_tui.engine.client import (
     YesNoUnknown,
 )
 from sot_tui.fleet import explanation
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import format_local_time
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -258,7 +259,8 @@ class MessageListScreen(BaseScreen[None]):
             if message.kind is MessageKind.BROADCAST
             else self.format_address_or_you(message.to) or "unknown"
         )
-        ended = explanation.has_session_ended(self.window_state.fleet, message.inbox, self.window_state.now())
+        reader = get_roster(self.window_state.fleet).at_address(message.inbox)
+        ended = explanation.has_session_ended(reader, self.window_state.now())
         if self.size.width < MEDIUM_FROM:
             fields = [
                 (

@@ -12,7 +12,6 @@ from textual.content import Content
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
-from sot_tui.fleet.prompts import accepts_prompts
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
@@ -180,10 +179,7 @@ class DraftsScreen(BaseScreen[None]):
         if draft is None:
             return "There are no drafts"
         if name == "reply" or (name == "open_draft" and self._is_prompt_for_removed_agents(draft)):
-            if not any(
-                accepts_prompts(self.window_state.machine_state_for_entry(line).fleet, line.agent)
-                for line in self.window_state.all_agents.entries.values()
-            ):
+            if not any(line.agent.accepts_prompts for line in self.window_state.all_agents.entries.values()):
                 return (
                     "No agent in the list takes prompts. Start one, or press "
                     f"{key_label_for('copy', KeyContext.DRAFTS)} to copy the text"

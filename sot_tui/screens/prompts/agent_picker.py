@@ -8,7 +8,6 @@ from textual import on
 from textual.containers import Vertical
 
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
-from sot_tui.fleet.prompts import get_prompt_queue_key
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
@@ -35,9 +34,7 @@ class AgentPicker(Dialog[str]):
         super().__init__(window_state)
         lines = sorted(window_state.all_agents.entries.values(), key=lambda line: line.name)
         self._lines = {
-            prefix_key_with_machine(line.machine, target): line
-            for line in lines
-            if (target := get_prompt_queue_key(window_state.machine_state_for_entry(line).fleet, line.agent))
+            prefix_key_with_machine(line.machine, target): line for line in lines if (target := line.agent.queue_key)
         }
 
     def compose(self) -> ComposeResult:

@@ -13,8 +13,7 @@ from textual import work
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet.prompts import NO_QUEUE, get_prompt_queue, has_dialog_blocking_prompts, lacks_our_hooks
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import NO_QUEUE, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.prompts import wording
@@ -86,9 +85,7 @@ class PromptBoxWithQueueSummary(Vertical):
 
     def show_agent_prompt_queue(self, line: AgentListEntry | None) -> None:
         """Show an agent's queue summary, and update the prompt box's labels."""
-        queue = (
-            get_prompt_queue(self._window_state.machine_state_for_entry(line).fleet, line.agent) if line else NO_QUEUE
-        )
+        queue = line.agent.queue if line else NO_QUEUE
         self._queue_line.display = bool(queue.prompts)
         if queue.prompts:
             parts = (
@@ -113,18 +110,14 @@ class PromptBoxWithQueueSummary(Vertical):
         for recipient in self.draft_being_edited.recipients if self.draft_being_edited else ():
             if not is_mail_recipient(recipient) and (line := find_recipient_entry(state, recipient)):
                 machine = state.machine_state_for_entry(line)
-                asking += [line] * has_dialog_blocking_prompts(machine.fleet, line.agent, machine.now())
+                asking += [line] * line.agent.has_open_dialog(machine.now())
         return asking
 
     def _format_setup_warning(self, draft: Draft) -> str:
         """Name those of several recipients that probably cannot be prompted. A single one gets a hint instead."""
         state = self._window_state
         entries = (find_recipient_entry(state, key) for key in draft.recipients if not is_mail_recipient(key))
-        names = [
-            line.name
-            for line in (entries if draft.recipients[1:] else ())
-            if line and lacks_our_hooks(state.machine_state_for_entry(line).fleet, line.agent)
-        ]
+        names = [line.name for line in (entries if draft.recipients[1:] else ()) if line and line.agent.lacks_our_hooks]
         whom = "them" if names[1:] else "it"
         return f"May not reach {', '.join(names)}: started before setup? Restart {whom} first." if names else ""
 
@@ -153,7 +146,7 @@ class PromptBoxWithQueueSummary(Vertical):
             return f"Message to {line.name}", "it cannot be prompted"
         if line.state is State.ENDED:
             return f"Prompt for {line.name}", "it has ended; run it again first"
-        if lacks_our_hooks(self._window_state.machine_state_for_entry(line).fleet, line.agent):
+        if line.agent.lacks_our_hooks:
             return f"Prompt for {line.name}", "started before setup? Restart it first"
         is_busy = line.state in {State.WORKING, State.BLOCKED}
         return f"Prompt for {line.name}", "will be queued" if is_busy else ""

@@ -8,7 +8,7 @@ from textual import on, work
 from textual.containers import Vertical
 
 from sot_tui.engine.client import EditPrompt, RemovePrompt, ReorderQueuedPrompt, SetPromptQueuePaused
-from sot_tui.fleet.prompts import NO_QUEUE
+from sot_tui.fleet.values import NO_QUEUE
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
@@ -253,7 +253,7 @@ class PromptQueueDialog(Dialog[None]):
     async def action_pause(self) -> None:
         line, pause = find_recipient_entry(self.window_state, self._target), not self._prompt_queue.paused
         outcome = await self.window_state.client.run_command(
-            SetPromptQueuePaused(line.agent.handle if line else self._target, pause)
+            SetPromptQueuePaused(line.agent.id if line else self._target, pause)
         )
         self.window_state.show_success_or_error(outcome, "Paused the queue" if pause else "Resumed the queue")
 

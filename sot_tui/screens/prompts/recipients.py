@@ -1,7 +1,7 @@
 """Pure functions that convert between agents in the list and recipients, the strings that say whom a draft is for.
 
 A recipient has one of two forms. For an agent that takes prompts, it is the key of its prompt queue
-(`fleet.prompts.get_prompt_queue_key`). For an agent that only has an inbox, it is its address. A queue key belongs to
+(`AgentView.queue_key`). For an agent that only has an inbox, it is its address. A queue key belongs to
 one agent, whereas an address passes on to the next agent in the same folder.
 
 If a queue key names a process, a space and the conversation's key are appended, so that a draft still finds the agent
@@ -13,27 +13,25 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_valid_handle
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import is_queue_tied_to_process
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
-from sot_tui.fleet.prompts import get_prompt_queue_key, is_queue_tied_to_process
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
 
 
-def recipient_for_agent(fleet: Fleet, line: AgentListEntry) -> str:
+def recipient_for_agent(line: AgentListEntry) -> str:
     """Return the recipient id for writing to an agent: its prompt queue's key or, without a queue, its mail address.
 
     Return "" if the agent accepts neither prompts nor mail.
     """
-    key = get_prompt_queue_key(fleet, line.agent)
+    key = line.agent.queue_key
     if is_queue_tied_to_process(key):
-        key = f"{key} {rules.get_key_for_external_session(fleet, line.agent)}"
-    return prefix_key_with_machine(line.machine, key or ("" if line.agent.label else line.agent.handle))
+        key = f"{key} {line.agent.conversation_key}"
+    return prefix_key_with_machine(line.machine, key or line.agent.address)
 
 
 def resolve_current_recipient(window_state: WindowState, recipient: str) -> str:
@@ -42,7 +40,7 @@ def resolve_current_recipient(window_state: WindowState, recipient: str) -> str:
     A mail address is returned unchanged, and so is the id of an agent that is no longer listed.
     """
     line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
-    return recipient_for_agent(window_state.machine_state_for_entry(line).fleet, line) if line else recipient
+    return recipient_for_agent(line) if line else recipient
 
 
 def is_mail_recipient(recipient: str) -> bool:
@@ -59,11 +57,7 @@ def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentList
     if state is None:
         return None
     queue, _, conversation = key.partition(" ") if is_queue_tied_to_process(key) else (key, "", "")
-    owners = (
-        line
-        for line in state.agents_on_this_machine.entries.values()
-        if get_prompt_queue_key(state.fleet, line.agent) == queue
-    )
+    owners = (line for line in state.agents_on_this_machine.entries.values() if line.agent.queue_key == queue)
     return state.find_agent_list_entry(queue) or next(owners, None) or state.find_agent_list_entry(conversation)
 
 

@@ -38,7 +38,7 @@ async def send_prompt_or_message(window_state: WindowState, recipient: str, text
         if line is None:
             return SendPromptResult(good=False, sentence=AGENT_REMOVED_MESSAGE)
         prompt_id = _hash_prompt_into_id(source, recipient, text)
-        key = key if state.find_agent_list_entry(key) else line.agent.handle
+        key = key if state.find_agent_list_entry(key) else line.agent.id
         outcome = await state.client.run_command(SendPrompt(key, text, prompt_id))
     except SotError as error:
         return SendPromptResult(good=False, sentence=error.message)

@@ -136,9 +136,7 @@ class PullRequestDialog(YesNoDialog[None]):
         if (line := self.window_state.find_agent_list_entry(self._key)) is None:
             self._plan, self._error = None, jobs.AGENT_GONE
         else:
-            job = await jobs.run_pull_request_job(
-                self.window_state, PlanNextPullRequestStep(line.agent.handle, self._into)
-            )
+            job = await jobs.run_pull_request_job(self.window_state, PlanNextPullRequestStep(line.agent.id, self._into))
             self._plan, self._error = job.plan, "" if job.plan else job.sentence
         if self._error == NOT_ON_GITHUB and not self._was_chosen and self.is_active:
             self.action_merge()
@@ -244,7 +242,7 @@ class PullRequestDialog(YesNoDialog[None]):
             self._hint = "Read the plan to its end, then confirm again"
         else:
             command = RunPlannedPullRequestStep(
-                line.agent.handle, self._plan.fingerprint, self._into,
+                line.agent.id, self._plan.fingerprint, self._into,
                 title=self.get_cached_child("pull-title", Input).value,
                 body=self.get_cached_child("pull-body", SanitizedTextArea).text,
                 draft=self._get_selected_option("as") == "draft", method=self._get_selected_option("how"),

@@ -65,7 +65,7 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
         if (line := self.window_state.find_agent_list_entry(self._key)) is None:
             self._show_status(jobs.AGENT_GONE, is_error=True)
             return
-        job = await jobs.run_pull_request_job(self.window_state, ReadPullRequestFeedback(line.agent.handle))
+        job = await jobs.run_pull_request_job(self.window_state, ReadPullRequestFeedback(line.agent.id))
         self._feedback = job.feedback
         if job.feedback is None:
             self._show_status(job.sentence, is_error=True)
@@ -116,7 +116,7 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
             outcome = await follow_up.send_fix_prompt(window_state, self._key, feedback.text, self._source, subject)
         if outcome.good and (line := window_state.find_agent_list_entry(self._key)):
             marked = await window_state.client.run_command(
-                MarkPullRequestFeedbackHandled(line.agent.handle, feedback.feedback_ids)
+                MarkPullRequestFeedbackHandled(line.agent.id, feedback.feedback_ids)
             )
             outcome = outcome if marked.good else marked
         if not outcome.good and self.is_active:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome
-from sot_tui.fleet import overview, state as rules
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -25,9 +24,7 @@ def is_question_still_open(window_state: WindowState, line: AgentListEntry, ques
     fleet = window_state.fleet
     if question.request:
         return question.request in (*fleet.requests.values(), *fleet.get_mail(fleet.operator).questions)
-    current = window_state.find_agent_list_entry(line.agent.handle) or window_state.find_agent_list_entry(
-        overview.identity(fleet, line.agent)
-    )
+    current = window_state.find_agent_list_entry(line.agent.id)
     return current is not None and current.state is State.BLOCKED
 
 
@@ -42,7 +39,7 @@ async def send_answer(
     window_state: WindowState, line: AgentListEntry, question: AgentQuestion, keys: tuple[str, ...] = (), text: str = ""
 ) -> CommandOutcome:
     """Send the chosen keys or free text as the answer, unless the question has changed or closed."""
-    row = rules.find_terminal(window_state.fleet, line.agent)
+    row = line.agent.row
     if not is_question_still_open(window_state, line, question):
         return make_too_late_to_answer_outcome(line)
     try:
@@ -62,7 +59,7 @@ async def send_answer(
 
 def _replace_address_with_display_name(message: str, line: AgentListEntry, row_label: str) -> str:
     """Replace the agent's address or terminal label in an engine message with the name that the list shows."""
-    names = [rf"{re.escape(rules.format_agent_name(line.agent))}(?![\w-])"]
+    names = [rf"{re.escape(line.agent.mention)}(?![\w-])"]
     if row_label:
         names.append(rf"(?:^|(?<=” in )){re.escape(row_label)}(?=:)")
     return re.sub("|".join(names), lambda _: line.name, message, count=1)

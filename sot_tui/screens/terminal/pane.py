@@ -21,7 +21,6 @@ from textual.widgets import Input
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import ReadInbox
-from sot_tui.fleet import state as rules
 from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens import actions, show
 from sot_tui.screens.changes import status_text
@@ -135,9 +134,7 @@ class AgentPane(Horizontal):
         self._line, self._placeholder, self._watched = line, placeholder, watched
         self._window_state = machine = self._window_state.machine_state_for_entry(line)
         is_reachable = watched and not machine.outage
-        self.view.switch_to_agent_terminal(
-            rules.find_terminal(machine.fleet, line.agent) if line and is_reachable else None, machine.client
-        )
+        self.view.switch_to_agent_terminal(line.agent.row if line and is_reachable else None, machine.client)
         self._choose_terminal_or_transcript()
         if any(session.transcript and not session.row for session in self._window_state.fleet.sessions.values()):
             self.conversation.preload_renderer_in_background()
@@ -181,15 +178,13 @@ class AgentPane(Horizontal):
             self.scroll_to_end()
 
     def _choose_terminal_or_transcript(self) -> None:
-        fleet, line = self._window_state.fleet, self._line
+        line = self._line
         transcript = None if self._window_state.outage else transcript_for_agent(self._window_state, line)
         if line is None or line.key_with_machine_prefix != self._scrolled_back or self.view.is_typing:
             self._scrolled_back = ""
-        if line and transcript and rules.find_terminal(fleet, line.agent):
+        if line and transcript and line.agent.row:
             # A dialog that only keys can answer is read on the terminal itself.
-            has_dialog = line.state is State.BLOCKED and not rules.list_answerable_requests(
-                fleet, line.agent, self._window_state.now()
-            )
+            has_dialog = line.state is State.BLOCKED and not line.agent.answerable_requests(self._window_state.now())
             self.view.has_conversation = not (self.view.is_typing or has_dialog)
             may_replace = self.view.has_conversation or (self.is_entered and not self.view.is_typing)
             transcript = transcript if may_replace and (self._prefers_conversation or self._scrolled_back) else None
@@ -356,11 +351,9 @@ class AgentPane(Horizontal):
         if line.state is State.BLOCKED:
             asks = show.make_sanitized_content(wording.format_agent_summary(fleet, line, now), "$state-blocked")
             note(
-                asks
-                + "\n"
-                + show.make_sanitized_content(wording.explain_how_to_answer_question(fleet, line, now), "$second")
+                asks + "\n" + show.make_sanitized_content(wording.explain_how_to_answer_question(line, now), "$second")
             )
-        elif rules.find_terminal(fleet, line.agent) or line.state is not State.ENDED:
+        elif line.agent.row or line.state is not State.ENDED:
             note(wording.format_note_below_terminal(fleet, line, now))
         else:
             note(show.make_sanitized_content(wording.format_agent_state_and_summary(fleet, line, now)))
@@ -372,7 +365,7 @@ class AgentPane(Horizontal):
         """Return a blocked agent's first open request, and the dialog detected in its terminal. Either may be None."""
         if line is None or line.state is not State.BLOCKED or self._window_state.outage:
             return None, None
-        waiting = rules.list_answerable_requests(self._window_state.fleet, line.agent, self._window_state.now())
+        waiting = line.agent.answerable_requests(self._window_state.now())
         self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
             return None, None if self.view.is_typing else self._detect_dialog_on_terminal_screen()
@@ -441,8 +434,8 @@ class AgentPane(Horizontal):
 
     def _format_recent_messages(self, line: AgentListEntry, width: int) -> Content:
         """Return an agent's latest messages. They are reloaded when the agent or its mail changes."""
-        key, mail = line.key_with_machine_prefix, self._window_state.fleet.get_mail(line.agent.handle)
-        if self.display and not line.agent.label and self._recent_messages_key != (key, mail):
+        key, mail = line.key_with_machine_prefix, line.agent.mail
+        if self.display and line.agent.is_registered and self._recent_messages_key != (key, mail):
             self._recent_messages_key = (key, mail)
             self._load_recent_messages(line)
         return wording.format_recent_messages(
@@ -454,7 +447,7 @@ class AgentPane(Horizontal):
         client = self._window_state.machine_state_for_entry(line).client
         self._recent_messages = (
             line.key_with_machine_prefix,
-            (await client.run_command(ReadInbox(line.agent.handle, newest=RECENT_MESSAGES))).letters,
+            (await client.run_command(ReadInbox(line.agent.address, newest=RECENT_MESSAGES))).letters,
         )
         self._redraw_pane()
 

@@ -14,7 +14,6 @@ from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.fleet import state as rules
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
@@ -52,11 +51,9 @@ def _can_show_agent_as_tile(machine: WindowState, line: AgentListEntry) -> bool:
 
     Its machine must be reachable and its terminal running. An agent without a terminal needs an ongoing conversation.
     """
-    fleet = machine.fleet
-    row = rules.find_terminal(fleet, line.agent)
     return not machine.outage and (
-        not rules.describe_how_program_ended(row)
-        if row
+        not line.agent.ended
+        if line.agent.row
         else line.state is not State.ENDED and bool(transcript_for_agent(machine, line))
     )
 
@@ -160,7 +157,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
             tile.display = line is not None
             machine = self.window_state.machine_state_for_entry(line)
             fleet = machine.fleet
-            row = line and rules.find_terminal(fleet, line.agent)
+            row = line and line.agent.row
             view.display, conversation.display = row is not None, row is None
             view.switch_to_agent_terminal(row, machine.client)
             is_growing = line is not None and line.state is State.WORKING
@@ -194,7 +191,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         fleet, now = machine.fleet, machine.now()
         if line.state is not State.BLOCKED:
             return Content("")
-        waiting = rules.list_answerable_requests(fleet, line.agent, now)
+        waiting = line.agent.answerable_requests(now)
         asked = (
             questions.question_from_request(waiting[0])
             if waiting
@@ -223,13 +220,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
     def get_key_hint_label(self, action: UserAction) -> str:
         """Return a key hint's label. Enter is labelled "read" if the selected tile shows a conversation."""
         line = self.window_state.find_agent_list_entry(self.selected)
-        return (
-            "read"
-            if action.name == "open"
-            and line
-            and not rules.find_terminal(self.window_state.machine_state_for_entry(line).fleet, line.agent)
-            else action.label
-        )
+        return "read" if action.name == "open" and line and not line.agent.row else action.label
 
     def on_click(self, event: Click) -> None:
         """Enter the terminal that was clicked."""

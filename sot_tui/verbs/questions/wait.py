@@ -17,8 +17,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.fleet import from_registry, scan, state as rules
+from sot_tui.fleet import from_registry, scan
 from sot_tui.fleet.queries import turn_progress
+from sot_tui.fleet.roster import get_roster
 from sot_tui.session import handle_spelling
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup
@@ -27,7 +28,8 @@ from sot_tui.verbs.shared.console import print_json, print_result, report_usage_
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
     from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
@@ -101,10 +103,10 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
     if not agent_lookup.find_matching_agents(home, fleet, name):
         return None
     agent = agent_lookup.resolve_agent(home, fleet, name)
-    if not agent.label:
-        return AgentWaiter(home, agent.handle, None, "")
-    session = rules.find_session(fleet, agent)
-    return AddresslessAgentWaiter(home, name, agent.handle, session.id if session else "")
+    if agent.is_registered:
+        return AgentWaiter(home, agent.address, None, "")
+    session = agent.session
+    return AddresslessAgentWaiter(home, name, agent.id, session.id if session else "")
 
 
 def parse_timeout(args: options.ParsedArgs) -> float:
@@ -203,11 +205,13 @@ class AgentWaiter:
             home, self._handle, locked=False
         ).unread  # read first: an agent that has read its mail since is working
         fleet = scan.read_agent_states(home, os.environ, self._settings, snapshot)
-        agent = fleet.agents[self._handle]
-        turn_is_due = bool(unread) and turn_progress.does_new_mail_start_turn(fleet, agent)
+        agent = get_roster(fleet).at_address(self._handle)
+        turn_is_due = bool(unread) and turn_progress.does_new_mail_start_turn(agent)
         return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=turn_is_due)
 
-    def _get_result_if_turn_is_over(self, fleet: Fleet, agent: Agent, *, turn_is_due: bool) -> AgentWaitResult | None:
+    def _get_result_if_turn_is_over(
+        self, fleet: Fleet, agent: AgentView, *, turn_is_due: bool
+    ) -> AgentWaitResult | None:
         progress = turn_progress.check_whether_turn_has_ended(
             fleet, agent, self._home.clock.now(), turn_is_due=turn_is_due, awaits_reply=bool(self._question)
         )
@@ -248,7 +252,7 @@ class AddresslessAgentWaiter(AgentWaiter):
     def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
         fleet = scan.read_agent_states(self._home, os.environ, self._settings, snapshot)
         keys = (self._key, *(key for key, session in fleet.sessions.items() if session.id == self._session_id))
-        agent = next(filter(None, (rules.find_agent(fleet, key) for key in keys)), None)
+        agent = next(filter(None, (get_roster(fleet).find(key) for key in keys)), None)
         return (
             self._get_result_if_turn_is_over(fleet, agent, turn_is_due=False)
             if agent

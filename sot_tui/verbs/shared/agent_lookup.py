@@ -6,9 +6,7 @@ import os
 
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet import state as rules
 from sot_tui.fleet.queries import agent_names
-from sot_tui.fleet.state import get_agent_work_folder
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_stderr
 
@@ -16,10 +14,11 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
 
 
-def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = False) -> Agent:
+def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = False) -> AgentView:
     """Return the agent with this name. Raises RefusedError if there is none.
 
     An ambiguous name also raises RefusedError, unless `first` is set to accept the first match.
@@ -27,7 +26,7 @@ def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = Fal
     return agent_names.resolve_agent(fleet, fleet_snapshot.read_user_given_agent_names(home), query, first=first)
 
 
-def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[Agent]:
+def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[AgentView]:
     """Return the agents that best match a name. Names that the user has given to agents match too."""
     return agent_names.find_matching_agents(fleet, fleet_snapshot.read_user_given_agent_names(home), name)
 
@@ -53,16 +52,12 @@ def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[st
     return on_machine.run_on_remote_machine(machine, plain_command) if machine else None
 
 
-def require_local_agent_folder(fleet: Fleet, agent: Agent) -> str:
+def require_local_agent_folder(agent: AgentView) -> str:
     """Return the agent's folder, even if it is not running. Raises RefusedError if this machine does not have it."""
     if not agent.root:
-        raise RefusedError(f"{rules.format_agent_name(agent)} has no folder")
-    if not rules.is_local(fleet, agent):
+        raise RefusedError(f"{agent.mention} has no folder")
+    if not agent.is_local:
         if not os.path.isdir(agent.root):
-            raise RefusedError(
-                f"the folder of {rules.format_agent_name(agent)} is on {agent.host}; run the command there"
-            )
-        print_stderr(
-            f"note: {rules.format_agent_name(agent)} runs on {agent.host}; this is {agent.root} as this machine has it"
-        )
-    return get_agent_work_folder(fleet, agent)
+            raise RefusedError(f"the folder of {agent.mention} is on {agent.host}; run the command there")
+        print_stderr(f"note: {agent.mention} runs on {agent.host}; this is {agent.root} as this machine has it")
+    return agent.work_folder

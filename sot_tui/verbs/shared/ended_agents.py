@@ -7,7 +7,8 @@ import os
 from sot_tui.base import config
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.registry import RegistryReadFailed
-from sot_tui.fleet import scan, state as rules
+from sot_tui.fleet import scan
+from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -19,11 +20,7 @@ def find_addresses_of_ended_agents(home: CommHome) -> set[str]:
     fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
     if isinstance(fleet, RegistryReadFailed):
         return set()
-    return {
-        handle
-        for handle, agent in fleet.agents.items()
-        if rules.describe_how_program_ended(rules.find_terminal(fleet, agent))
-    }
+    return {agent.address for agent in get_roster(fleet) if agent.is_registered and agent.ended}
 
 
 def exclude_from_live_agents(states: list[WorktreeState], ended: set[str]) -> list[WorktreeState]:

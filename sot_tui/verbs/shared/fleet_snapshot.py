@@ -8,7 +8,7 @@ from sot_tui.base import config
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import scan
-from sot_tui.fleet.state import REGISTRY_UNREADABLE
+from sot_tui.fleet.from_registry import REGISTRY_UNREADABLE
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.verbs.shared.console import print_stderr
 

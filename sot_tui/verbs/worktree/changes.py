@@ -46,9 +46,7 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return ExitCode.FAILED
     try:
-        folder = agent_lookup.require_local_agent_folder(
-            fleet, agent_lookup.resolve_agent(home, fleet, args.positionals[0])
-        )
+        folder = agent_lookup.require_local_agent_folder(agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
     except RefusedError as refused:
         return report_failure(f"FAILED: {refused.message}")
     facts = changes.read_git_snapshot(folder)

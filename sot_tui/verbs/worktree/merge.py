@@ -14,8 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet import labels, occupants, scan, state as rules
-from sot_tui.fleet.prompts import accepts_prompts
+from sot_tui.fleet import labels, occupants, scan
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
 from sot_tui.session.terminal_control import despawning
@@ -34,7 +33,8 @@ from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStage
 if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
     from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
@@ -118,7 +118,7 @@ def _find_usage_error(args: options.ParsedArgs) -> str | None:
 
 
 class _PlannedMerge(NamedTuple):
-    agent: Agent
+    agent: AgentView
     plan: plans.MergePlan
     options: plans.MergeOptions
 
@@ -140,13 +140,13 @@ class _MergeCommand:
     def merge_agents(self) -> int:
         """Show all plans, ask once, and merge in the order given. A failure does not stop the later merges."""
         found = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
-        agents = {agent_lookup.require_local_agent_folder(self._fleet, agent): agent for agent in found}
+        agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in found}
         merges, codes = [], [0]
         for folder, agent in agents.items():
             try:
                 with self._relay:
                     session, send_task = (
-                        rules.find_session(self._fleet, agent),
+                        agent.session,
                         partial(self._send_task_to_agent, agent),
                     )
                     owner = pull_request.AgentBeingMerged(
@@ -186,7 +186,7 @@ class _MergeCommand:
         folder, agent_folder = identity.get_working_folder(), ""
         for name in self._args.positionals:
             agent = agent_lookup.resolve_agent(self._home, self._fleet, name)
-            agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(self._fleet, agent))
+            agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(agent))
             folder = agent_folder if os.path.isdir(agent_folder) else locate_removed_worktree(agent_folder)[1] or folder
         plan = undo.plan_undo(self._home, folder, self._list_running_agents_and_shells())
         if agent_folder and not f"{agent_folder}/".startswith(f"{os.path.realpath(plan.record.folder)}/"):
@@ -203,7 +203,7 @@ class _MergeCommand:
         print_result(sanitize_line(result.message))
         return ExitCode.OK
 
-    def _plan_merge_and_print_plan(self, agent: Agent, folder: str) -> _PlannedMerge:
+    def _plan_merge_and_print_plan(self, agent: AgentView, folder: str) -> _PlannedMerge:
         args, clean = self._args, not self._args.has_option("--keep")
         present = occupants.list_agent_folders_and_activity(
             self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
@@ -309,9 +309,9 @@ class _MergeCommand:
         ):
             raise RefusedError(ended.message)
 
-    def _send_task_to_agent(self, agent: Agent, task: str) -> None:
-        if not (accepts_prompts(self._fleet, agent) and _send_task_as_prompt(self._home, agent.handle, task)):
-            _send_task_as_message(self._home, self._caller, agent.handle, task)
+    def _send_task_to_agent(self, agent: AgentView, task: str) -> None:
+        if not (agent.accepts_prompts and _send_task_as_prompt(self._home, agent.id, task)):
+            _send_task_as_message(self._home, self._caller, agent.wire_key, task)
 
 
 def _open_tty_for_writing(path: str, _flags: int) -> int:

@@ -11,7 +11,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed
-from sot_tui.fleet import from_registry, state as rules
+from sot_tui.fleet import from_registry
+from sot_tui.fleet.evidence import Moment, is_newly_registered
 from sot_tui.session import identity
 from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
@@ -55,7 +56,7 @@ def main(argv: list[str]) -> int:
         print_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
     else:
         agents = from_registry.parse_registry_agents(readable).agents if readable is not None else {}
-        starting = {handle for handle, agent in agents.items() if rules.is_newly_registered(agent, home.clock.now())}
+        starting = {handle for handle, agent in agents.items() if is_newly_registered(agent, Moment(home.clock.now()))}
         write_stdout(
             "".join(_format_worktree(state, starting - ended) for state in states)
             or f"{repo.main.path} has no other worktrees\n"

@@ -12,7 +12,7 @@ from bench.shared.transcripts import write_transcript
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerAgentRequest
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.terminal import question
 from tests.screens.conversation.logs import answer, append, call, prompt, turns
@@ -40,11 +40,11 @@ def session(log, state="idle", name="s", **more):
 
 
 def outside(*sessions, **more):
-    return fleet(agents={}, mail={}, sessions={rules.make_agent_key_for_session(one): one for one in sessions}, **more)
+    return fleet(agents={}, mail={}, sessions={make_conversation_key(one): one for one in sessions}, **more)
 
 
 def ours(log, state="idle"):
-    sessions = {rules.make_agent_key_for_terminal(ROW.id): session(log, state, row=ROW.id)}
+    sessions = {make_terminal_agent_id(ROW.id): session(log, state, row=ROW.id)}
     return fleet(agents={}, mail={}, rows={ROW.id: ROW}, sessions=sessions)
 
 

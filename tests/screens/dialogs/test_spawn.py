@@ -23,7 +23,8 @@ from sot_tui.engine.client import (
     ListFolders,
     StartRowResult,
 )
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
@@ -86,8 +87,8 @@ async def until_started(opened: OpenDashboard, label: str = "Api") -> str:
 
 
 def selected_row(opened: OpenDashboard) -> str:
-    one = rules.find_agent(opened.fleet, opened.lines.selected_key or "")
-    row = rules.find_terminal(opened.fleet, one) if one else None
+    one = get_roster(opened.fleet).find(opened.lines.selected_key or "")
+    row = one.row if one else None
     return row.id if row else ""
 
 
@@ -296,7 +297,7 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
         opened.app.window_state.form = StartAgentForm(str(folder), "pi")
         await opened.pilot.press("n", "tab", "tab", *"--model 'a b' hello", "ctrl+s")
         first = await until_started(opened)
-        await opened.until(lambda: rules.describe_how_program_ended(opened.fleet.rows[first]), "it has ended")
+        await opened.until(lambda: describe_how_program_ended(opened.fleet.rows[first]), "it has ended")
         opened.app.window_state.form = None  # as in a new window
         await opened.pilot.press("n")
         await opened.until(lambda: "--model 'a b'" in opened.screen_text(), "the remembered arguments")

@@ -16,7 +16,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CreateRow, GetResumeCommand, StopAgentTerminal
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.machine import machine
@@ -102,7 +102,7 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
         )
         await opened.engine.run_command(StopAgentTerminal(first, remove=False))
         second = (await opened.engine.run_command(CreateRow("", str(machine.project), "none", command=("true",)))).row
-        await opened.until(lambda: rules.describe_how_program_ended(opened.fleet.rows.get(second)))
+        await opened.until(lambda: describe_how_program_ended(opened.fleet.rows.get(second)))
         await look_for(opened, "ox")
         await opened.pilot.press("enter")
         await opened.until(lambda: starts()[1:] and opened.app.screen is opened.nav)

@@ -12,6 +12,7 @@ from sot_tui.engine.client import (
     SnoozeWaitingAgent,
     TerminalUnavailable,
 )
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.screens.app import SotApp
@@ -133,7 +134,7 @@ class Scene(FakeClient):
                 self.put(handle.removesuffix("-box"), "o")
             case SnoozeWaitingAgent(handle):
                 self.show(
-                    self.fleet._replace(aside={handle: capture_state_for_snooze(self.fleet, self.fleet.agents[handle])})
+                    self.fleet._replace(aside={handle: capture_state_for_snooze(get_roster(self.fleet).find(handle))})
                 )
         return answer
 

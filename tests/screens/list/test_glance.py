@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.client import BroadcastResult, CommandOutcome, SendBroadcast, SendMessage
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import ServiceFailure
 from sot_tui.screens.app import SotApp
@@ -79,8 +80,8 @@ async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(
 @pytest.mark.parametrize("width", [120, 50])
 async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> None:
     shown = fleet()
-    one = shown.agents["MyRepo-box"]
-    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": capture_state_for_snooze(shown, one)}))
+    one = get_roster(shown).find("MyRepo-box")
+    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": capture_state_for_snooze(one)}))
     app = SotApp(FakeClient(aside))
     async with app.run_test(size=(width, 40)) as pilot:
         await pilot.pause()

@@ -19,7 +19,8 @@ from sot_tui.engine.client import (
     StopAgentTerminal,
     TerminalDialogContent,
 )
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
@@ -70,7 +71,7 @@ async def started(opened: OpenDashboard, comm_home: Path, command: tuple[str, ..
     done = await opened.engine.run_command(CreateRow("", str(folder), "none", command=command))
     assert done.good, done
     await opened.until(lambda: opened.fleet.rows[done.row].phase == "ready")
-    await opened.until(lambda: any(one.workspace_id == done.row for one in rules.list_agents(opened.fleet)))
+    await opened.until(lambda: any(one.workspace_id == done.row for one in get_roster(opened.fleet)))
     return done.row
 
 
@@ -87,7 +88,7 @@ def asked(app: SotApp) -> str:
 async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(comm_home: Path, way: str) -> None:
     async with joined_dashboard(comm_home, (200, 40)) as opened:
         row = await started(opened, comm_home)
-        key = rules.make_agent_key_for_terminal(row)
+        key = make_terminal_agent_id(row)
         opened.nav.select(key)
         await opened.pilot.pause()
         await ask(opened, way, "x", "end")

@@ -6,7 +6,6 @@ from textual.events import MouseDown, MouseUp
 from sot_tui.agents.doors.request_form import OWN_WORDS
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, TerminalDialogContent
-from sot_tui.fleet import state as rules
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog
 from sot_tui.screens.requests import questions, rows
@@ -428,9 +427,7 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
 async def test_the_outcome_uses_the_name_in_the_list():
     async with open_scene(door()) as one:
         line = one.nav.selected_entry
-        one.engine.answers[AnswerAgentRequest] = CommandOutcome(
-            True, f"sent “Yes” to {rules.format_agent_name(line.agent)} (Bash)"
-        )
+        one.engine.answers[AnswerAgentRequest] = CommandOutcome(True, f"sent “Yes” to {line.agent.mention} (Bash)")
         await press(one, "1")
         assert one.widget_text("#message") == f"Sent “Yes” to {line.name} (Bash)"
 

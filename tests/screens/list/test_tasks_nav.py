@@ -12,6 +12,7 @@ from textual.widgets import Button, Input
 
 from sot_tui.comm import registry
 from sot_tui.fleet import explanation, snoozes
+from sot_tui.fleet.roster import get_roster
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
@@ -69,9 +70,11 @@ async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(co
         for handle in opened.lines.line_keys:
             await choose(opened, handle)
             await opened.pilot.press("I")
-            why = dict(explanation.explain_agent_state(opened.fleet, opened.fleet.agents[handle], opened.engine.now()))[
-                "why"
-            ]
+            why = dict(
+                explanation.explain_agent_state(
+                    opened.fleet, get_roster(opened.fleet).find(handle), opened.engine.now()
+                )
+            )["why"]
             assert f"Why {ageless(why)}" in ageless(opened.widget_text("#details")), handle
             await opened.pilot.press("escape")
 

@@ -5,7 +5,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import Session
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import make_conversation_key
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.screens import show
 from sot_tui.screens.list import columns, layout
@@ -29,7 +29,7 @@ DAY = (
 
 
 def show_sessions(scene, *sessions):
-    scene.show(scene.fleet._replace(sessions={rules.make_agent_key_for_session(one): one for one in sessions}))
+    scene.show(scene.fleet._replace(sessions={make_conversation_key(one): one for one in sessions}))
     return scene
 
 
@@ -63,7 +63,7 @@ async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
 @pytest.mark.parametrize(("name", "row"), [("Sale", "docs · Sale"), ("The big spring sale of 2027", "The big spring")])
 async def test_own_name_when_it_does_not_fit_beside_the_project_then_it_has_its_own_row(name, row):
     async with open_scene(show_sessions(Scene({}), DAY[3]), (150, 40)) as opened:
-        opened.app.window_state.update_agent_marks(rules.make_agent_key_for_session(DAY[3]), name=name)
+        opened.app.window_state.update_agent_marks(make_conversation_key(DAY[3]), name=name)
         await opened.until(lambda: name in text_of(opened))
         assert any(text[3:].startswith(row) and name in text for text in rows_of(opened))
 

@@ -9,7 +9,7 @@ from sot_tui.agents.report import BLOCKED, FILE, IDLE, StatusReport
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP, Session
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import SendPrompt
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import make_conversation_key
 from sot_tui.setup import missing_steps
 from sot_tui.verbs.installing import setup
 from tests.screens.fleets import NOW, agents, entry
@@ -25,7 +25,7 @@ async def show(one, *sessions, joined=None):
     """List exactly these sessions; `joined` gives further ones by their addresses."""
     joined = joined or {}
     entries = {"operator-box": entry(at=None)} | {name: entry(state="idle", root="/src/notes") for name in joined}
-    listed = {rules.make_agent_key_for_session(session): session for session in sessions} | joined
+    listed = {make_conversation_key(session): session for session in sessions} | joined
     one.engine.show(one.engine.fleet._replace(agents=agents(entries), sessions=listed))
     await one.until(lambda: set(one.lines.line_keys) == {"operator-box", *listed})
 
@@ -38,14 +38,14 @@ def pinned(one):
 async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that_agent(change):
     async with open_scene({}) as one:
         await show(one, FIRST, SECOND)
-        one.nav.select(rules.make_agent_key_for_session(FIRST))
+        one.nav.select(make_conversation_key(FIRST))
         await press(one, "r", *"go on", "escape")
         await show(one, SECOND, joined={ADDRESS: FIRST._replace(**change)})
         await press(one, "u")
         assert "Prompt for notes~pts3" in one.screen_text()
         assert "no agent" not in one.screen_text()
         await press(one, "escape")
-        one.nav.select(rules.make_agent_key_for_session(SECOND))
+        one.nav.select(make_conversation_key(SECOND))
         await press(one, "r")
         assert one.nav.prompt_bar.draft_being_edited.text == ""
         await press(one, "escape")
@@ -58,7 +58,7 @@ async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that
 async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_opening():
     async with open_scene({}, (50, 20)) as one:
         await show(one, FIRST)
-        one.nav.select(rules.make_agent_key_for_session(FIRST))
+        one.nav.select(make_conversation_key(FIRST))
         await press(one, "r", *"go")
         await one.until(lambda: "started before setup? Restart it first" in one.screen_text())
         await show(one, FIRST._replace(door=BY_SIGNAL_FILE))
@@ -69,7 +69,7 @@ async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_openi
 async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_follow_it():
     async with open_scene({}) as one:
         await show(one, FIRST, SECOND)
-        one.nav.select(rules.make_agent_key_for_session(SECOND))
+        one.nav.select(make_conversation_key(SECOND))
         await press(one, "p", "N", *"mine", "enter")
         await show(one, FIRST, joined={ADDRESS: SECOND._replace(pid=5000)})
         assert (pinned(one), one.lines.selected_key) == ([ADDRESS], ADDRESS)
@@ -98,7 +98,7 @@ async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conve
 async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advice):
     async with open_scene({}) as one:
         await show(one, ASKING._replace(missing_step=step))
-        one.nav.select(rules.make_agent_key_for_session(ASKING))
+        one.nav.select(make_conversation_key(ASKING))
         await press(one, "1")
         expected = f"Answer in its own terminal (tmux 2:notes). {advice}"
         assert one.app.window_state.last_outcome.sentence == expected

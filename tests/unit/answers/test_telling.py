@@ -8,6 +8,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.inbox import UnreadCount
 from sot_tui.fleet import explanation, notice_policy
+from sot_tui.fleet.roster import get_roster
 from sot_tui.session import announced_mail
 from tests.screens.fleets import NOW, fleet_with_rows
 
@@ -54,7 +55,12 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
     fleet = fleet_with_rows(
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
     )
-    assert dict(explanation.explain_agent_state(fleet, one, NOW)).get("alerted by", "").partition(",")[0] == way
+    assert (
+        dict(explanation.explain_agent_state(fleet, get_roster(fleet).find(handle), NOW))
+        .get("alerted by", "")
+        .partition(",")[0]
+        == way
+    )
     assert (handle in notice_policy.find_sessions_notifiable_without_typing(fleet)) is bool(door)
 
 

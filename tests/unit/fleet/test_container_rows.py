@@ -10,7 +10,8 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet import session_matching, state as rules
+from sot_tui.fleet import session_matching
+from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
 
 NOW = 1000.0
@@ -45,8 +46,8 @@ def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row
     assert (
         list(lines)
         == {
-            "row": [rules.make_agent_key_for_terminal(row.id)],
-            "own": [rules.make_agent_key_for_session(session)],
+            "row": [make_terminal_agent_id(row.id)],
+            "own": [make_conversation_key(session)],
             "nowhere": [],
         }[where]
     )

@@ -16,7 +16,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import registry_entry
-from sot_tui.fleet.evidence import AgentStateInputs, derive_agent_state, derive_state_ignoring_background_tasks
+from sot_tui.fleet.evidence import AgentStateInputs, Moment, derive_agent_state, derive_state_ignoring_background_tasks
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 from sot_tui.notify import unhooked_needs
 
@@ -99,7 +99,7 @@ CASES = [
 
 @pytest.mark.parametrize(("known", "line"), CASES, ids=[line for _, line in CASES])
 def test_evidence_when_weighed_then_the_first_that_fits_decides(known, line):
-    found = derive_agent_state(known, NOW)
+    found = derive_agent_state(known, Moment(NOW))
     assert f"{found.state.value}: {found.summary} ({found.source})" == line
 
 
@@ -135,7 +135,7 @@ def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_ho
     found = terminal_status.terminal_status_to_status_report(
         told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
     )
-    assert [derive_agent_state(AgentStateInputs(report=found), NOW + age).state for age in (599, 600)] == [
+    assert [derive_agent_state(AgentStateInputs(report=found), Moment(NOW + age)).state for age in (599, 600)] == [
         State.WORKING,
         State.DONE,
     ]

@@ -11,7 +11,7 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.explanation import explain_agent_state
 from sot_tui.fleet.filters import describe_unknown_filter_field, filter_agent_list
 from sot_tui.fleet.registry_entry import parse_agent
-from sot_tui.fleet.state import classify_terminal_program, has_recent_heartbeat
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import (
     AttentionItem,
     AttentionReason,
@@ -21,9 +21,10 @@ from sot_tui.fleet.status.attention import (
     compute_dashboard_header_counts,
     get_reason_agent_needs_user,
     is_snoozed,
-    sorted_agent_keys,
+    sort_agents,
 )
 from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import (
     Agent,
@@ -112,19 +113,17 @@ def test_line_when_derived_then_says_what_the_entry_says(
     said: object, state: State, word: str, summary: str, doubtful: bool
 ) -> None:
     fleet = fleet_of({"a": said})
-    shown = build_display_status(fleet, fleet.agents["a"], NOW)
+    shown = build_display_status(fleet, get_roster(fleet).find("a"), NOW)
     assert (shown.state, shown.word, shown.summary, shown.doubtful) == (state, word, summary, doubtful)
 
 
 def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 2})
-    shown = build_display_status(fleet, fleet.agents["me"], NOW)
+    shown = build_display_status(fleet, get_roster(fleet).find("me"), NOW)
     assert (shown.state, shown.summary, shown.since) == (State.YOU, "2 messages for you", NOW - 60)
-    assert build_display_status(fleet_of({"me": entry()}), fleet.agents["me"], NOW).summary == "no new mail"
-    assert (
-        build_display_status(fleet_of({"me": entry()}, {"me": 1}), fleet.agents["me"], NOW).summary
-        == "1 message for you"
-    )
+    for mail, summary in (({}, "no new mail"), ({"me": 1}, "1 message for you")):
+        fleet = fleet_of({"me": entry()}, mail)
+        assert build_display_status(fleet, get_roster(fleet).find("me"), NOW).summary == summary
 
 
 @pytest.mark.parametrize(
@@ -150,14 +149,14 @@ def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
 )
 def test_need_when_asked_then_is_the_one_predicate(said: object, unread: int, why: AttentionReason | None) -> None:
     fleet = fleet_of({"a": said}, {"a": unread})
-    found = get_reason_agent_needs_user(fleet, fleet.agents["a"], NOW)
+    found = get_reason_agent_needs_user(fleet, get_roster(fleet).find("a"), NOW)
     assert (found.why if found else None) is why
 
 
 def test_need_of_the_operator_when_mail_is_there_then_is_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 1})
-    assert get_reason_agent_needs_user(fleet, fleet.agents["me"], NOW) == AttentionItem(
-        "me", AttentionReason.MAIL, NOW - 60
+    assert get_reason_agent_needs_user(fleet, get_roster(fleet).find("me"), NOW) == AttentionItem(
+        get_roster(fleet).find("me"), AttentionReason.MAIL, NOW - 60
     )
 
 
@@ -170,7 +169,9 @@ def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> No
         "fine": WORKING,
     }
     fleet = fleet_of(entries, lock=lock)
-    assert [(wanted.handle, wanted.why) for wanted in collect_attention_items(fleet, NOW)] == [
+    assert [
+        (wanted.agent.address if wanted.agent else "", wanted.why) for wanted in collect_attention_items(fleet, NOW)
+    ] == [
         ("", AttentionReason.WEDGED),
         ("ageless", AttentionReason.BLOCKED),
         ("old", AttentionReason.DONE),
@@ -184,7 +185,7 @@ def test_order_when_nothing_is_needed_then_goes_by_state_and_name() -> None:
         "waits": WAITING, "silent": entry(at=None), "blocked": BLOCKED, "far": DONE | {"host": "far"},
     }  # fmt: skip
     fleet = fleet_of(entries)
-    assert sorted_agent_keys(fleet, NOW) == (
+    assert tuple(agent.wire_key for agent in sort_agents(fleet, NOW)) == (
         "blocked", "A-works", "b-works", "waits", "far", "z-idle", "silent", "me", "stale",
     )  # fmt: skip
 
@@ -226,18 +227,20 @@ def test_lock_when_held_past_two_seconds_then_is_wedged(lock: RegistryLockState,
 )
 def test_explanation_when_another_boxs_clock_is_ahead_then_says_so(ahead: int, told: str) -> None:
     fleet = fleet_of({"far": DONE | {"host": "far", "last_seen": format_timestamp(NOW + ahead)}})
-    assert dict(explain_agent_state(fleet, fleet.agents["far"], NOW))["live"] == told
+    assert dict(explain_agent_state(fleet, get_roster(fleet).find("far"), NOW))["live"] == told
 
 
 def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
     fleet = fleet_of({"a": BLOCKED, "far": DONE | {"host": "far"}}, {"a": 2})
-    told = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
+    told = dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))
     assert told["why"].startswith("its agent shows a dialog, 8s ago (at ")
     assert told["needs you"] == "it is waiting for your answer"
     assert told["live"] == "yes, seen 8s ago"
     assert told["mail"] == "2 unread"
-    assert dict(explain_agent_state(fleet, fleet.agents["far"], NOW))["why"].endswith("; done, its machine clears it")
-    assert "needs you" not in dict(explain_agent_state(fleet, fleet.agents["far"], NOW))
+    assert dict(explain_agent_state(fleet, get_roster(fleet).find("far"), NOW))["why"].endswith(
+        "; done, its machine clears it"
+    )
+    assert "needs you" not in dict(explain_agent_state(fleet, get_roster(fleet).find("far"), NOW))
 
 
 @pytest.mark.parametrize(
@@ -257,7 +260,7 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
 )
 def test_why_when_told_then_names_the_evidence(said: object, words: str) -> None:
     fleet = fleet_of({"a": said})
-    assert words in dict(explain_agent_state(fleet, fleet.agents["a"], NOW))["why"]
+    assert words in dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))["why"]
 
 
 def test_entry_when_its_fields_have_wrong_types_then_they_count_as_not_said() -> None:
@@ -276,32 +279,35 @@ def test_entry_when_its_fields_have_wrong_types_then_they_count_as_not_said() ->
 
 def test_liveness_when_the_bound_is_another_then_follows_it() -> None:
     fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 60)}}, live_secs=30)
-    assert not has_recent_heartbeat(fleet, fleet.agents["a"], NOW)
-    assert has_recent_heartbeat(fleet._replace(live_secs=61), fleet.agents["a"], NOW)
+    assert not get_roster(fleet).find("a").is_live(NOW)
+    assert get_roster(fleet._replace(live_secs=61)).find("a").is_live(NOW)
 
 
 def test_mail_that_could_not_be_counted_when_explained_then_is_not_zero() -> None:
     fleet = fleet_of({"a": IDLE})._replace(
         mail=MappingProxyType({"a": InboxSummary(MailCountStatus.FAULT, words="Permission denied")})
     )
-    assert dict(explain_agent_state(fleet, fleet.agents["a"], NOW))["mail"] == "could not be counted: Permission denied"
+    assert (
+        dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))["mail"]
+        == "could not be counted: Permission denied"
+    )
 
 
 def aside(fleet: Fleet, *handles: str) -> Fleet:
     return fleet._replace(
-        aside=MappingProxyType({name: capture_state_for_snooze(fleet, fleet.agents[name]) for name in handles})
+        aside=MappingProxyType({name: capture_state_for_snooze(get_roster(fleet).find(name)) for name in handles})
     )
 
 
 def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> None:
     fleet = aside(fleet_of({"a": BLOCKED, "b": WORKING, "z": DONE}, {"me": 0}), "a")
-    assert [wanted.handle for wanted in collect_attention_items(fleet, NOW)] == ["z"]
+    assert [wanted.agent.address for wanted in collect_attention_items(fleet, NOW)] == ["z"]
     assert compute_dashboard_header_counts(fleet, NOW).needs == 1
-    assert sorted_agent_keys(fleet, NOW) == ("z", "a", "b")
-    told = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
+    assert tuple(agent.wire_key for agent in sort_agents(fleet, NOW)) == ("z", "a", "b")
+    told = dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))
     assert told["set aside"] == "by you, until something changes: it is waiting for your answer"
     assert "needs you" not in told
-    assert is_snoozed(fleet, fleet.agents["a"])
+    assert is_snoozed(get_roster(fleet).find("a"))
 
 
 @pytest.mark.parametrize(
@@ -320,7 +326,7 @@ def test_need_that_was_set_aside_when_something_changes_then_needs_the_person_ag
 ) -> None:
     before = aside(fleet_of({"a": BLOCKED}, {"a": 1}), "a")
     after = fleet_of({"a": said}, {"a": unread})._replace(aside=before.aside)
-    assert (get_reason_agent_needs_user(after, after.agents["a"], NOW) is not None) is again
+    assert (get_reason_agent_needs_user(after, get_roster(after).find("a"), NOW) is not None) is again
 
 
 def test_mail_that_was_set_aside_when_as_much_new_mail_came_then_needs_the_person_again() -> None:
@@ -370,7 +376,7 @@ ALL: dict[str, object] = {
 def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str]) -> None:
     fleet = fleet_of(ALL)
     lines = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries
-    assert [line.agent.handle for line in filter_agent_list(fleet, map(lines.get, ALL), text, NOW)] == names
+    assert [line.agent.wire_key for line in filter_agent_list(fleet, map(lines.get, ALL), text, NOW)] == names
 
 
 @pytest.mark.parametrize(
@@ -400,10 +406,10 @@ def test_title_when_made_then_holds_the_headers_counts(fleet: Fleet, words: str)
 def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() -> None:
     row = RowSnapshot("ws-a-1", "a", "a", "/a", "none", "ended_no_respawn", "a", ended="exit 3")
     fleet = fleet_of({"a": entry(workspace_id="ws-a-1")}, rows=MappingProxyType({row.id: row}))
-    said = dict(explain_agent_state(fleet, fleet.agents["a"], NOW))
+    said = dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))
     assert said["row"] == "ws-a-1 · 'a' · shell"
     elsewhere = fleet_of({"a": entry(workspace_id="ws-a-1", host="mac")}, rows=MappingProxyType({row.id: row}))
-    assert dict(explain_agent_state(elsewhere, elsewhere.agents["a"], NOW))["row"] == "ws-a-1"
+    assert dict(explain_agent_state(elsewhere, get_roster(elsewhere).find("a"), NOW))["row"] == "ws-a-1"
 
 
 @pytest.mark.parametrize(
@@ -417,15 +423,17 @@ def test_kind_when_something_runs_in_a_row_then_is_an_agent_a_shell_or_a_command
 def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its_root() -> None:
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
     fleet = fleet._replace(unwoken=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
-    told = {reason.label: reason.text for reason in explain_agent_state(fleet, fleet.agents["a"], NOW)}
+    told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("a"), NOW)}
     assert (told["wake"], told["root"]) == ("not told of its messages: it types, for 2m", "/src/a")
-    told = {reason.label: reason.text for reason in explain_agent_state(fleet, fleet.agents["b"], NOW)}
+    told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("b"), NOW)}
     assert ("wake" in told, told["root"]) == (False, "unknown")
 
 
 def test_line_when_a_stale_one_has_mail_then_says_how_much_first() -> None:
     fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 600)}}, {"a": 2})
-    assert build_display_status(fleet, fleet.agents["a"], NOW).summary.startswith("2 unread · last seen 10m ago")
+    assert build_display_status(fleet, get_roster(fleet).find("a"), NOW).summary.startswith(
+        "2 unread · last seen 10m ago"
+    )
 
 
 def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out() -> None:

@@ -10,22 +10,15 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.engine.rows.row import Row, generate_run_id
 from sot_tui.fleet import as_json, overview
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.explanation import explain_agent_state
 from sot_tui.fleet.filters import filter_agent_list
 from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
 from sot_tui.fleet.registry_entry import parse_agent
-from sot_tui.fleet.state import (
-    describe_how_program_ended,
-    find_address_of_agent_in_terminal,
-    find_agent,
-    find_terminal,
-    get_agent_label_or_address,
-    get_terminal_program_name,
-    list_agents,
-    make_agent_key_for_terminal,
-)
-from sot_tui.fleet.status.attention import collect_attention_items, compute_dashboard_header_counts, sorted_agent_keys
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.attention import collect_attention_items, compute_dashboard_header_counts, sort_agents
 from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import (
     Fleet,
@@ -70,12 +63,12 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
     row: RowSnapshot, said: dict[str, dict[str, object]], alone: bool
 ) -> None:
     fleet = fleet_of(row, **said)
-    keys = [one.handle for one in list_agents(fleet)]
-    assert (make_agent_key_for_terminal(row.id) in keys) is alone
-    one = find_agent(fleet, make_agent_key_for_terminal(row.id))
+    keys = [one.wire_key for one in get_roster(fleet)]
+    assert (make_terminal_agent_id(row.id) in keys) is alone
+    one = get_roster(fleet).find_in_terminal(row.id)
     assert one is not None
-    assert (one.handle == make_agent_key_for_terminal(row.id), find_terminal(fleet, one)) == (alone, row)
-    assert sorted(sorted_agent_keys(fleet, NOW)) == sorted(keys)
+    assert (one.wire_key == make_terminal_agent_id(row.id), one.row) == (alone, row)
+    assert sorted(agent.wire_key for agent in sort_agents(fleet, NOW)) == sorted(keys)
     assert sum(compute_dashboard_header_counts(fleet, NOW).by_state.values()) == len(keys)
 
 
@@ -94,10 +87,10 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
 def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, state: State, summary: str) -> None:
     """Without evidence of a state, the nav says what is missing and never shows idle."""
     fleet = fleet_of(row)
-    one = find_agent(fleet, make_agent_key_for_terminal(row.id))
+    one = get_roster(fleet).find_in_terminal(row.id)
     assert one is not None
     shown = build_display_status(fleet, one, NOW)
-    assert (get_agent_label_or_address(one), shown.state, shown.summary, shown.doubtful) == (
+    assert ((one.label or one.address), shown.state, shown.summary, shown.doubtful) == (
         "Api",
         state,
         summary,
@@ -112,28 +105,30 @@ def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, st
 
 def test_line_when_its_rows_run_is_over_then_it_has_ended_whatever_it_said() -> None:
     fleet = fleet_of(OVER, web_box=entry(workspace_id=OVER.id, state="working", summary="at it", floor="user"))
-    shown = build_display_status(fleet, fleet.agents["web-box"], NOW)
+    shown = build_display_status(fleet, get_roster(fleet).find("web-box"), NOW)
     assert (shown.state, shown.summary, shown.doubtful) == (State.ENDED, "its run has ended: exit 3", True)
     old = fleet_of(OVER, web_box=entry(7200, workspace_id=OVER.id, state="idle", summary=""))
-    assert build_display_status(old, old.agents["web-box"], NOW).summary == "its run has ended: exit 3"
-    assert [need.handle for need in collect_attention_items(old, NOW)] == []
+    assert build_display_status(old, get_roster(old).find("web-box"), NOW).summary == "its run has ended: exit 3"
+    assert [need.agent.address for need in collect_attention_items(old, NOW)] == []
 
 
 def test_need_when_a_blocked_ones_run_is_over_then_nobody_is_asked_any_more() -> None:
     blocked = entry(workspace_id=OVER.id, state="blocked", summary="which?", question="which?")
     assert collect_attention_items(fleet_of(OVER, web_box=blocked), NOW) == ()
     going = OVER._replace(phase="ready", ended="")
-    assert [need.handle for need in collect_attention_items(fleet_of(going, web_box=blocked), NOW)] == ["web-box"]
+    assert [need.agent.address for need in collect_attention_items(fleet_of(going, web_box=blocked), NOW)] == [
+        "web-box"
+    ]
 
 
 def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state_and_name() -> None:
     silent, ended = API, OVER._replace(handle="")
     fleet = fleet_of(silent, ended, zeta=entry(), anna=entry(state="idle"), gone=entry(7200))
-    assert sorted_agent_keys(fleet, NOW) == (
+    assert tuple(agent.wire_key for agent in sort_agents(fleet, NOW)) == (
         "anna",
-        make_agent_key_for_terminal(silent.id),
+        make_terminal_agent_id(silent.id),
         "zeta",
-        make_agent_key_for_terminal(ended.id),
+        make_terminal_agent_id(ended.id),
         "gone",
     )
 
@@ -141,17 +136,17 @@ def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state
 @pytest.mark.parametrize(
     ("text", "found"),
     [
-        ("api", [make_agent_key_for_terminal(API.id)]),
-        ("state:ended", [make_agent_key_for_terminal(OVER.id)]),
-        ("reported", [make_agent_key_for_terminal(API.id)]),
-        ("host:box !state:ended", ["anna", make_agent_key_for_terminal(API.id)]),
-        ("!api", ["anna", make_agent_key_for_terminal(OVER.id)]),
+        ("api", [make_terminal_agent_id(API.id)]),
+        ("state:ended", [make_terminal_agent_id(OVER.id)]),
+        ("reported", [make_terminal_agent_id(API.id)]),
+        ("host:box !state:ended", ["anna", make_terminal_agent_id(API.id)]),
+        ("!api", ["anna", make_terminal_agent_id(OVER.id)]),
     ],
 )
 def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: str, found: list[str]) -> None:
     fleet = fleet_of(API, OVER._replace(handle=""), anna=entry(state="idle"))
     every = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries.values()
-    assert [line.agent.handle for line in filter_agent_list(fleet, every, text, NOW)] == found
+    assert [line.agent.wire_key for line in filter_agent_list(fleet, every, text, NOW)] == found
 
 
 @pytest.mark.parametrize(
@@ -169,13 +164,13 @@ def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: 
 def test_joined_when_a_live_session_of_the_row_has_said_so_then_is_its_handle(
     said: dict[str, dict[str, object]], handle: str
 ) -> None:
-    assert find_address_of_agent_in_terminal(fleet_of(API, **said), API.id, NOW) == handle
+    assert get_roster(fleet_of(API, **said)).find_live_address_in_terminal(API.id, NOW) == handle
 
 
 def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> None:
     bound = entry(workspace_id="ws-api-1")
     fleet = fleet_of(API, OVER, a=bound, b=entry(host="mac", workspace_id="ws-api-1"), c=entry(), web_box=entry())
-    assert [find_terminal(fleet, fleet.agents[handle]) for handle in ("a", "b", "c", "web-box")] == [
+    assert [get_roster(fleet).find(handle).row for handle in ("a", "b", "c", "web-box")] == [
         API,
         None,
         None,
@@ -197,8 +192,8 @@ def test_json_when_a_row_has_no_entry_then_is_a_line_without_a_handle() -> None:
 
 def test_line_when_its_key_is_no_row_then_is_nothing() -> None:
     fleet = fleet_of(API)
-    assert find_agent(fleet, "row:ws-none-1") is None
-    assert find_agent(fleet, "ws-api-1") is None
+    assert get_roster(fleet).find("row:ws-none-1") is None
+    assert get_roster(fleet).find("ws-api-1") is None
 
 
 @pytest.mark.parametrize(
@@ -285,3 +280,17 @@ def test_start_time_when_read_from_the_id_of_a_run_then_it_is_when_the_id_was_ma
         Row("i", "s", "l", "/r", 0, run=run).started_at for run in (generate_run_id(NOW + 0.5, bytes(10)), "", "run-1")
     ]
     assert times == [NOW + 0.5, 0.0, 0.0]
+
+
+def test_id_when_an_agent_joins_and_leaves_in_its_terminal_then_it_stays() -> None:
+    alone, joined = get_roster(fleet_of(API)), get_roster(fleet_of(API, a=entry(workspace_id=API.id)))
+    before, after = alone.find_in_terminal(API.id), joined.find("a")
+    assert (before.id, before.address, after.id, after.address) == ("row:ws-api-1", "", "row:ws-api-1", "a")
+    assert (joined.refresh(before), alone.refresh(after)) == (after, before)
+    assert get_roster(fleet_of()).refresh(after).row is None
+
+
+def test_view_when_only_another_agent_changes_then_its_state_is_not_derived_again() -> None:
+    first = get_roster(fleet_of(API, a=entry(state="idle"))).find_in_terminal(API.id)
+    second = get_roster(fleet_of(API, a=entry(state="working"))).find_in_terminal(API.id)
+    assert first.status(NOW) is second.status(NOW + 1)

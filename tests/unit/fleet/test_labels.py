@@ -6,7 +6,9 @@ from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names
 from sot_tui.comm.home import CommHome
-from sot_tui.fleet import as_json, filters, labels, overview, state as rules
+from sot_tui.fleet import as_json, filters, labels, overview
+from sot_tui.fleet.agent_keys import make_conversation_key
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
 from sot_tui.verbs.shared import agent_lookup
@@ -23,7 +25,7 @@ def home(comm_home):
 
 def fleet_of(*parts, host="box", joined=None):
     """Return a fleet of entries, rows and sessions; `joined` gives sessions by their addresses."""
-    sessions = {rules.make_agent_key_for_session(part): part for part in parts if isinstance(part, Session)}
+    sessions = {make_conversation_key(part): part for part in parts if isinstance(part, Session)}
     return Fleet(
         host=host,
         agents={part.handle: part for part in parts if isinstance(part, Agent)},
@@ -85,8 +87,8 @@ def test_name_when_a_row_joins_then_it_stays(handle, name):
 )
 def test_names_when_they_would_clash_then_each_gets_its_own_and_commands_find_it(parts, expected, home):
     fleet = fleet_of(*parts)
-    assert [labels.display_name(fleet, agent) for agent in rules.list_agents(fleet)] == expected
-    assert tuple(agent_lookup.resolve_agent(home, fleet, f"@{name}") for name in expected) == rules.list_agents(fleet)
+    assert [labels.display_name(fleet, agent) for agent in get_roster(fleet)] == expected
+    assert tuple(agent_lookup.resolve_agent(home, fleet, f"@{name}") for name in expected) == tuple(get_roster(fleet))
 
 
 @pytest.mark.parametrize("machine", ["vm", "Anns-MacBook-Pro"])
@@ -104,7 +106,7 @@ def test_names_when_the_declared_host_is_not_the_one_in_addresses_then_neither_i
 def test_names_and_order_when_one_of_two_is_restarted_and_joins_then_they_stay(folder, other):
     def shown(fleet):
         entries = overview.build_agent_list_snapshot(fleet, UserMarks(), 0).entries.values()
-        return [(entry.name, rules.find_session(fleet, entry.agent).id) for entry in entries]
+        return [(entry.name, entry.agent.session.id) for entry in entries]
 
     first, other = SHOP._replace(folder=folder, terminal="pts/3"), other._replace(folder=folder)
     entry = Agent("shop-term-box", "box", root="/src/shop")
@@ -124,10 +126,10 @@ def test_command_when_a_project_has_two_agents_then_it_refuses_and_names_both(ho
 
 def test_title_when_the_user_has_named_the_line_then_that_wins_and_the_name_stays():
     fleet = fleet_of(CODEX)
-    (agent,) = rules.list_agents(fleet)
+    (agent,) = get_roster(fleet)
     assert labels.build_agent_label(fleet, agent).name_and_title == "shop · Rate limiter"
     assert (
-        labels.build_agent_label(fleet, agent, UserMarks({agent.handle: {"name": "urgent"}})).name_and_title
+        labels.build_agent_label(fleet, agent, UserMarks({agent.id: {"name": "urgent"}})).name_and_title
         == "shop · urgent"
     )
 

@@ -9,8 +9,10 @@ from sot_tui.agents.sessions import claude_files, claude_subagents
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import CachedFileReader, Session, parse_timestamp
 from sot_tui.base.disk import Disk
-from sot_tui.fleet import needs, session_matching, state as rules
-from sot_tui.fleet.values import Agent, Fleet, PendingAgentRequest, RowSnapshot
+from sot_tui.fleet import needs, session_matching
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import KEYS, Agent, Fleet, PendingAgentRequest, RowSnapshot
 
 
 def session(pid, since):
@@ -27,7 +29,7 @@ def test_handle_stays_with_its_process_when_its_conversation_is_open_twice(times
 
 def test_dialog_on_a_rows_screen_stands_in_for_its_own_request_only():
     row = RowSnapshot("ws-1", "shop", "shop", "/shop", "claude", "ready", report=StatusReport(BLOCKED, since=1.0))
-    key = rules.make_agent_key_for_terminal(row.id)
+    key = make_terminal_agent_id(row.id)
     requests = {
         name: PendingAgentRequest(
             name, "same", needs.TERMINAL, 1.0, "permission", name, (name,), (), asker=name, command=command
@@ -35,10 +37,10 @@ def test_dialog_on_a_rows_screen_stands_in_for_its_own_request_only():
         for name, command in (("ann", "make"), ("bob", "make lint"))
     }
     fleet = Fleet(host="box", rows={row.id: row}, sessions={key: session(10, 1.0)}, requests=requests)
-    dialog = PendingAgentRequest("keys", row.id, needs.KEYS, 1.0, "permission", "", ("│ make", "│ lint"), ("Yes", "No"))
+    dialog = PendingAgentRequest("keys", row.id, KEYS, 1.0, "permission", "", ("│ make", "│ lint"), ("Yes", "No"))
     listed = needs.list_items_needing_user(fleet, {key: dialog}, 2.0)
     assert [(need["id"], need["subagent"]) for need in listed] == [("keys", "bob"), ("ann", "ann")]
-    assert rules.list_answerable_requests(fleet, rules.find_agent(fleet, key), 2.0) == []  # so the screen is read
+    assert get_roster(fleet).find(key).answerable_requests(2.0) == []  # so the screen is read
 
 
 def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_path):

@@ -3,7 +3,8 @@
 import pytest
 
 from sot_tui.agents.sessions.session import BY_SERVER, Session
-from sot_tui.fleet import state as rules
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
 
 ROW = RowSnapshot("ws-1", "shop", "shop", "/link/shop", "codex", "ready", "shop-box", is_agent=True)
@@ -28,6 +29,6 @@ def test_work_folder_when_the_conversation_is_in_another_project_then_it_follows
         host="box",
         agents={AGENT.handle: AGENT},
         rows={ROW.id: ROW},
-        sessions={rules.make_agent_key_for_terminal(ROW.id): session},
+        sessions={make_terminal_agent_id(ROW.id): session},
     )
-    assert rules.get_agent_work_folder(fleet, AGENT) == work_folder
+    assert get_roster(fleet).find(AGENT.handle).work_folder == work_folder

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from sot_tui.engine.client import EventLogEntry, EventLogPage, EventTopic
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import alerts
@@ -27,7 +28,7 @@ def of(**states: str) -> Fleet:
 
 
 def names(found: tuple[AttentionItem, ...]) -> list[str]:
-    return [one.handle for one in found]
+    return [one.agent.address for one in found]
 
 
 def test_needs_when_they_stood_there_at_the_first_look_then_none_is_new() -> None:
@@ -72,11 +73,14 @@ def test_needs_when_the_mail_is_not_counted_yet_then_no_look_counts() -> None:
 
 def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> None:
     there = agents({"a": entry(state="blocked", summary="\x1b]0;x\x07" + "y" * 5000)})
-    words = alerts.format_notification(fleet(agents=there), AttentionItem("a", AttentionReason.BLOCKED, None), NOW)
+    shown = fleet(agents=there)
+    words = alerts.format_notification(
+        shown, AttentionItem(get_roster(shown).find("a"), AttentionReason.BLOCKED, None), NOW
+    )
     assert words.startswith("a: it is waiting for your answer · ␛]0;x␇yy")
     assert len(words) == alerts.MAX_NOTIFICATION_CHARS
     assert (
-        alerts.format_notification(fleet(), AttentionItem("", AttentionReason.WEDGED, None), NOW)
+        alerts.format_notification(fleet(), AttentionItem(None, AttentionReason.WEDGED, None), NOW)
         == "the address book is locked"
     )
 

@@ -1,0 +1,58 @@
+"""Spells the keys under which agents are stored and sent. Released files and engines use them, so they never change.
+
+An address contains no colon, and every other key does.
+"""
+
+from __future__ import annotations
+
+from sot_tui.agents import catalog
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.terminals import agent_kind_in_terminal
+
+if TYPE_CHECKING:
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.values import RowSnapshot
+
+PLUGIN, SERVER = "plugin", "server"
+"""The values of `AgentDefinition.prompts_by` that need no terminal."""
+
+_ROW, _SESSION, _PROCESS = "row:", "session:", "process:"
+
+
+def make_terminal_agent_id(row: str) -> str:
+    """Return the id of the agent in the terminal (row) with this id."""
+    return f"{_ROW}{row}"
+
+
+def parse_terminal_id(key: str) -> str:
+    """Return the id of the terminal that a key names, or "" if it names none."""
+    return key.removeprefix(_ROW) if key.startswith(_ROW) else ""
+
+
+def make_conversation_key(session: Session) -> str:
+    return f"{_SESSION}{session.agent}:{session.id}"
+
+
+def is_conversation_key(key: str) -> bool:
+    return key.startswith(_SESSION)
+
+
+def make_queue_key(row: RowSnapshot | None, session: Session | None) -> str:
+    """Return the key of an agent's prompt queue, or "" if there is no way to send it prompts.
+
+    The key stays the same when the agent registers an address or clears its conversation.
+    """
+    if row is not None:
+        can_prompt = session or agent_kind_in_terminal(row) in catalog.BUILT_IN or row.runs in catalog.BUILT_IN
+        return make_terminal_agent_id(row.id) if can_prompt else ""
+    if session is None or session.elsewhere:
+        return ""
+    route = catalog.get_agent_definition(session.agent).prompts_by
+    if route == PLUGIN:
+        return f"{_PROCESS}{session.agent}:{session.pid}"
+    return f"thread:{session.agent}:{session.id}" if route == SERVER else ""
+
+
+def is_queue_tied_to_process(key: str) -> bool:
+    """Return whether a prompt queue belongs to one agent process, and so is lost when that agent restarts."""
+    return key.startswith(_PROCESS)

@@ -1,0 +1,280 @@
+"""Defines `AgentView`: all that is known about one agent. `fleet/roster.py` builds them. No I/O."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.agents import catalog
+from sot_tui.agents.report import ASKED, BLOCKED, NO_REPORT, REPORT, StatusReport
+from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.base.clock import is_last_seen_recent
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet import agent_keys
+from sot_tui.fleet.evidence import NO_ENTRY, NO_SESSION, AgentStateInputs, Moment, derive_agent_state
+from sot_tui.fleet.terminals import describe_how_program_ended
+from sot_tui.fleet.values import (
+    KEYS,
+    MAIL,
+    RowSnapshot,
+    State,
+)
+
+if TYPE_CHECKING:
+    from sot_tui.agents.sessions.handle_links import HandleSessionLink
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.evidence import DerivedAgentState
+    from sot_tui.fleet.values import (
+        Agent,
+        AgentStateWhenSnoozed,
+        InboxSummary,
+        PendingAgentRequest,
+        PromptQueue,
+    )
+    from sot_tui.github.values import PullRequestStatus
+
+
+_NO_ROW = RowSnapshot("", "", "", "", "", "")
+
+
+class _AgentParts(NamedTuple):
+    id: str
+    """Unique on its machine. It stays the same when the agent gains or loses an address in one of our terminals."""
+    wire_key: str
+    """The key in released commands, snoozes and fields of the fleet: the address, or else the id."""
+    entry: Agent
+    """The registry entry, or `NO_ENTRY`."""
+    row: RowSnapshot | None
+    """Its terminal, if this machine's engine runs it."""
+    session: Session | None
+    link: HandleSessionLink
+    host: str
+    is_local: bool
+    is_user: bool
+    """This is the user's own inbox, which is listed like an agent."""
+    mail: InboxSummary
+    mailed_questions: tuple[PendingAgentRequest, ...]
+    """Its open questions to the user. The user's own view has those of senders that are not listed."""
+    all_requests: tuple[PendingAgentRequest, ...]
+    """What it has asked through a hook or a server, oldest first."""
+    snooze: AgentStateWhenSnoozed | None
+    """The stored snooze, which may have lapsed."""
+    live_secs: float
+    doubt_secs: float
+    stuck_queue: PromptQueue | None
+    """Its queue, if a prompt could not be delivered and the user must act."""
+    queue: PromptQueue
+    pull_request: PullRequestStatus
+
+
+class AgentView(_AgentParts):
+    """An agent's registry entry, terminal and session, any of which may be missing, and what belongs to them.
+
+    It is an immutable snapshot. After an `await`, get the current one from the roster.
+    """
+
+    # Both threads fill these caches, so each is set in one assignment.
+    _evidence: AgentStateInputs | None = None
+    _status: tuple[float, float, DerivedAgentState] | None = None
+
+    def __hash__(self) -> int:
+        return hash(self.id)
+
+    # -- who it is -----------------------------------------------------------------------------------------------------
+
+    @property
+    def is_registered(self) -> bool:
+        return self.entry is not NO_ENTRY
+
+    @property
+    def address(self) -> str:
+        """Its mail address (handle); empty if it is not registered."""
+        return self.entry.handle
+
+    @property
+    def is_bare_session(self) -> bool:
+        """Whether it is known only by its session: it has no address, and runs outside sot-tui's terminals."""
+        return self.session is not None and self.row is None and not self.is_registered
+
+    @property
+    def label(self) -> str:
+        """The name of its terminal or session; empty if it is registered."""
+        if self.is_registered:
+            return ""
+        if self.row:
+            return self.row.label or self.row.slug
+        session, project = self.session or NO_SESSION, self.repo
+        if session.name.casefold().startswith(project.casefold()):
+            return session.name or session.agent
+        return "/".join(filter(None, (project, session.name)))
+
+    @property
+    def mention(self) -> str:
+        """How a message refers to it: `@address`, `agent 'label'` or `session 'label'`."""
+        if self.is_registered:
+            return f"@{self.address}"
+        return f"{'agent' if self.row else 'session'} '{self.label}'"
+
+    @property
+    def conversation_key(self) -> str:
+        """A key that still finds it after a resume. Empty without a session, and in our terminals, where `id` does."""
+        return agent_keys.make_conversation_key(self.session) if self.session and not self.row else ""
+
+    @property
+    def queue_key(self) -> str:
+        """The key under which its prompt queue is stored; empty if it accepts no prompts."""
+        return agent_keys.make_queue_key(self.row, self.session)
+
+    # -- where it runs -------------------------------------------------------------------------------------------------
+
+    @property
+    def workspace_id(self) -> str:
+        """The id of its terminal, on whichever machine; empty if its registry entry names none."""
+        return self.row.id if self.row and not self.is_registered else self.entry.workspace_id
+
+    @property
+    def has_remote_terminal(self) -> bool:
+        """Whether it runs in a sot-tui terminal on another machine, from which its screen can be requested."""
+        return bool(self.workspace_id) and not self.is_local
+
+    @property
+    def root(self) -> str:
+        if self.is_registered:
+            return self.entry.root
+        return self.row.root if self.row else (self.session or NO_SESSION).folder
+
+    @property
+    def repo(self) -> str:
+        return os.path.basename(self.root) if self.is_bare_session else self.entry.repo
+
+    @property
+    def work_folder(self) -> str:
+        """The worktree or project that it switched to, or else its root.
+
+        For an agent that has ended, the worktree is the last one that its hooks reported.
+        """
+        session, root = self.session, self.root
+        entered = session.worktree if session and session.worktree != root else ""
+        return entered or self.stray_folder or self.link.worktree or root
+
+    @property
+    def stray_folder(self) -> str:
+        """The folder of a Codex conversation that is outside the folder where sot-tui started the agent, or "".
+
+        Codex's own list of conversations can open one in any project, for example after a No to its question of trust.
+        """
+        row, session = self.row, self.session
+        if not (row and row.is_agent and session and session.door == BY_SERVER and session.folder):
+            return ""
+        # The terminal's root is as the user gave it, and the registered one has its links resolved. macOS ignores case.
+        roots = tuple(f"{root.rstrip('/')}/".casefold() for root in (row.root, self.root) if root)
+        return "" if f"{session.folder}/".casefold().startswith(roots) else session.folder
+
+    @property
+    def ended(self) -> str:
+        """How the program in its terminal ended; empty if it is not known to have ended."""
+        return describe_how_program_ended(self.row)
+
+    # -- prompts and requests ------------------------------------------------------------------------------------------
+
+    @property
+    def accepts_prompts(self) -> bool:
+        """False for shells, the user, and agents that can only be reached by mail."""
+        return bool(self.queue_key)
+
+    @property
+    def lacks_our_hooks(self) -> bool:
+        """Whether it can only be prompted through our plugin, and shows no sign of having our hooks or that plugin."""
+        session = self.session
+        return session is not None and not session.door and agent_keys.is_queue_tied_to_process(self.queue_key)
+
+    @property
+    def requests(self) -> list[PendingAgentRequest]:
+        """`all_requests` without the permissions that sot-tui answers by pressing keys in its terminal."""
+        return [
+            request for request in self.all_requests if request.door or request.kind != "permission" or not self.row
+        ]
+
+    def answerable_requests(self, now: float) -> list[PendingAgentRequest]:
+        """Return the requests that the user can answer with a number key, next one first."""
+        return list(self.mailed_questions) if self.status(now).source == MAIL else self.requests
+
+    def has_open_dialog(self, now: float) -> bool:
+        """Return whether a dialog must be answered before it can be prompted. A question in plain text is no dialog."""
+        status, requests = self.status(now), self.requests
+        if status.reported is not State.BLOCKED or status.fact == "question" or status.source == MAIL:
+            return False
+        # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
+        return not requests or any(request.door != KEYS or request.options for request in requests)
+
+    # -- state ---------------------------------------------------------------------------------------------------------
+
+    def status(self, now: float) -> DerivedAgentState:
+        """Return its state, with a summary and the source. It is derived again only after a deadline."""
+        cached = self._status
+        if cached and cached[0] <= now < cached[1]:
+            return cached[2]
+        moment = Moment(now)
+        status = derive_agent_state(self.evidence, moment)
+        self._status = (moment.since, moment.until, status)
+        return status
+
+    def is_live(self, now: float) -> bool:
+        """Return whether its last heartbeat is recent enough for it to receive mail."""
+        return is_last_seen_recent(self.entry.last_seen, now, self.live_secs)
+
+    def has_unseen_result(self, now: float) -> bool:
+        """Return whether it has finished work that the user has not viewed, whether or not a hook has recorded that."""
+        is_unrecorded = self.entry.state in {None, State.IDLE}
+        return self.entry.done or (is_unrecorded and self.status(now).reported is State.DONE)
+
+    @property
+    def evidence(self) -> AgentStateInputs:
+        """What each source says about its state."""
+        if self._evidence is None:
+            self._evidence = _collect_evidence(self)
+        return self._evidence
+
+
+def _collect_evidence(agent: AgentView) -> AgentStateInputs:
+    row, session = agent.row or _NO_ROW, agent.session or NO_SESSION
+    report, session_report = row.report, session.report
+    if agent.all_requests and agent.requests:
+        request = agent.requests[0]  # it has the text, and is the only evidence if a hook hides the dialog
+        session_report = StatusReport(BLOCKED, request.title, ASKED, request.since, request.kind)
+        if session.report.is_blocked:
+            session_report = session_report._replace(source=session.report.source, since=session.report.since)
+        is_hidden = request.asker or catalog.get_agent_definition(session.agent).hook_hides_dialog
+        report = NO_REPORT if is_hidden and not report.is_blocked else report
+    if agent.row and session.unseen and _can_report_finished_turns(row, session):
+        session = session._replace(unseen=False)  # the terminal knows whether it was viewed
+    return AgentStateInputs(  # by position, which is several times faster
+        agent.entry,
+        agent.link,
+        session_report,
+        report,
+        row.screen,
+        agent.ended,
+        row.running,
+        row.since,
+        agent.row is not None,
+        session.usage,
+        row.interrupted,
+        session,
+        agent.is_user,
+        session.elsewhere and agent.is_bare_session,
+        agent.mailed_questions,
+        agent.live_secs if agent.is_registered else None,
+        agent.doubt_secs,
+        row.phase if row.is_agent else "",
+        row.started,
+    )
+
+
+def _can_report_finished_turns(row: RowSnapshot, session: Session) -> bool:
+    """Return whether the agent in a terminal can be relied on to report the end of a turn.
+
+    Some agent programs only do so in newer versions. Such an agent is trusted once it has sent its terminal a status
+    report.
+    """
+    table = catalog.get_agent_definition(session.agent)
+    return table.reports_done and (row.report.source == REPORT or not table.screen)

@@ -1,0 +1,176 @@
+"""Joins a fleet's registry entries, terminals and sessions into one `AgentView` for each agent. No I/O.
+
+A fleet is joined once. The view of an agent whose data has not changed is the same object as in the roster before, so
+it keeps its derived state, and `is` tells cheaply that nothing has changed.
+"""
+
+from __future__ import annotations
+
+from operator import attrgetter
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet import agent_keys
+from sot_tui.fleet.agent_view import AgentView
+from sot_tui.fleet.evidence import NO_ENTRY, NO_LINK
+from sot_tui.fleet.values import NO_QUEUE, Agent
+from sot_tui.github.values import NO_PULL_REQUEST
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.values import Fleet, PendingAgentRequest, RowSnapshot
+
+_BUSY_FIELDS = ("agents", "rows", "sessions", "mail")
+_QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests")
+JOINED_FIELDS = _BUSY_FIELDS + _QUIET_FIELDS
+"""The fields of the fleet that are shared out among the views."""
+_read_busy_fields = attrgetter(*_BUSY_FIELDS)
+_read_quiet_fields = attrgetter(*_QUIET_FIELDS, "host", "operator", "live_secs", "doubt_secs")
+
+_CACHED_REVISIONS, _CACHED_MACHINES = 3, 64
+_recent: dict[tuple[str, str], tuple[tuple[Fleet, Roster], ...]] = {}
+"""The newest rosters of each machine. A window's thread may be a revision or two behind the engine's."""
+
+
+def get_roster(fleet: Fleet) -> Roster:
+    """Return the agents of a fleet."""
+    machine = (fleet.host, fleet.home)
+    recent = _recent.get(machine, ())
+    for known, roster in recent:
+        if known is fleet:
+            return roster
+    roster = recent[0][1].advance_to(fleet) if recent else Roster(fleet, {})
+    if not recent and len(_recent) >= _CACHED_MACHINES:
+        _recent.clear()
+    _recent[machine] = ((fleet, roster), *recent[: _CACHED_REVISIONS - 1])
+    return roster
+
+
+class Roster:
+    """One machine's agents: the registered ones, then the other terminals, then the other sessions."""
+
+    def __init__(self, fleet: Fleet, earlier: Mapping[str, AgentView], *, is_rest_same: bool = False) -> None:
+        """Join a fleet. The views in `earlier` are reused where they still hold.
+
+        `is_rest_same` promises that only `_BUSY_FIELDS` have changed since they were joined.
+        """
+        self._fleet = fleet
+        self._by_key: dict[str, AgentView] = {}
+        self._agents: list[AgentView] = []
+        self._rows_by_address = {row.handle: row for row in reversed([*fleet.rows.values()]) if row.handle}
+        self._stuck = {queue.stuck_line: queue for queue in reversed([*fleet.queues.values()]) if queue.stuck_line}
+        self._questions: dict[str, tuple[PendingAgentRequest, ...]] = {}
+        for question in fleet.get_mail(fleet.operator).questions:
+            asker = question.session if question.session in fleet.agents else fleet.operator
+            self._questions[asker] = (*self._questions.get(asker, ()), question)
+        self._add_agents(earlier, is_rest_same=is_rest_same)
+
+    def __iter__(self) -> Iterator[AgentView]:
+        return iter(self._agents)
+
+    def find(self, key: str) -> AgentView | None:
+        """Return the agent with this id, address or conversation key, or None if it is gone."""
+        agent = self._by_key.get(key)
+        if agent is None and agent_keys.is_conversation_key(key):
+            for holder, session in self._fleet.sessions.items():
+                if agent_keys.make_conversation_key(session) == key:
+                    return self._by_key.get(holder)
+        return agent
+
+    def find_in_terminal(self, row: str) -> AgentView | None:
+        return self._by_key.get(agent_keys.make_terminal_agent_id(row))
+
+    def find_live_address_in_terminal(self, row: str, now: float) -> str:
+        """Return the address of the live agent that has joined in a terminal, or "" if there is none.
+
+        An entry with status `spawning` does not count, even though the daemon keeps its heartbeat fresh.
+        """
+        joined = (agent for agent in self if agent.entry.workspace_id == row and agent.entry.status != "spawning")
+        return next((agent.address for agent in joined if agent.is_local and agent.is_live(now)), "")
+
+    def at_address(self, address: str) -> AgentView:
+        """Return the agent with this mail address. If there is none, return one that has never been seen."""
+        return self._by_key[address] if address in self._fleet.agents else self._join(address, Agent(address), None)
+
+    def refresh(self, agent: AgentView) -> AgentView:
+        """Return the current view of an agent from an earlier roster. If it is gone, it has no terminal or session."""
+        return self.find(agent.wire_key) or self.find(agent.id) or self._join(agent.wire_key, agent.entry, None)
+
+    def advance_to(self, fleet: Fleet) -> Roster:
+        """Return the roster of another revision of the fleet, which is this one if no agent's data has changed."""
+        is_rest_same = _read_quiet_fields(fleet) == _read_quiet_fields(self._fleet)
+        if is_rest_same and _read_busy_fields(fleet) == _read_busy_fields(self._fleet):
+            return self
+        return Roster(fleet, self._by_key, is_rest_same=is_rest_same)
+
+    def _add_agents(self, earlier: Mapping[str, AgentView], *, is_rest_same: bool) -> None:
+        fleet = self._fleet
+        for key, entry, row in self._iter_sources():
+            agent = earlier.get(key)
+            # A shortcut for long registries, in which most agents are only an entry and an inbox.
+            if not (
+                is_rest_same
+                and agent
+                and (agent.entry is entry or agent.entry == entry)
+                and agent.mail == fleet.get_mail(key)
+                and not (row or agent.row or agent.session or agent.mailed_questions or key in self._questions)
+                and not (fleet.sessions and self._find_session(key, entry))
+            ):
+                joined = self._join(key, entry, row)
+                agent = agent if agent and agent == joined else joined
+            self._agents.append(agent)
+            self._by_key[key] = self._by_key[agent.id] = agent
+
+    def _iter_sources(self) -> Iterator[tuple[str, Agent, RowSnapshot | None]]:
+        """Yield each agent's wire key, registry entry and terminal. Those added meanwhile are not yielded again."""
+        fleet = self._fleet
+        for address, entry in fleet.agents.items():
+            row = fleet.rows.get(entry.workspace_id) if entry.workspace_id else self._rows_by_address.get(address)
+            yield address, entry, row if row and fleet.is_local(entry) else None
+        for row in fleet.rows.values():
+            if (key := agent_keys.make_terminal_agent_id(row.id)) not in self._by_key:
+                yield key, NO_ENTRY, row
+        for key in fleet.sessions:
+            if agent_keys.is_conversation_key(key) and key not in self._by_key:
+                yield key, NO_ENTRY, None
+
+    def _join(self, key: str, entry: Agent, row: RowSnapshot | None) -> AgentView:
+        fleet = self._fleet
+        is_local = entry is NO_ENTRY or fleet.is_local(entry)
+        session = self._find_session(key, entry) if is_local else None
+        # If several registry entries name one terminal, the first is its agent.
+        is_terminals_agent = row and not self.find_in_terminal(row.id)
+        agent = AgentView(
+            agent_keys.make_terminal_agent_id(row.id) if row and is_terminals_agent else key,
+            key,
+            entry,
+            row,
+            session,
+            fleet.links.get(key, NO_LINK) if is_local else NO_LINK,
+            fleet.host if entry is NO_ENTRY else entry.host,
+            is_local,
+            key == fleet.operator,
+            fleet.get_mail(key),
+            self._questions.get(key, ()),
+            self._find_requests(session) if session else (),
+            fleet.aside.get(key),
+            fleet.live_secs,
+            fleet.doubt_secs,
+            self._stuck.get(key),
+            fleet.queues.get(agent_keys.make_queue_key(row, session), NO_QUEUE) if fleet.queues else NO_QUEUE,
+            NO_PULL_REQUEST,
+        )
+        if fleet.pull_requests and is_local and not agent.is_user:
+            return agent._replace(pull_request=fleet.pull_requests.get(agent.work_folder, NO_PULL_REQUEST))
+        return agent
+
+    def _find_session(self, key: str, entry: Agent) -> Session | None:
+        terminal = entry.workspace_id
+        return self._fleet.sessions.get(agent_keys.make_terminal_agent_id(terminal) if terminal else key)
+
+    def _find_requests(self, session: Session) -> tuple[PendingAgentRequest, ...]:
+        requests = self._fleet.requests.values()
+        return tuple(
+            request for request in requests if request.session == session.id and request.pid in {0, session.pid}
+        )

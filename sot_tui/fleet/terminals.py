@@ -1,0 +1,41 @@
+"""Describes the program in one of sot-tui's terminals (rows). No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.agents import catalog
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.values import RowSnapshot
+
+_ENDED_PHASES = {"stopped": "it is not running", "ended_no_respawn": "its run has ended", "terminal": "it was given up"}
+"""The phases of a row that is not running, with their descriptions."""
+
+
+def get_terminal_program_name(row: RowSnapshot | None) -> str:
+    """Return the name of the program in a terminal: an agent kind such as `codex`, `shell`, or a command."""
+    return "" if row is None else catalog.SHELL.name if row.agent == catalog.SHELL.key else row.agent
+
+
+def classify_terminal_program(row: RowSnapshot | None) -> str:
+    """Return whether a terminal (row) runs an "agent", a "shell" or a "command"."""
+    program = get_terminal_program_name(row)
+    return "shell" if program == "shell" else "agent" if program in {"", *catalog.BUILT_IN} else "command"
+
+
+def describe_how_program_ended(row: RowSnapshot | None) -> str:
+    """Describe how the program in a terminal (row) ended. Returns "" if it is not known to have ended."""
+    if row is None or row.phase not in _ENDED_PHASES:
+        return ""
+    why = row.error or row.ended
+    if row.crashed and not row.error:
+        return f"crashed: {why}"
+    return f"{_ENDED_PHASES[row.phase]}: {why}" if why else _ENDED_PHASES[row.phase]
+
+
+def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
+    """Return the kind of agent (such as `codex`) that runs in a sot-tui terminal, or "" if there is none."""
+    if row is None:
+        return ""
+    reporting = catalog.find_agent_by_app_name(row.report.app) if row.running != "" else None
+    return row.agent if row.is_agent else row.runs or (reporting.key if reporting else "")
