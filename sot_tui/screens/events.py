@@ -13,7 +13,7 @@ from textual import on, work
 from textual.content import Content
 
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet import filters
+from sot_tui.fleet.queries import filters
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen

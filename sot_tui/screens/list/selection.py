@@ -7,7 +7,8 @@ from operator import attrgetter
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import filters, overview
+from sot_tui.fleet import overview
+from sot_tui.fleet.queries import filters
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.fleet.values import EngineRole

@@ -6,8 +6,9 @@ from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import names
 from sot_tui.comm.home import CommHome
-from sot_tui.fleet import as_json, filters, labels, overview
+from sot_tui.fleet import as_json, labels, overview
 from sot_tui.fleet.agent_keys import make_conversation_key
+from sot_tui.fleet.queries import filters
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
