@@ -16,12 +16,16 @@ unexport PYTHONDONTWRITEBYTECODE
 # In a fresh clone, compile the tests once (two halves in parallel) instead of in every worker.
 COMPILE := $(BIN)/python -m pytest --collect-only > /dev/null
 HALF := tests/unit tests/contract tests/notify tests/faults
+PRECOMPILE := test -d tests/screens/__pycache__ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; }
+PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
+# With SKIP=test, `test-all` and `check` leave out the tests that `make test` runs.
+SKIPS_TEST := $(filter test,$(SKIP))
 
 .DEFAULT_GOAL := help
-.PHONY: help env run install uninstall dist demo test fast check bench mutants torture live snapshots pictures docs
+.PHONY: help env run install uninstall dist demo test test-all fast check bench mutants torture live snapshots pictures docs
 
 help: ## print this list
-	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 env: $(STAMP) ## create the virtual environment in .venv (repeated when pyproject.toml changes)
 
@@ -48,9 +52,14 @@ dist: $(STAMP) ## build the wheel and the source distribution into dist/
 demo: $(STAMP) ## open the dashboard with simulated agents, in a separate folder (ARGS="--headless 60")
 	@$(BIN)/python tools/demo.py $(ARGS)
 
-test: $(STAMP) ## run all tests except the torture and live ones, on all cores (minutes)
-	@test -d tests/screens/__pycache__ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; }
-	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
+test: $(STAMP) ## run the quick tests, with one journey for each everyday task (under five minutes on two cores)
+	@$(PRECOMPILE)
+	$(PYTEST) -m "not slow and not torture and not live"
+
+test-all: $(STAMP) ## run all tests except the torture and live ones (SKIP=test: only those that `make test` leaves out)
+	@$(PRECOMPILE)
+	$(PYTEST) $(if $(SKIPS_TEST),-m "slow and not torture and not live")
+
 fast: $(STAMP) ## run the unit and protocol tests (under a minute)
 	$(BIN)/python -m pytest -n $$(( $(WORKERS) / 2 )) --dist worksteal -q tests/unit tests/contract
 
@@ -62,7 +71,7 @@ check: $(STAMP) ## check lint, format, types, portability, import layers and cyc
 	$(BIN)/python tools/platform_paths.py
 	$(BIN)/lint-imports
 	$(BIN)/python tools/import_cycles.py
-	$(BIN)/python -m pytest -q tests/test_imports.py
+	$(if $(SKIPS_TEST),,$(BIN)/python -m pytest -q tests/test_imports.py)
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .
 

@@ -18,6 +18,8 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.suites import is_slow
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -56,6 +58,11 @@ def _find_memory_folder():
 _MEMORY_FOLDER = _find_memory_folder()
 _GC_THRESHOLDS = (3_000_000, 2, 2)
 gc.set_threshold(*_GC_THRESHOLDS)
+
+
+def pytest_itemcollected(item):
+    if is_slow(item.nodeid, {marker.name for marker in item.iter_markers()}):
+        item.add_marker("slow")
 
 
 def pytest_collection_finish():
