@@ -1,4 +1,4 @@
-"""State shared by the engine's services and command handlers: the fleet, event log and threads.
+"""State shared by the engine's services and command handlers: the fleet, turn events, event log and threads.
 
 The fleet is the snapshot of all agents. It changes only through `update_fleet` and `apply_event`, and no service keeps
 a copy of its own.
@@ -22,6 +22,7 @@ from sot_tui.engine.fleet_events import (
     ServiceRecovered,
     apply_event_to_fleet,
 )
+from sot_tui.engine.turns.events import TurnEvents
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -53,7 +54,8 @@ class EngineCore:
         self.joining = asyncio.Lock()
         """Held while the operator joins, because the list may show its entry before the join has finished."""
         self._pauses = self._writing = 0
-        self._listeners: list[Callable[[], None]] = []
+        self.turns = TurnEvents(lambda: self.fleet, home.clock)
+        self._listeners: list[Callable[[], None]] = [self.turns.note_fleet_change]
         self._executors = {name: SingleThreadExecutor(name) for name in _EXECUTORS}
 
     async def close(self) -> None:

@@ -23,7 +23,7 @@ from sot_tui.comm import cursor, inbox, inbox_pages, questions
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.rows import launch
 from sot_tui.engine.service_supervisor import wait_for_event
-from sot_tui.fleet import state_changes
+from sot_tui.fleet.status import limit_notices
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import MailCountStatus
 from sot_tui.hooks import hook_entries, settings as hook_settings
@@ -341,7 +341,7 @@ class PushService:
         record = engine_pushes.record_pushed_dialogs(
             record, dialogs, has_buttons=self._are_answer_buttons_enabled
         )  # again, for the needs just added
-        for key, _, title, body in state_changes.find_unreported_usage_limits(fleet, now, record.needs):
+        for key, _, title, body in limit_notices.find_unreported_usage_limits(fleet, now, record.needs):
             push = engine_pushes.QueuedPush(key, engine_pushes.NEED, f"{title} · {self.host}", body, now)
             record = engine_pushes.queue_pushes_for_waiting_agents(record, [push], set())
         if record != self._record:

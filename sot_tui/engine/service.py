@@ -214,6 +214,7 @@ class Engine:
         self._services.start("mail", self._scanner.count_unread_mail)
         self._services.start("watch", self._scanner.watch_for_file_changes)
         self._services.start("sessions", self._watch_agent_sessions)
+        self._services.start("turns", self.core.turns.run)
         self._services.start("decisions", self._notifying.log_push_decisions)
         self._services.start("memory", free_memory.trim_heaps_periodically)
         if self._reads_git:

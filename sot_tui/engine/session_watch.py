@@ -28,7 +28,7 @@ from sot_tui.engine.maintenance.process_exits import ProcessExitWatcher
 from sot_tui.engine.maintenance.watched_turns import FocusedPaneTurnTracker
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import session_matching
-from sot_tui.fleet.state_changes import SESSION_FILES_SERVICE
+from sot_tui.fleet.turns import SESSION_FILES_SERVICE
 from sot_tui.fleet.values import EngineRole
 from sot_tui.setup import missing_steps
 

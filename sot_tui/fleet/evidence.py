@@ -35,6 +35,9 @@ from sot_tui.fleet.values import DOUBT_SECS, MAIL, Agent, PendingAgentRequest, S
 COMMAND_SECS = 600.0
 """How long a background command counts as work. An older one is assumed to be a server or to hang."""
 
+SETTLE_SECS = 6.0
+"""How long an agent is given to record the details of a new state, such as a failure's reason or a limit's reset."""
+
 UNPROVED_NEED_SECS = 86400.0
 """How long a session in a container counts as a need. It cannot be proved alive, and its file may be left over."""
 
@@ -134,6 +137,11 @@ class DerivedAgentState(NamedTuple):
     def reported(self) -> State:
         """The state that the sources last gave. For example, a question stays open while its agent is offline."""
         return self.masked or self.state
+
+    @property
+    def is_mid_turn(self) -> bool:
+        """Whether it works, or waits for an answer to go on. A question in its final answer has ended the turn."""
+        return self.state is State.WORKING or (self.state is State.BLOCKED and self.fact != "question")
 
     @property
     def statement(self) -> tuple[object, ...]:

@@ -7,10 +7,12 @@ from sot_tui.agents.report import REPORT, SCREEN, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.clock import format_timestamp, parse_timestamp
-from sot_tui.fleet import state_changes, usage
+from sot_tui.fleet import usage
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status import limit_notices
 from sot_tui.fleet.status.attention import capture_state_for_snooze, collect_attention_items
 from sot_tui.fleet.status.stopped_agents import list_agents_at_same_usage_limit
+from sot_tui.fleet.turns import Turn, TurnTracker
 from sot_tui.fleet.values import Fleet, RowSnapshot, State
 
 NOW = parse_timestamp("2026-12-25T16:00:00Z")
@@ -60,12 +62,12 @@ def test_twenty_when_they_stop_and_go_on_one_by_one_then_one_need_and_one_push_u
     for n in range(1, 40):
         fleet, now = fleet_of(*stops[max(0, n - 20) : n]), NOW + 3 * n
         assert len(collect_attention_items(fleet, now)) == 1
-        told += [one.key for one in state_changes.find_unreported_usage_limits(fleet, now, told)]
+        told += [one.key for one in limit_notices.find_unreported_usage_limits(fleet, now, told)]
     assert len(told) == 1
     assert (
         len(
             list(
-                state_changes.find_unreported_usage_limits(
+                limit_notices.find_unreported_usage_limits(
                     fleet_of(HIT, HIT._replace(since=RESET + 900)), RESET + 999, told
                 )
             )
@@ -92,12 +94,16 @@ def test_top_bar_when_a_window_resets_then_its_figure_is_gone():
     assert said == [["61% of your plan used"], ["20% of your plan used (3h ago)"], []]
 
 
+def list_changes(tracker, fleet, now):
+    return [event for event in tracker.update(fleet, now) if event.kind is Turn.CHANGED]
+
+
 def test_change_when_old_or_told_again_in_other_words_then_none():
     changes, asks = (
-        state_changes.StateChangeTracker(Fleet(), NOW, ["r0"]),
+        TurnTracker(Fleet(), NOW, ["r0"]),
         StatusReport("blocked", "rm?", REPORT, NOW + 2),
     )
-    assert not changes.detect_changes(fleet_of(asks._replace(source=SCREEN), way="screen"), NOW + 2)
+    assert not list_changes(changes, fleet_of(asks._replace(source=SCREEN), way="screen"), NOW + 2)
     for report, states in (
         (StatusReport("done", "", REPORT, NOW - 1), []),
         (asks._replace(since=NOW + 3), [State.BLOCKED]),
@@ -109,7 +115,7 @@ def test_change_when_old_or_told_again_in_other_words_then_none():
         (HIT, [State.LIMITED]),
         (HIT._replace(since=NOW + 1), []),
     ):
-        assert [one.state for one in changes.detect_changes(fleet_of(report), NOW + 9)] == states, report
+        assert [one.state for one in list_changes(changes, fleet_of(report), NOW + 9)] == states, report
 
 
 def test_others_at_a_limit_when_an_entry_has_changed_since_it_was_chosen_then_they_are_found_all_the_same():

@@ -9,11 +9,12 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns import Turn
 from sot_tui.fleet.values import State
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster
@@ -22,27 +23,19 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.work.changes import GitSnapshot
 
 STAT_SECS = 2.0
 """How often to check the modification times of a few files in each `.git`."""
 SETTLE_SECS = 0.1
-"""The pause before the agents' states are compared, so that a change is painted first and a burst is handled once."""
+"""The pause before the agents' folders are compared, so that a change is painted first and a burst is handled once."""
 _SELECT_DELAY_SECS = 0.02
 """A short delay so that a cursor move is painted before git starts."""
 _MANY_FOLDERS = 100
 """Beyond this many, work is batched: each pass over the agents, and each repaint of their list, takes too long."""
 _THREADS = 8
 _MID_TURN = (State.WORKING, State.BLOCKED)
-
-
-class _AgentFolderAndActivity(NamedTuple):
-    """An agent's working folder and current activity, used to notice when its turn ends."""
-
-    folder: str
-    state: State
-    stamp: object
-    """Changes with every turn, even if the state is the same again."""
 
 
 class GitStatusService:
@@ -57,7 +50,6 @@ class GitStatusService:
         """The folder that a dashboard has selected most recently."""
         self.pool = GrowingThreadPool("git", _THREADS)
         self._listeners: list[Callable[[str, GitSnapshot], None]] = []
-        self._turns: dict[str, _AgentFolderAndActivity] = {}
         self._folders: set[str] = set()
         self._pending_folders: dict[str, None] = {}
         self._unpublished: set[str] = set()
@@ -96,6 +88,7 @@ class GitStatusService:
         """Keep the git status of agents' folders up to date while a dashboard is open. Runs until cancelled."""
         loops = (
             self._refresh_selected_folder,
+            self._refresh_after_turns,
             self._refresh_queued_folders,
             self._poll_git_folders,
             self._predict_conflicts,
@@ -104,46 +97,53 @@ class GitStatusService:
             try:
                 async with asyncio.TaskGroup() as group:
                     tasks = [group.create_task(loop()) for loop in loops]
-                    await self._queue_refreshes_on_agent_changes(mark_healthy)
+                    await self._follow_agent_folders(mark_healthy)
                     for task in tasks:
                         task.cancel()
             finally:  # the next dashboard must not see an old status
-                self._turns, self._folders, self._pending_folders = {}, set(), {}
+                self._folders, self._pending_folders = set(), {}
                 self.snapshots, self._forecasts, self._forecasters = {}, {}, {}
                 self._core.update_fleet(git={})
 
     # -- deciding what to read -----------------------------------------------------------------------------------------
 
-    async def _queue_refreshes_on_agent_changes(self, mark_healthy: Callable[[], None]) -> None:
-        """Queue a git refresh for new agent folders and after each finished turn, until the last dashboard closes."""
+    async def _follow_agent_folders(self, mark_healthy: Callable[[], None]) -> None:
+        """Read each new folder of an agent and forget those that are left, until the last dashboard closes."""
         changed = self._agents_changed
         stop_listening = self._core.subscribe_to_changes(changed.set)
         changed.set()
         try:
             while await changed.wait():
-                await asyncio.sleep(min(STAT_SECS, SETTLE_SECS * max(1, len(self._turns) / _MANY_FOLDERS)))
+                await asyncio.sleep(min(STAT_SECS, SETTLE_SECS * max(1, len(self._core.fleet.agents) / _MANY_FOLDERS)))
                 changed.clear()
                 if not self.watched.is_set():
                     return
-                self._queue_refreshes_after_turns()
+                self._update_folders()
                 mark_healthy()
         finally:
             stop_listening()
 
-    def _list_agent_folders(self) -> dict[str, _AgentFolderAndActivity]:
-        fleet, now, turns = self._core.fleet, self._core.home.clock.now(), {}
-        for agent in get_roster(fleet):
-            if agent.root and not agent.is_user and agent.is_local:
-                session = agent.session
-                turn = (agent.entry.status_at, session and session.finished)
-                turns[agent.id] = _AgentFolderAndActivity(agent.work_folder, agent.status(now).state, turn)
-        return turns
+    async def _refresh_after_turns(self) -> None:
+        with self._core.turns.listen(Turn.STIRRED) as events:
+            while True:
+                burst = [await events.get()]
+                known = self._folders  # a new folder is read anyway
+                await asyncio.sleep(SETTLE_SECS)
+                burst += [events.get_nowait() for _ in range(events.qsize())]
+                now = self._core.home.clock.now()
+                for event in burst:
+                    folder, is_new = event.agent.work_folder, event.previous is None
+                    if event.agent.status(now).state is not State.WORKING and (folder in known or not is_new):
+                        self.request_refresh(folder)
 
-    def _queue_refreshes_after_turns(self) -> None:
-        previous, self._turns = self._turns, self._list_agent_folders()
-        self._folders = {folder for folder, _, _ in self._turns.values()}
-        for key, (folder, state, _) in self._turns.items():
-            if previous.get(key) != self._turns[key] and (state is not State.WORKING or folder not in self.snapshots):
+    def _list_agents(self) -> list[AgentView]:
+        return [agent for agent in get_roster(self._core.fleet) if agent.root and agent.is_local and not agent.is_user]
+
+    def _update_folders(self) -> None:
+        folders = [agent.work_folder for agent in self._list_agents()]
+        known, self._folders = self._folders, set(folders)
+        for folder in folders:
+            if folder not in known:
                 self.request_refresh(folder)
         if gone := self.snapshots.keys() - self._folders:
             for folder in gone:
@@ -236,7 +236,8 @@ class GitStatusService:
             self._forecasters.pop(common, None)
             self._forecasts.pop(common, None)
             return
-        mid_turn = {folder for folder, state, _ in self._turns.values() if state in _MID_TURN}
+        now = self._core.home.clock.now()
+        mid_turn = {agent.work_folder for agent in self._list_agents() if agent.status(now).state in _MID_TURN}
         busy = {snapshots[folder].work_tree.top for folder in mid_turn & snapshots.keys()}
         newest_last = sorted(snapshots.values(), key=lambda snapshot: snapshot.at)
         forecaster = self._forecasters.setdefault(common, ConflictForecaster())

@@ -1,4 +1,4 @@
-"""Runs the user's commands (`on_blocked`, `on_done`, ...) for the state changes that `fleet.state_changes` finds.
+"""Runs the user's commands (`on_blocked`, `on_done`, ...) for the state changes that `fleet.turns` finds.
 
 Details of a change are untrusted, so they are passed in the environment and never in the command line. Commands are not
 retried, and are killed at their timeout or when the engine stops.
@@ -21,37 +21,26 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.service_supervisor import wait_for_event
-from sot_tui.fleet import labels, state_changes
+from sot_tui.fleet import labels
 from sot_tui.fleet.evidence import SESSION_ENDED
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import get_terminal_program_name
+from sot_tui.fleet.turns import Turn, TurnEvent
 from sot_tui.fleet.user_marks import UserPreferencesFile
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable
 
     from sot_tui.base.config import SettingsFile
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Fleet
 
 MAX_CONCURRENT, MAX_WAITING, MAX_VALUE_CHARS = 4, 200, 1000
-PAUSE_SECS = 0.05
 
 
-async def run_state_change_commands(
-    core: EngineCore, settings: SettingsFile, rows: Collection[str], mark_healthy: Callable[[], None]
-) -> None:
-    """Run the user's configured command whenever an agent's state changes, until cancelled.
-
-    `rows` are the agent terminals that existed before this engine started.
-    """
-    clock, changed, stopping = core.home.clock, asyncio.Event(), threading.Event()
-    changes, pool = (
-        state_changes.StateChangeTracker(core.fleet, clock.now(), rows),
-        GrowingThreadPool("on-change", MAX_CONCURRENT),
-    )
+async def run_state_change_commands(core: EngineCore, settings: SettingsFile, mark_healthy: Callable[[], None]) -> None:
+    """Run the user's configured command whenever an agent's state changes, until cancelled."""
+    stopping, pool = threading.Event(), GrowingThreadPool("on-change", MAX_CONCURRENT)
     running: set[asyncio.Task[None]] = set()
 
     async def run_command_and_log_result(key: str, variables: dict[str, str], *, has_room: bool) -> None:
@@ -68,46 +57,32 @@ async def run_state_change_commands(
             LogOnlyEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error)
         )
 
-    stop_listening = core.subscribe_to_changes(changed.set)
     try:
-        while True:
-            changed.clear()
-            fleet = core.fleet
-            for change in changes.detect_changes(fleet, clock.now()):
+        with core.turns.listen(Turn.CHANGED) as changes:
+            while True:
+                mark_healthy()
+                change = await changes.get()
                 if settings.config.values.get(key := f"on_{change.state.value}"):
                     marks = await core.run_in_thread("desk", UserPreferencesFile(core.home, core.environ).read)
-                    variables = _build_command_environment(change.fleet or fleet, marks, change, clock.now())
-                    running.add(
-                        task := asyncio.create_task(
-                            run_command_and_log_result(key, variables, has_room=len(running) < MAX_WAITING)
-                        )
-                    )
+                    variables = _build_command_environment(change, marks, core.home.clock.now())
+                    job = run_command_and_log_result(key, variables, has_room=len(running) < MAX_WAITING)
+                    running.add(task := asyncio.create_task(job))
                     task.add_done_callback(running.discard)
-            mark_healthy()
-            await asyncio.sleep(PAUSE_SECS)
-            await wait_for_event(changed, state_changes.SETTLE_SECS)
     finally:
-        stop_listening()
         stopping.set()
         await asyncio.gather(*running, return_exceptions=True)
         pool.close()
 
 
-def _build_command_environment(
-    fleet: Fleet, marks: UserMarks, change: state_changes.AgentStateChange, now: float
-) -> dict[str, str]:
-    agent = change.agent
-    row, session, verdict = (
-        agent.row,
-        agent.session,
-        agent.status(now),
-    )
+def _build_command_environment(change: TurnEvent, marks: UserMarks, now: float) -> dict[str, str]:
+    fleet, agent = change.fleet, change.agent
+    row, session, verdict = agent.row, agent.session, agent.status(now)
     label = labels.build_agent_label(fleet, agent, marks)
     variables = {
         "STATE": change.state.value,
         "PREVIOUS_STATE": change.previous.value if change.previous else "",
-        "SUMMARY": SESSION_ENDED if change.fleet else build_display_status(fleet, agent, now).summary,
-        "SINCE": format_timestamp(now if change.fleet else verdict.since or now),
+        "SUMMARY": SESSION_ENDED if change.has_left else build_display_status(fleet, agent, now).summary,
+        "SINCE": format_timestamp(now if change.has_left else verdict.since or now),
         "UNTIL": format_timestamp(verdict.until) if verdict.until else "",
         "NAME": label.name,
         "TITLE": label.title,

@@ -105,6 +105,7 @@ class TerminalServices:
             await evidence.turns.load()
             await rows.load_saved_terminals()
             self.rows = rows
+            self._core.turns.take_over_terminals([row.id for row in rows.list_rows()])
             self.loaded.set()
             self._on_loaded(rows)
             await rows.start_monitoring()
@@ -165,9 +166,7 @@ class TerminalServices:
         await self.loaded.wait()
         from sot_tui.engine.maintenance import on_change  # noqa: PLC0415  (as above)
 
-        await on_change.run_state_change_commands(
-            self._core, settings, [row.id for row in self.rows.list_rows()] if self.rows else (), mark_healthy
-        )
+        await on_change.run_state_change_commands(self._core, settings, mark_healthy)
 
     def forget_interrupted_turn(self, row: str) -> None:
         if self._evidence is not None:

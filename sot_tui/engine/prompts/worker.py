@@ -15,6 +15,7 @@ from sot_tui.engine.prompts.route import PromptReadiness
 from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
 from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns import TURN_END_SECS
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -27,8 +28,6 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 
-TURN_END_SECS = 0.4
-"""Delay after a turn ends, so that an error or question recorded by the agent's hooks can reach the fleet."""
 RETRY_SECS, TICK_SECS, STUCK_SECS = 0.5, 3.0, 60.0
 
 _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}

@@ -1,1 +1,1 @@
-"""Queries about one agent. Subcommands run them locally, and the daemon runs them on behalf of other machines."""
+"""Queries about agents. Subcommands run them locally, and the daemon runs them on behalf of other machines."""

@@ -1,0 +1,1 @@
+"""Tells the engine's services when agents start and end their turns."""

@@ -1,0 +1,85 @@
+"""Runs the engine's one `TurnTracker`, and hands its events to the services that listen.
+
+    with core.turns.listen(Turn.ENDED) as events:
+        while event := await events.get():
+            ...
+
+While nobody listens, nothing is tracked.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.fleet.turns import TurnTracker
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator
+
+    from sot_tui.base.clock import Clock
+    from sot_tui.fleet.turns import Turn, TurnEvent
+    from sot_tui.fleet.values import Fleet
+
+PAUSE_SECS = 0.05
+"""The pause after each comparison, so that a burst of changes is handled once."""
+_MANY_AGENTS = 100
+"""Beyond this many, the pause grows with the cost of a comparison."""
+
+
+class TurnEvents:
+    """Each listener has a queue of its own, so one that is slow or fails affects no other."""
+
+    def __init__(self, get_fleet: Callable[[], Fleet], clock: Clock) -> None:
+        self._get_fleet, self._clock = get_fleet, clock
+        self._changed = asyncio.Event()
+        self._listeners: dict[asyncio.Queue[TurnEvent], tuple[Turn, ...]] = {}
+        self._tracker: TurnTracker | None = None
+        self._inherited_rows: Collection[str] = ()
+
+    @contextmanager
+    def listen(self, *kinds: Turn) -> Iterator[asyncio.Queue[TurnEvent]]:
+        """Yield a queue that receives the events of these kinds from now on."""
+        self._publish()
+        if self._tracker is None:
+            fleet = self._get_fleet()
+            self._tracker = TurnTracker(fleet, self._clock.now(), {*self._inherited_rows, *fleet.rows})
+        queue: asyncio.Queue[TurnEvent] = asyncio.Queue()
+        self._listeners[queue] = kinds
+        self._changed.set()
+        try:
+            yield queue
+        finally:
+            del self._listeners[queue]
+            if not self._listeners:
+                self._tracker = None
+
+    def note_fleet_change(self) -> None:
+        if self._tracker:
+            self._changed.set()
+
+    def take_over_terminals(self, rows: Collection[str]) -> None:
+        """Note that this engine now runs these terminals. What they already show was an earlier engine's to report."""
+        self._inherited_rows = rows
+        if self._tracker:
+            self._tracker.ignore_the_past(self._clock.now(), rows)
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Publish events until cancelled."""
+        while True:
+            self._changed.clear()
+            self._publish()
+            mark_healthy()
+            await asyncio.sleep(PAUSE_SECS * max(1, len(self._get_fleet().agents) / _MANY_AGENTS))
+            if self._tracker:
+                await wait_for_next_poll(self._tracker.due_at - self._clock.now(), self._changed)
+            else:
+                await self._changed.wait()
+
+    def _publish(self) -> None:
+        for event in self._tracker.update(self._get_fleet(), self._clock.now()) if self._tracker else ():
+            for queue, kinds in self._listeners.items():
+                if event.kind in kinds:
+                    queue.put_nowait(event)

@@ -1,0 +1,248 @@
+"""Compares successive fleets, and reports events about this machine's agents: started, ended, asks, limited. No I/O.
+
+Evidence of one change can arrive from several sources, at different times, and again after a restart. The change is
+still reported only once, when its details have arrived. What happened before tracking began is not reported, so work
+that must survive a restart also looks at each agent's status when it starts.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+
+from sot_tui.agents import catalog
+from sot_tui.agents.report import SCREEN, TITLE
+from sot_tui.agents.sessions import claude_files
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.evidence import NO_REASON, REGISTRY, SETTLE_SECS
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping
+
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.evidence import DerivedAgentState
+    from sot_tui.fleet.values import Fleet
+
+SESSION_FILES_SERVICE = "agents' files"
+"""The service name under which a failure to read sessions is reported. Sessions are then missing, but have not ended.
+"""
+TURN_END_SECS = 0.4
+"""How long an agent's hooks are given, after it goes idle, to record a result, an error or a question."""
+_UNSETTLED = (NO_REASON, catalog.DEFAULT.vague)
+"""Placeholder summaries that a usage limit may have before the details arrive."""
+_REPEATS = (State.BLOCKED, State.ERROR, State.DONE)
+"""States that can occur twice in a row, such as two questions or two finished turns."""
+_OUTCOMES = (State.DONE, State.ERROR, State.INTERRUPTED)
+"""States that prove a turn, even one that was too short to be seen."""
+_UNKNOWN = (State.SILENT, State.ELSEWHERE)
+
+
+class Turn(Enum):
+    """What happened to an agent."""
+
+    STARTED = auto()
+    """It began a turn. Going on after a dialog is the same turn."""
+    ENDED = auto()
+    """Its turn is over, and the state says how. It comes again if a turn that ended as idle gets its outcome late."""
+    ASKS = auto()
+    """It opened a dialog, or ended its turn with a question. In the second case no `ENDED` follows."""
+    LIMITED = auto()
+    """A usage limit ended its turn. No `ENDED` follows."""
+    CHANGED = auto()
+    """It has any new state. For a usage limit, this comes for only one agent of the plan."""
+    STIRRED = auto()
+    """An early hint for caches: it may have done something. This is not settled, and comes several times in a turn."""
+
+
+class TurnEvent(NamedTuple):
+    kind: Turn
+    agent: AgentView
+    state: State
+    previous: State | None
+    fleet: Fleet
+    """The fleet that `agent` is from."""
+    has_left: bool = False
+    """Its session has ended, so `agent` and `fleet` are from just before that."""
+
+
+class _AgentHistory:
+    """What the tracker remembers of one agent."""
+
+    def __init__(self) -> None:
+        self.settled: DerivedAgentState | None = None
+        self.signatures: dict[State, tuple[float | None, str]] = {}
+        """The time and summary with which each state was last seen."""
+        self.activity: object = None
+        self.in_turn = False
+        self.idle_since: float | None = None
+        self.limited_since: float | None = None
+        self.examined: DerivedAgentState | None = None
+        """The status at the last look, unless something about it is still to be reported."""
+
+    def copy(self) -> _AgentHistory:
+        other = _AgentHistory()
+        vars(other).update(vars(self), signatures=dict(self.signatures))
+        return other
+
+
+class TurnTracker:
+    """Compares each fleet with those before it."""
+
+    def __init__(self, fleet: Fleet, now: float, rows: Collection[str]) -> None:
+        self.ignore_the_past(now, rows)
+        self._fleet, self._now = fleet, now
+        self._histories: dict[str, _AgentHistory] = {}
+        self._limits: set[str] = set()
+        self._left: set[str] = set()
+        """Agents whose session's end was already reported. The registry may reflect it later."""
+        self.due_at = now
+        """When to call `update` again, even if the fleet has not changed."""
+        self.update(fleet, now)
+
+    def ignore_the_past(self, now: float, rows: Collection[str]) -> None:
+        """Report nothing from before `now`. A dialog on the first screen of one of `rows` is assumed to be that old."""
+        self._started_at, self._unread_rows = now, set(rows)
+
+    def update(self, fleet: Fleet, now: float) -> list[TurnEvent]:
+        """Return the events since the last call."""
+        before, earlier = self._fleet, self._histories
+        self._fleet, self._now, self._histories, self.due_at = fleet, now, {}, now + SETTLE_SECS
+        events: list[TurnEvent] = []
+        for agent in get_roster(fleet):
+            if not agent.is_local or agent.is_user:
+                continue
+            aliases, status = _list_aliases(agent), agent.status(now)
+            history = next(filter(None, map(earlier.get, aliases)), None)
+            if history is None and agent.row:  # a second address has joined in the terminal
+                history = earlier.get(make_terminal_agent_id(agent.row.id))
+            if history is None or history.examined is not status:
+                history = history.copy() if history else _AgentHistory()  # two agents can inherit one history
+                events += self._examine(agent, status, history, before)
+            for alias in aliases:
+                self._histories[alias] = history
+        events += self._find_ended_sessions(before, earlier)
+        self._left = {key for key in self._left if key in fleet.agents and key not in fleet.sessions}
+        self._unread_rows -= {row.id for row in fleet.rows.values() if row.screen.source}
+        for limit in list(find_unreported_usage_limits(fleet, now, self._limits)):
+            self._limits.add(limit.key)
+            if (limit.first_agent.status(now).since or 0.0) >= self._started_at:
+                events.append(TurnEvent(Turn.CHANGED, limit.first_agent, State.LIMITED, None, fleet))
+        return events
+
+    def _examine(
+        self, agent: AgentView, status: DerivedAgentState, history: _AgentHistory, before: Fleet
+    ) -> Iterator[TurnEvent]:
+        row, session, previous = agent.row, agent.session, history.settled
+        event = TurnEvent(Turn.STIRRED, agent, status.reported, previous.reported if previous else None, self._fleet)
+        history.examined = status
+        activity = (agent.work_folder, status.state, agent.entry.status_at, session and session.finished)
+        if activity != history.activity:
+            history.activity = activity
+            yield event
+        if row and row.beside:
+            return
+        if _is_status_text_pending(status, session) and self._wait_until((status.since or 0.0) + SETTLE_SECS, history):
+            history.settled = previous or status._replace(state=State.SILENT, masked=None)
+            return
+        signature = (status.since, status.summary)
+        is_old = status.source == SCREEN and row is not None and row.id in self._unread_rows
+        # Registry timestamps have one-second resolution, so an equal time may still be a new change.
+        is_repeat = history.signatures.get(status.reported) == signature and status.source != REGISTRY
+        has_left = not (row or session) and (agent.id in self._left or agent.id in before.sessions)
+        is_reported = status.reported is State.ENDED and has_left
+        is_news = not (is_old or is_repeat or is_reported) and self._is_new_state(previous, status)
+        history.settled, history.signatures[status.reported] = status, signature
+        if is_news:
+            yield event._replace(kind=Turn.CHANGED)
+        if is_reported:
+            history.in_turn = False
+        elif kind := self._follow_turn(status, history, is_news=is_news):
+            yield event._replace(kind=kind)
+
+    def _follow_turn(self, status: DerivedAgentState, history: _AgentHistory, *, is_news: bool) -> Turn | None:
+        """Record whether the agent is in a turn, and return the step of the turn that it has just taken."""
+        state, was_in_turn = status.reported, history.in_turn
+        idle_since, history.idle_since = history.idle_since or self._now, None
+        if state in _UNKNOWN:
+            return None
+        history.in_turn = status.is_mid_turn
+        if state is State.WORKING:
+            return Turn.STARTED if is_news and not was_in_turn else None
+        if state is State.BLOCKED:
+            return Turn.ASKS if is_news else None
+        if state is State.LIMITED:
+            is_new = self._is_recent(status) and history.limited_since != status.since
+            if not is_new or self._wait_until((status.since or 0.0) + SETTLE_SECS, history):
+                return None
+            history.limited_since = status.since
+            return Turn.LIMITED
+        if is_news and state in _OUTCOMES:
+            return Turn.ENDED
+        if was_in_turn and self._wait_until(idle_since + TURN_END_SECS, history):
+            history.in_turn, history.idle_since = True, idle_since
+            return None
+        return Turn.ENDED if was_in_turn else None
+
+    def _wait_until(self, deadline: float, history: _AgentHistory) -> bool:
+        """Return whether the deadline is still ahead. If so, the agent is examined again by then."""
+        if self._now >= deadline:
+            return False
+        self.due_at, history.examined = min(self.due_at, deadline), None
+        return True
+
+    def _find_ended_sessions(self, before: Fleet, earlier: Mapping[str, _AgentHistory]) -> Iterator[TurnEvent]:
+        """Yield the events of each session that ran outside sot-tui's terminals and has ended.
+
+        A session does not count as ended if its process has only switched to another session.
+        """
+        fleet = self._fleet
+        if fleet.sessions is before.sessions or any(error.duty == SESSION_FILES_SERVICE for error in fleet.faults):
+            return
+        running = {key for session in fleet.sessions.values() for key in (session.id, session.pid) if key}
+        for key, session in before.sessions.items():
+            agent = None if session.id in running or session.pid in running else get_roster(before).find(key)
+            if agent and not agent.row and (history := earlier.get(agent.id)) and history.settled:
+                self._left.add(agent.id)
+                for kind in (Turn.CHANGED, Turn.ENDED) if history.in_turn else (Turn.CHANGED,):
+                    yield TurnEvent(kind, agent, State.ENDED, history.settled.reported, before, has_left=True)
+
+    def _is_recent(self, status: DerivedAgentState) -> bool:
+        return (status.since or 0.0) >= (int(self._started_at) if status.source == REGISTRY else self._started_at)
+
+    def _is_new_state(self, previous: DerivedAgentState | None, status: DerivedAgentState) -> bool:
+        if status.reported is State.LIMITED or not self._is_recent(status):
+            return False
+        if previous is None or previous.reported is not status.reported:
+            return True
+        return (
+            (previous.source, previous.fact) == (status.source, status.fact)
+            and status.source not in {SCREEN, TITLE}
+            and status.reported in _REPEATS
+            and status.since != previous.since
+            and status.summary != previous.summary
+        )
+
+
+def _list_aliases(agent: AgentView) -> list[str]:
+    """Return what identifies an agent in the next fleet. Outside our terminals, its id changes when it joins."""
+    if agent.row and agent.row.beside:
+        return [f"shell:{agent.id}"]  # it has no turns, so it must not pass its history to an agent
+    aliases = [agent.id, agent.address] if agent.row and agent.address else [agent.id]
+    if agent.session:
+        aliases.append(f"{agent.session.id}:{agent.session.pid}")
+    return aliases
+
+
+def _is_status_text_pending(status: DerivedAgentState, session: Session | None) -> bool:
+    """Return whether an agent's new state is known, but the text that describes it has not arrived yet."""
+    if status.summary in _UNSETTLED:
+        return True
+    if session is None or not session.transcript:
+        return False
+    if status.reported is State.DONE:
+        return not session.finished
+    return status.reported is State.BLOCKED and status.summary in claude_files.DIALOGS
