@@ -45,8 +45,8 @@ def figures(folder: Path) -> Iterator[Figure]:
         return
     with (
         FakeModelApi() as api,
-        _private_machine(folder / "plain", api, search_path) as plain_machine,
-        _private_machine(folder / "ours", api, search_path) as our_machine,
+        private_machine(folder / "plain", api, search_path) as plain_machine,
+        private_machine(folder / "ours", api, search_path) as our_machine,
     ):
         ours, plain = DashboardUser(our_machine, api), ShellUser(plain_machine, api)
         yield Figure(START, ours.time_start, plain.time_start, 1, "<= 1.2", rounds=7, peer='claude "task"')
@@ -58,7 +58,7 @@ def _report_missing(program: str) -> None:
 
 
 @contextmanager
-def _private_machine(folder: Path, api: FakeModelApi, search_path: str) -> Iterator[Any]:
+def private_machine(folder: Path, api: FakeModelApi, search_path: str) -> Iterator[Any]:
     """Point this process's environment at a new home folder, and end everything that runs there afterwards."""
     for name in ("home", "run"):
         (folder / name).mkdir(mode=0o700, parents=True)

@@ -18,3 +18,5 @@ class AgentOrShellInFolder(NamedTuple):
     in_turn: bool = False
     at_rest: bool = False
     """Known to be idle, so ending it interrupts nothing."""
+    pid: int = 0
+    """The agent's process; 0 if it is unknown."""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import processes
 from sot_tui.base.errors import SotError
+from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.comm import names
 from sot_tui.engine.client import (
     CommandOutcome,
@@ -97,9 +98,19 @@ async def _start_terminal(context: CommandContext, rows: RowManager, command: Cr
         context, await context.in_thread(partial(spawning.preregister_agent_address, home, plan, row.id, row.agent))
     )
     if not command.past:
+        # Going back to an existing worktree says nothing about where the next task should start.
+        worktree = None if split_worktree_path(row.root)[0] and not command.worktree else bool(command.worktree)
         try:
             await context.in_thread(
-                partial(start_defaults.save_start_defaults, home, environ, row.root, row.agent, row.arguments)
+                partial(
+                    start_defaults.save_start_defaults,
+                    home,
+                    environ,
+                    row.root,
+                    row.agent,
+                    row.arguments,
+                    worktree=worktree,
+                )
             )
         except SotError as error:
             _log_warnings(context, [error.message])

@@ -110,6 +110,11 @@ def find_user_marks_key(fleet: Fleet, agent: AgentView, marks: UserMarks, machin
     return conversation if owner and get_roster(fleet).find(split_machine_and_key(owner)[1]) else own_key
 
 
+def list_topics(agent: AgentView) -> tuple[str, ...]:
+    """Return what is known of an agent's subject: its task, and its conversation's title."""
+    return tuple(filter(None, (agent.row.task if agent.row else "", agent.session.title if agent.session else "")))
+
+
 def display_name(fleet: Fleet, agent: AgentView) -> str:
     """Return the unique name under which an agent is listed."""
     return get_display_names_by_key(fleet).get(agent.id) or get_name_before_disambiguation(fleet, agent)

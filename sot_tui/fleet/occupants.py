@@ -32,6 +32,7 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
                     row.id if row else "",
                     in_turn=state is State.WORKING or in_dialog,
                     at_rest=state in _AT_REST or at_prompt,
+                    pid=agent.session.pid if agent.session else 0,
                 )
             )
     return occupants

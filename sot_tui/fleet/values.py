@@ -146,6 +146,8 @@ class RowSnapshot(NamedTuple):
     """The start time of a turn that was interrupted when the run ended; 0 if there is none."""
     started: float = 0.0
     """When the program in the terminal was last started; 0 if unknown."""
+    task: str = ""
+    """The first line of the task that it was started with."""
 
 
 class QueuedPrompt(NamedTuple):

@@ -27,6 +27,7 @@ class KeyContext(Enum):
     DRAFTS = "in drafts"
     CONFIRM = "when you are asked to confirm"
     NEW_AGENT = "when you start an agent"
+    PROJECT = "when you set up a project"
     MERGE = "when you merge"
     PICK_TARGET = "while you choose a branch to merge into"
     MERGE_QUEUE = "in the merge queue"
@@ -57,6 +58,7 @@ DIALOGS = frozenset(
         KeyContext.COMPOSE,
         KeyContext.CONFIRM,
         KeyContext.NEW_AGENT,
+        KeyContext.PROJECT,
         KeyContext.MERGE,
         KeyContext.PICK_TARGET,
         KeyContext.MERGE_QUEUE,

@@ -49,6 +49,11 @@ class Keymap:
     def __init__(self, changes: Mapping[tuple[KeyContext, str], tuple[str, ...]] | None = None) -> None:
         """Create a keymap from the user's `changes`, which map (key context, action name) to the new keys."""
         self.changes = dict(changes or {})
+        for action in table.TABLE if changes else ():
+            if action.gives_way:
+                bound = (self.changes.get((other.where, other.name), ()) for other in list_active_actions(action.where))
+                if any(key in keys for keys in bound for key in get_default_keys(action)):
+                    self.changes.setdefault((action.where, action.name), ())
 
     def get_keys(self, action: UserAction) -> tuple[str, ...]:
         """Return the keys bound to an action, with names like `ctrl+p`. Empty if the user has unbound it."""

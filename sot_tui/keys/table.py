@@ -26,6 +26,8 @@ class UserAction(NamedTuple):
     """Whether the action can write to disk. A read-only dashboard refuses such actions."""
     takes_key: bool = False
     """Whether the pressed key is passed to the action as an argument. Such keys are displayed as a range."""
+    gives_way: bool = False
+    """Whether it loses its key to a binding of the user's. Set it on a new action, so that old settings work."""
 
 
 _KEYS_HELP = "Show the keys that work here."
@@ -34,6 +36,7 @@ _NEW_LINE = "Start a new line."
 _EDITOR = "Continue writing in your editor."
 _SWITCH = "Switch between the agent's terminal and its conversation."
 _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
+_PROJECT = "Choose the files that the project's worktrees get, and its set-up and check commands."
 _RECOVER = "Unlock the address book, the file that lists all agents, after a crash."
 
 _ACTIONS = (
@@ -167,6 +170,7 @@ _ACTIONS = (
     UserAction(
         KeyContext.AGENTS, "set_up_terminals", ("H",), "", "Set up your other terminals. Asks first.", writes=True
     ),
+    UserAction(KeyContext.AGENTS, "set_up_project", ("K",), "", _PROJECT, writes=True, gives_way=True),
     UserAction(
         KeyContext.AGENTS,
         "set_up_phone",
@@ -442,6 +446,14 @@ _ACTIONS = (
     UserAction(
         KeyContext.CONFIRM, "confirm_alternative", ("A",), "", "Press the third button, such as End and remove."
     ),
+    UserAction(
+        KeyContext.CONFIRM,
+        "discard",
+        ("D",),
+        "",
+        "Press Discard, when you end an agent that has a worktree.",
+        gives_way=True,
+    ),
     UserAction(KeyContext.CONFIRM, "back", ("escape", "n"), "cancel", "Cancel; nothing changes."),
     UserAction(KeyContext.CONFIRM, "down", ("down",), "more", "One line down, if the text is long."),
     UserAction(KeyContext.CONFIRM, "up", ("up",), "", "One line up."),
@@ -462,6 +474,15 @@ _ACTIONS = (
     UserAction(KeyContext.NEW_AGENT, "suggestion_down", ("down",), "", "Select the suggestion below."),
     UserAction(KeyContext.NEW_AGENT, "back", ("escape",), "close", "Close; what you filled in is kept."),
     UserAction(KeyContext.NEW_AGENT, "help", ("f1",), "help", _KEYS_HELP),
+    UserAction(KeyContext.PROJECT, "confirm", ("ctrl+s", "y"), "accept", "Save this, and approve the commands."),
+    UserAction(
+        KeyContext.PROJECT, "confirm_alternative", ("A",), "", "Decline: go on without it, and do not ask again."
+    ),
+    UserAction(KeyContext.PROJECT, "down", ("down",), "edit", "Go to the next field."),
+    UserAction(KeyContext.PROJECT, "up", ("up",), "", "Go to the previous field."),
+    UserAction(KeyContext.PROJECT, "back", ("escape", "n"), "cancel", "Go back without answering."),
+    UserAction(KeyContext.PROJECT, "previous_button", ("left",), "", "Go to the button on the left."),
+    UserAction(KeyContext.PROJECT, "next_button", ("right",), "", "Go to the button on the right."),
     UserAction(KeyContext.MERGE, "confirm", ("ctrl+s", "y"), "confirm", "Do what the dialog says.", writes=True),
     UserAction(KeyContext.MERGE, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True),
     UserAction(KeyContext.MERGE, "back", ("escape", "n"), "cancel", "Close, and stop a running check."),
@@ -477,6 +498,7 @@ _ACTIONS = (
         "Undo the project's last merge. Asks first.",
         writes=True,
     ),
+    UserAction(KeyContext.MERGE, "set_up_project", ("K",), "set up", _PROJECT, writes=True, gives_way=True),
     UserAction(KeyContext.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
     UserAction(KeyContext.MERGE, "previous_button", ("left",), "", "Go to the button or choice on the left."),
     UserAction(KeyContext.MERGE, "next_button", ("right",), "", "Go to the button or choice on the right."),

@@ -32,6 +32,8 @@ class LastUsedAgentAndArguments(NamedTuple):
     agent: str
     arguments: dict[str, tuple[str, ...]]
     """Keyed by agent."""
+    worktree: bool = False
+    """Whether the start form last made a new worktree."""
 
 
 def read_start_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> LastUsedAgentAndArguments:
@@ -43,20 +45,28 @@ def read_start_defaults(home: CommHome, environ: Mapping[str, str], root: str) -
 
 
 def save_start_defaults(
-    home: CommHome, environ: Mapping[str, str], root: str, agent: str, argv: Sequence[str] | None
+    home: CommHome,
+    environ: Mapping[str, str],
+    root: str,
+    agent: str,
+    argv: Sequence[str] | None,
+    *,
+    worktree: bool | None = None,
 ) -> None:
     """Remember `agent` and its arguments as the defaults for the next start in the project at `root`.
 
-    If `argv` is None, the stored arguments are kept. Raises SotError.
+    If `argv` or `worktree` is None, the stored value is kept. Raises SotError.
     """
     if agent == catalog.SHELL.key:
         return
     with _WRITE_LOCK:
         projects, key = _read_all_project_defaults(home, environ), _find_main_checkout(home, root)
-        by_agent = _parse_project_defaults(projects.pop(key, None)).arguments
+        _, by_agent, had_worktree = _parse_project_defaults(projects.pop(key, None))
         if argv is not None:
             by_agent[agent] = arguments.select_arguments_for_restart(catalog.get_agent_definition(agent), argv)
         projects[key] = {"agent": agent, "arguments": {name: list(args) for name, args in by_agent.items()}}
+        if had_worktree if worktree is None else worktree:
+            projects[key]["worktree"] = True
         JsonFile(home.disk, _start_defaults_file_path(environ)).write_or_raise_user_error(
             {"projects": dict(list(projects.items())[-MAX_PROJECTS:])}
         )
@@ -82,7 +92,7 @@ def _parse_project_defaults(entry: object) -> LastUsedAgentAndArguments:
         for agent, args in (stored.items() if isinstance(stored, dict) else ())
         if isinstance(args, list) and all(isinstance(arg, str) for arg in args)
     }
-    return LastUsedAgentAndArguments(jsonline.get_str(fields, "agent"), by_agent)
+    return LastUsedAgentAndArguments(jsonline.get_str(fields, "agent"), by_agent, fields.get("worktree") is True)
 
 
 def _find_main_checkout(home: CommHome, root: str) -> str:

@@ -22,6 +22,7 @@ from sot_tui.setup.checks import (
     machine_checks,
     notifier_checks,
     platform_checks,
+    project_checks,
     remote_checks,
     terminal_checks,
 )
@@ -60,6 +61,7 @@ CHECKS = (
     machine_checks.check_snooze_file_and_orphaned_data,
     crash_checks.check_crash_log,
     hook_checks.check_hooks_and_plugins_of_agents,
+    project_checks.check_project,
     notifier_checks.check_notifications,
     terminal_checks.check_terminal,
 )

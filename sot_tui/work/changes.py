@@ -18,6 +18,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits
 from sot_tui.work.branches import landed
+from sot_tui.work.earlier_changes import find_earlier_changes
 from sot_tui.work.timed_process import BackgroundGitRead, GitReader
 
 if TYPE_CHECKING:
@@ -62,6 +63,10 @@ class GitSnapshot(NamedTuple):
     """The output of `git status`, and how many seconds it took."""
     base_commit: str = ""
     """The tip of the base branch, if it has commits that this checkout lacks."""
+    has_landed: bool = False
+    """Whether commits were made on the branch, and its base holds them all."""
+    earlier_files: int = 0
+    """How many uncommitted files are not in `files`, because they are as they were before the agent started."""
 
     def is_outdated(self) -> bool:
         """Return whether `.git` has changed since this snapshot, without running git."""
@@ -76,6 +81,11 @@ class GitSnapshot(NamedTuple):
         """Return a summary of this snapshot for the agent list and headers, without the full list of files."""
         work_tree, files = self.work_tree, self.files or ()
         largest = sorted(files, key=lambda file: -(file.added or 0) - (file.removed or 0))[:_SUMMARY_FILES]
+        can_commit = (
+            work_tree.git_folder == work_tree.common
+            and bool(work_tree.head and work_tree.branch and files)
+            and not self.clean
+        )
         return GitStatus(
             at=self.at,
             top=work_tree.top,
@@ -83,7 +93,9 @@ class GitSnapshot(NamedTuple):
             branch=work_tree.branch,
             head=work_tree.head,
             base=self.base,
-            can_merge=bool(work_tree.base and (self.ahead or files)),
+            can_merge=bool(self.ahead or files) if work_tree.base else can_commit,
+            is_merged=self.has_landed and self.files == (),
+            earlier_files=self.earlier_files,
             ahead=self.ahead,
             behind=self.behind,
             clean=self.clean,
@@ -127,7 +139,11 @@ def read_git_snapshot(
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
             redirect_git_object_writes(reader, snapshot.work_tree, store or scratch)
             tree, omitted = _write_working_files_as_git_tree(reader, snapshot, f"{scratch}/index")
-            return snapshot._replace(files=diff_trees(reader, snapshot.fork, tree, omitted), tree=tree, omitted=omitted)
+            files = diff_trees(reader, snapshot.fork, tree, omitted)
+            uncommitted = (path for _, _, path in _parse_git_status(snapshot.status))
+            earlier = set(find_earlier_changes(snapshot.work_tree.top, uncommitted).untouched)
+            own = tuple(file for file in files if file.path not in earlier)
+            return snapshot._replace(files=own, earlier_files=len(files) - len(own), tree=tree, omitted=omitted)
     except RefusedError as refused:
         watched = [f"{folder}/.git"] * (refused.message == checkout.NO_REPOSITORY)
         return GitSnapshot(
@@ -193,6 +209,9 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         notes=notes,
         ahead=len(comparison.unmerged),
         behind=comparison.behind,
+        has_landed=bool(
+            work_tree.base and comparison.is_merged and landed.has_commit_made_on_branch(reader, work_tree.branch)
+        ),
         base_commit=(commit or reader.read_output_text("rev-parse", "--verify", ref)) if comparison.behind else "",
     )
 

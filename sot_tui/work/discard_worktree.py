@@ -16,8 +16,11 @@ from sot_tui.comm import registry
 from sot_tui.work import git, new_worktree, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.branches import landed
 from sot_tui.work.merge import uncommitted
+from sot_tui.work.working_copy import teardown
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from sot_tui.comm.home import CommHome
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree, WorktreeState
@@ -25,16 +28,18 @@ if TYPE_CHECKING:
 _UNCOMMITTED_SUBJECT = "Save the uncommitted files of a discarded worktree"
 
 
-def find_reason_not_to_discard(repo: Repository, state: WorktreeState, cwd: str, *, ignored: bool) -> str:
+def find_reason_not_to_discard(
+    repo: Repository, state: WorktreeState, cwd: str, *, ignored: bool, ending: Collection[str] = ()
+) -> str:
     """Return why a worktree must be kept although its work is not wanted, or "".
 
-    `ignored` allows ignored files to be deleted. They are not saved.
+    `ignored` allows ignored files to be deleted. They are not saved. The terminals in `ending` are about to be ended.
     """
     changes = state.changes and state.changes._replace(changed=0, untracked=0)
     return (
         worktrees.find_removal_blocker(state._replace(changes=changes, unsaved=0), cwd, named=True, ignored=ignored)
         or remove_worktree.find_reason_to_keep_parent_worktree(repo, state.tree, "")
-        or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path)
+        or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path, ending)
         or _describe_nested_repository(state.tree)
     )
 
@@ -54,9 +59,9 @@ def save_work_and_remove_worktree(repo: Repository, state: WorktreeState) -> tup
     Returns the command that restores its work ("" if it had none), and git's error if the branch is left.
     """
     tree, head = state.tree, state.tree.head
-    if uncommitted.read_uncommitted_files(tree.path).names:
+    if names := uncommitted.read_uncommitted_files(tree.path).names:
         uncommitted.save_partly_staged_files(tree)
-        head = uncommitted.create_preview_commit(tree, _UNCOMMITTED_SUBJECT, may_sign=False)
+        head = uncommitted.create_preview_commit(tree, names, _UNCOMMITTED_SUBJECT, may_sign=False)
     has_work = not worktree_journal.is_commit_reachable_from_other_refs(repo.main.path, tree.branch, head)
     if has_work:
         first_name = worktrees.branch_name_for_worktree(state.shortname)  # the branch may have been renamed
@@ -83,24 +88,37 @@ def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.New
     return worktree
 
 
-def discard_worktree_of_removed_agent(home: CommHome, folder: str) -> str:
-    """Discard the worktree at `folder`, and return a message for the user. Raises SotError if it stays."""
-    remove_worktree.wait_until_folder_is_unused(home.clock, folder)
+def _read_worktree(home: CommHome, folder: str) -> tuple[Repository, WorktreeState]:
     repo = git.find_repository(folder)
     tree = next((tree for tree in repo.linked if os.path.realpath(tree.path) == os.path.realpath(folder)), None)
     if tree is None:
         raise RefusedError("it is not a linked worktree")
     sessions = registry.read_registry(home)
-    state = remove_worktree.read_worktree_state_for_removal(
+    return repo, remove_worktree.read_worktree_state_for_removal(
         repo, tree, None if isinstance(sessions, registry.RegistryReadFailed) else sessions, home.clock.now()
     )
+
+
+def plan_discard(home: CommHome, folder: str, handle: str, rows: Collection[str]) -> tuple[str, tuple[str, ...]]:
+    """Return why a worktree would stay once its agent is gone, and the ignored files that it would lose."""
+    repo, state = _read_worktree(home, folder)
+    state = state._replace(live=tuple(other for other in state.live if other != handle))
+    reason = find_reason_not_to_discard(repo, state, "/", ignored=True, ending=rows) or teardown.find_blocker(folder)
+    return reason, state.blocking_ignored or ()
+
+
+def discard_worktree_of_removed_agent(home: CommHome, folder: str, consent: remove_worktree.RemovalConsent) -> str:
+    """Discard the worktree at `folder`, and return a message for the user. Raises SotError if it stays."""
+    remove_worktree.wait_until_folder_is_unused(home.clock, folder, ignore_setup=True)
+    repo, state = _read_worktree(home, folder)
+    tree = state.tree
     if reason := find_reason_not_to_discard(repo, state, "/", ignored=True):
         raise RefusedError(reason)
-    if state.blocking_ignored:
+    if reason := consent.describe_other_ignored_files(state):
         raise RefusedError(
-            f"it has ignored files that exist only there: {worktrees.join_names_with_limit(state.blocking_ignored, 3)}"
-            f". To delete them too, run sot-tui worktree-clean --discard --ignored {state.shortname}"
+            f"{reason}. To delete them too, run sot-tui worktree-clean --discard --ignored {state.shortname}"
         )
+    remove_worktree.tear_down(home.clock, folder)
     restore, branch_error = save_work_and_remove_worktree(repo, state)
     if branch_error:
         return f"Removed the worktree of {tree.branch}; the branch stays: {branch_error}"

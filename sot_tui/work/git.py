@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 UNKNOWN_PROCESS = "unknown"
 """Stands for a pid when the system does not tell which processes work in a folder."""
+SETUP_VARIABLE = "SOT_SETUP"
+"""Marks the processes that a worktree's set-up started, which its teardown is expected to stop."""
 READ_TIMEOUT_S = 60
 """The timeout for read-only commands. `git status` is slow for a large tree on a slow mount."""
 WRITE_TIMEOUT_S = 900
@@ -184,16 +186,18 @@ def count_files_hidden_from_status(path: str) -> int | None:
     return sum(os.path.lexists(os.path.join(os.fsencode(path), line[2:])) for line in flagged)
 
 
-def find_process_in_folder(path: str, ignored_rows: Collection[str] = ()) -> str:
+def find_process_in_folder(path: str, ignored_rows: Collection[str] = (), *, ignore_setup: bool = False) -> str:
     """Return the pid of a process whose working directory is inside `path`, or "" if there is none.
 
     Returns `UNKNOWN_PROCESS` if the system cannot tell. `ignored_rows` holds the ids of agent terminals whose processes
-    do not count.
+    do not count. With `ignore_setup`, nor do those that the set-up started.
     """
     pids = processes.find_processes_in_folder(path)
     if pids is processes.UNKNOWN:
         return UNKNOWN_PROCESS
     for pid in pids:
+        if ignore_setup and processes.read_selected_env_vars(pid, (SETUP_VARIABLE,)) == {SETUP_VARIABLE: "1"}:
+            continue
         # Check twice, because a process in the middle of an exec shows a mix of its old and new details.
         if _counts_as_process_using_worktree(pid, ignored_rows) and _counts_as_process_using_worktree(
             pid, ignored_rows

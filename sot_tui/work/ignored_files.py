@@ -1,45 +1,65 @@
-"""Copies git-ignored files into a new worktree, and finds the ignored files that block a worktree's removal.
-
-`.worktreeinclude` lists the files to copy. Two kinds of ignored file may be deleted with a worktree: copies that are
-still unchanged, and the folders listed in the git setting `sot-tui.made`. Any other ignored file, and anything
-unreadable, blocks the removal.
-"""
+"""Copies git-ignored files into a worktree: those that `sot-tui.copy` and `.worktreeinclude` name, and git hooks."""
 
 from __future__ import annotations
 
 import os
 from contextlib import suppress
-from fnmatch import fnmatchcase
-from itertools import islice
 
-from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text_encoding import decode_text
 from sot_tui.work import git, project
+from sot_tui.work.working_copy import disposable, python_environments
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Sequence
 
 INCLUDE_FILE = ".worktreeinclude"
-COPIED_LIST_FILE = "sot-tui-brought"
-"""The file in a worktree's git folder that lists each copied file as `SHA256 PATH` and a NUL."""
-_MAX_LISTED_FILES = 3
-"""A folder with more blocking files than this is reported by its own name instead."""
+_DEPENDENCY_FOLDERS = ("node_modules", ".venv", "venv")
 
 
-def copy_worktreeinclude_files(source: str, top: str) -> tuple[str, ...]:
-    """Copy the git-ignored files that `.worktreeinclude` lists into a new worktree. Return any errors.
+def find_source_checkout(folder: str) -> str:
+    """Return the checkout whose ignored files a repository's worktrees get. Raises RefusedError."""
+    main = git.find_repository(folder).main
+    return git.read_output_or_empty(folder if main.bare else main.path, "rev-parse", "--show-toplevel") or folder
 
-    Only files that the new worktree ignores are copied.
-    """
-    if not os.path.isfile(f"{source}/{INCLUDE_FILE}"):
-        return ()
+
+def copy_project_files(source: str, top: str) -> tuple[str, ...]:
+    """Copy the files that the project's settings name into a worktree, if it ignores them. Return any errors."""
     try:
-        included = git.read_nul_separated_output(
-            source, "ls-files", "-z", "--others", "--ignored", f"--exclude-from={INCLUDE_FILE}"
+        patterns = [*project.read_project_settings(source).copy, *_read_include_file(source)]
+        if not patterns or not os.path.lexists(f"{source}/.git"):
+            return ()
+        options = [f"--exclude={pattern}" for pattern in patterns]
+        # `.env` must not match inside installed packages, and searching them is slow.
+        skipped = [f":(exclude,glob)**/{name}/**" for name in _DEPENDENCY_FOLDERS if all(map(_is_env_file, patterns))]
+        names = git.read_nul_separated_output(
+            source, "ls-files", "-z", "--others", "--ignored", *options, "--", *skipped
         )
-        return copy_ignored_files(source, top, included)
+        return copy_ignored_files(source, top, names)
     except (OSError, SotError) as error:
-        return (f"the files in {INCLUDE_FILE} were not copied: {describe_error(error)}",)
+        return (f"the ignored files were not copied: {describe_error(error)}",)
+
+
+def _is_env_file(pattern: str) -> bool:
+    return ".env" in pattern and not any(name in pattern for name in _DEPENDENCY_FOLDERS)
+
+
+def _read_include_file(source: str) -> list[str]:
+    if not os.path.isfile(path := f"{source}/{INCLUDE_FILE}"):
+        return []
+    with open(path, "rb") as file:
+        data = file.read()
+    try:
+        text = decode_text(data)
+    except ValueError as error:
+        text = os.fsdecode(data)
+        if not all(line.isascii() for line in text.splitlines() if not line.startswith("#")):
+            raise RefusedError(f"{INCLUDE_FILE}: {error}") from error
+    if "\0" in text:
+        raise RefusedError(f"{INCLUDE_FILE} is not a text file")
+    lines = (line if line.endswith("\\ ") else line.strip() for line in text.splitlines())
+    return [line for line in lines if line and not line.startswith("#")]
 
 
 def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str, ...]:
@@ -59,12 +79,13 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
     rule_files = [
         name for name in missing if name.endswith("/.gitignore") and _is_catch_all_gitignore(f"{source}/{name}")
     ]
-    with open(f"{git.read_output(top, 'rev-parse', '--absolute-git-dir')}/{COPIED_LIST_FILE}", "ab", 0) as record:
+    with open(f"{git.read_output(top, 'rev-parse', '--absolute-git-dir')}/{disposable.RECORD_FILE}", "ab", 0) as record:
 
         def copy_file_and_record_hash(name: str) -> None:
             try:
                 _copy_file(f"{source}/{name}", f"{top}/{name}")
-                record.write(git.join_with_nul([f"{_hash_file(f'{top}/{name}')} {name}"]))
+                python_environments.relocate_copied_file(source, top, name)
+                record.write(git.join_with_nul([f"{disposable.hash_file(f'{top}/{name}')} {name}"]))
             except OSError as error:
                 errors.append(f"{name} was not copied: {error.strerror or error}")
                 if not isinstance(error, FileExistsError):
@@ -94,59 +115,3 @@ def _copy_file(source: str, copy: str) -> None:
     if not os.path.islink(source):  # create it private, as it may hold secrets
         os.close(os.open(copy, os.O_CREAT | os.O_EXCL, 0o600))
     shutil.copy2(source, copy, follow_symlinks=False)
-
-
-def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
-    """Describe the git-ignored files among `ignored` that removing the worktree at `top` would lose.
-
-    Generated folders and unchanged copies made by sot-tui do not count. Raises RefusedError if git fails.
-    """
-    generated, copied = project.read_project_settings(top).generated, {}
-    with suppress(OSError), open(f"{git.find_git_folder(top)}/{COPIED_LIST_FILE}", "rb") as record:
-        copied = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
-
-    def iter_files_blocking_removal(name: str) -> Iterator[str]:
-        path = f"{top}/{name}"
-        try:
-            if _is_generated_folder(name if os.path.isdir(path) else os.path.dirname(name), generated):
-                return
-            if os.path.isdir(path) and not os.path.islink(path):
-                for inner in sorted(os.listdir(path)):
-                    yield from iter_files_blocking_removal(f"{name}/{inner}")
-            elif name not in copied or copied[name] != _hash_file(path):
-                yield name
-        except OSError:
-            yield name
-
-    blocking = {
-        entry: list(islice(iter_files_blocking_removal(entry.rstrip("/")), _MAX_LISTED_FILES + 1)) for entry in ignored
-    }
-    return tuple(
-        entry if len(files) > _MAX_LISTED_FILES else ", ".join(files) for entry, files in blocking.items() if files
-    )
-
-
-def _is_generated_folder(folder: str, patterns: Sequence[str]) -> bool:
-    """Return whether `folder` is, or is inside, a folder that matches one of `patterns`.
-
-    As in .gitignore, a pattern without a slash matches at any depth.
-    """
-    parts = folder.split("/") if folder else []
-    for pattern in (entry.rstrip("/") for entry in patterns):
-        pattern_parts = pattern.removeprefix("./").lstrip("/").split("/")
-        if "/" not in pattern and any(fnmatchcase(part, pattern) for part in parts):
-            return True
-        if len(pattern_parts) <= len(parts) and all(map(fnmatchcase, parts, pattern_parts)):
-            return True
-    return False
-
-
-def _hash_file(path: str) -> str:
-    import hashlib  # noqa: PLC0415  (slow to import)
-
-    if os.path.islink(path):
-        return hashlib.sha256(b"link\0" + os.readlink(os.fsencode(path))).hexdigest()
-    if not os.path.isfile(path):  # reading a pipe would hang
-        return "-"
-    with open(path, "rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()

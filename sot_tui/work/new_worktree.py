@@ -14,6 +14,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git, ignored_files, project, worktree_hooks, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, refs, start_point
 from sot_tui.work.timed_process import GitReader
+from sot_tui.work.working_copy import setup_command
 from sot_tui.work.worktrees import WorktreeOrigin
 
 ORIGIN_NOT_RECORDED = "the worktree could not be marked as ours, so worktree-clean will leave it to you"
@@ -48,7 +49,7 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "", *, ti
             raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
         if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
             raise RefusedError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
-        setup = project.read_project_settings(top).setup
+        settings = project.read_project_settings(top)
         start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)
         fallbacks = (
             base_branch.BaseBranchFinder(GitReader(top), common).list_base_branch_chain(start.base)
@@ -63,13 +64,13 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "", *, ti
         journal.begin_operation(worktree_journal.WorktreeJournalEntry(worktree_journal.CREATION, branch, head))
         warnings = [*start.warnings, *_add_worktree(top, path, branch, head, journal)]
         git_folder = worktrees.read_gitdir_from_dot_git_file(path)
-        if setup:
+        if settings.setup or not settings.was_asked:  # a later answer applies to this worktree too
             try:
-                open(f"{git_folder}/{project.SETUP_PENDING_FILE}", "wb").close()
+                open(f"{git_folder}/{setup_command.PENDING_FILE}", "wb").close()
             except OSError:
-                warnings.append(f"its set-up will not run by itself: {setup}")
-        source = (git.read_output_or_empty(folder, "rev-parse", "--show-toplevel") or folder) if repo.main.bare else top
-        warnings += ignored_files.copy_worktreeinclude_files(source, path)
+                warnings.append("its set-up will not run by itself")
+        source = ignored_files.find_source_checkout(folder)
+        warnings += ignored_files.copy_project_files(source, path)
         warnings += worktree_hooks.copy_ignored_git_hooks_to_worktree(source, path)
         warnings += _create_missing_base_branch(top, start)
         try:

@@ -9,38 +9,19 @@ from __future__ import annotations
 
 import os
 import re
-from binascii import b2a_base64
+import shlex
 from contextlib import ExitStack, contextmanager, suppress
 
-from sot_tui.base import paths
-from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize_line
 from sot_tui.work import git
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from subprocess import Popen
 
-SETUP_PENDING_FILE = "sot-tui-not-set-up"
-"""An empty file that exists in a worktree's git folder until its set-up has succeeded."""
-_CONFIRM_SCRIPT = """\
-[ -e "$2" ] && exit
-printf 'This project has a new set-up command (%s characters):\\n  %s\\n' "${#1}" "$1"
-printf 'Run it, now and in later worktrees? [y/N] '
-read -r answer; case $answer in [yY] | [yY]es) ;; *) echo 'Set-up skipped.'; exit 1;; esac
-umask 077; mkdir -p "${2%/*}" && touch "$2"; exit 0
-"""
-_SETUP_WRAPPER_SCRIPT = f"""\
-report() {{ printf '\\033]7501;state=%s\\007' "$1"; }}
-[ -e "$2" ] || report blocked:kind=question:msg={b2a_base64(b"Run the new set-up command?", newline=False).decode()}
-({_CONFIRM_SCRIPT}); code=$?; report clear
-if [ $code = 0 ]; then
-printf 'Setting up: %s\\n' "$1"
-(cd "$3" && /bin/sh -c "$4") || {{ code=$?; echo "Set-up failed (exit $code). Run again to retry."; exit $code; }}
-rm -f "$5"
-fi; shift 5; exec "$@"
-"""
+ASKED_KEY = "sot-tui.asked"
+"""Set once the user has accepted or declined the proposed settings."""
 _WATCHDOG_SCRIPT = 'read -r _ || { kill -TERM "-$1" && sleep 2 && kill -KILL "-$1"; }'
 """Stops a process group if its input ends without a line, which means that this process was killed."""
 _POLL_SECS, _KILL_WAIT_SECS = 0.1, 2.0
@@ -57,6 +38,10 @@ class ProjectSettings(NamedTuple):
     method: str = ""
     generated: tuple[str, ...] = ()
     """Patterns for ignored folders that can be regenerated (`sot-tui.made`)."""
+    copy: tuple[str, ...] = ()
+    """Patterns for the ignored files to copy into each worktree, in the syntax of `.gitignore`."""
+    teardown: str = ""
+    was_asked: bool = False
 
 
 def read_project_settings(folder: str) -> ProjectSettings:
@@ -77,72 +62,23 @@ def parse_project_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings
     """Pick the `sot-tui.*` values from a list of git settings."""
     last = {key: value.strip() for key, value in config}
     generated = (word for key, value in config if key == "sot-tui.made" for word in value.replace(",", " ").split())
-    setup, check, method = (last.get(f"sot-tui.{key}", "") for key in ("setup", "check", "method"))
-    return ProjectSettings(setup, check, method.lower(), tuple(generated))
+    keys = ("setup", "check", "method", "copy", "teardown")
+    setup, check, method, copy, teardown = (last.get(f"sot-tui.{key}", "") for key in keys)
+    patterns = tuple(filter(None, (word.removeprefix("./").removesuffix(",") for word in _split_words(copy))))
+    was_asked = last.get(ASKED_KEY, "false") != "false"
+    return ProjectSettings(setup, check, method.lower(), tuple(generated), patterns, teardown, was_asked)
 
 
-def find_pending_setup_command(top: str) -> tuple[str, str]:
-    """Return the set-up command that a worktree still needs (or ""), and the path of the file that marks it pending.
-
-    The caller deletes that file once the command has succeeded.
-    """
-    flag_file = f"{git.find_git_folder(top)}/{SETUP_PENDING_FILE}" if os.path.isfile(f"{top}/.git") else ""
-    with suppress(SotError):
-        return read_project_settings(top).setup if os.path.exists(flag_file) else "", flag_file
-    return "", ""
-
-
-def build_setup_command_prefix(top: str) -> tuple[str, ...]:
-    """Return arguments to put before an agent's command, so that the project's set-up command runs first.
-
-    The result is empty unless the worktree at `top` still needs its set-up.
-    """
-    command, flag_file = find_pending_setup_command(top)
-    return (
-        (
-            "/bin/sh",
-            "-c",
-            _SETUP_WRAPPER_SCRIPT,
-            "sh",
-            *_get_setup_text_and_approval_path(command, flag_file),
-            top,
-            command,
-            flag_file,
-        )
-        if command
-        else ()
-    )
-
-
-def confirm_setup_command(command: str, flag_file: str) -> bool:
-    """Return whether the project's set-up command may run. If it is not yet approved, ask the user in this terminal."""
-    import subprocess  # noqa: PLC0415  (slow to import)
-
-    return not subprocess.call(
-        ["/bin/sh", "-c", _CONFIRM_SCRIPT, "sh", *_get_setup_text_and_approval_path(command, flag_file)], stdout=2
-    )
-
-
-def _get_setup_text_and_approval_path(command: str, flag_file: str) -> tuple[str, str]:
-    """Return a project's set-up command escaped for display, and the path of its approval file.
-
-    That file records that the user has approved the command. It is stored outside the repository.
-    """
-    import hashlib  # noqa: PLC0415  (slow to import)
-
-    repository = os.path.dirname(os.path.dirname(flag_file))
-    digest = hashlib.sha256(os.fsencode(f"{repository}\0{command}")).hexdigest()
-    return sanitize_line(command, len(command) + 1), f"{paths.tui_state_folder(os.environ)}/set-ups/{digest}"
+def _split_words(text: str) -> list[str]:
+    try:
+        return shlex.split(text)
+    except ValueError:  # an apostrophe in a name
+        return text.split()
 
 
 def environ_without_git_repo_variables() -> dict[str, str]:
     """Return this process's environment without the variables that would send git to another repository."""
     return {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
-
-
-def run_shell_command(folder: str, command: str, on_output: Callable[[bytes], None]) -> int:
-    """Run a command with `/bin/sh` in `folder`, pass its output to `on_output`, and return its exit code."""
-    return run_program(("/bin/sh", "-c", command), folder, environ_without_git_repo_variables(), on_output)
 
 
 def run_program(

@@ -10,9 +10,10 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import git, ignored_files, worktree_journal, worktree_state, worktrees
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.branches import base_branch, landed
+from sot_tui.work.working_copy import disposable, teardown
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -28,16 +29,35 @@ REFLOG_REFS = "refs/sot-tui/reflog"
 _EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
 
 
+class RemovalConsent(NamedTuple):
+    """What the user was shown and agreed to, beyond what a removal may always do."""
+
+    ignored: tuple[str, ...] = ()
+    """Ignored files to delete, although they exist only in the worktree."""
+    teardown: str = ""
+    """A teardown command to run, although it is not approved."""
+
+    def describe_other_ignored_files(self, state: WorktreeState) -> str:
+        """Return the reason to keep a worktree for ignored files that the user did not agree to delete, or ""."""
+        names = [name for name in state.blocking_ignored or () if name not in self.ignored]
+        return f"it has ignored files that exist only there: {worktrees.join_names_with_limit(names)}" if names else ""
+
+
+NO_CONSENT = RemovalConsent()
+
+
 def read_worktree_state_for_removal(
     repo: Repository, tree: Worktree, sessions: Registry | None, now: float, base: str = ""
 ) -> WorktreeState:
     """Read a worktree's state, including the ignored files that removing it would lose."""
     state = worktree_state.read_worktree_state(repo, tree, sessions, now, base)
-    if not state.blocking_ignored:
-        return state
     try:
+        if state.changes and state.changes.untracked and not disposable.split_untracked_files(tree.path)[0]:
+            state = state._replace(changes=state.changes._replace(untracked=0))
+        if not state.blocking_ignored:
+            return state
         return state._replace(
-            blocking_ignored=ignored_files.find_files_blocking_removal(tree.path, state.blocking_ignored)
+            blocking_ignored=disposable.find_files_blocking_removal(tree.path, state.blocking_ignored)
         )
     except RefusedError as error:
         return state._replace(error=error.message)
@@ -74,18 +94,30 @@ def find_hidden_reason_to_keep_worktree(path: str, ending: Collection[str] = ())
         return f"git was told not to look at {hidden} of its files, which may be changed"
     if os.path.isdir(f"{git.find_git_folder(path)}/modules"):
         return "it has submodules, which may have commits of their own"
-    pid = git.find_process_in_folder(path, ending)
+    pid = git.find_process_in_folder(path, ending, ignore_setup=bool(project.read_project_settings(path).teardown))
     if pid == git.UNKNOWN_PROCESS:
         return "the system does not tell whether a process works in it"
     return f"process {pid} works in it" if pid else ""
 
 
-def wait_until_folder_is_unused(clock: Clock, path: str) -> None:
+def wait_until_folder_is_unused(clock: Clock, path: str, *, ignore_setup: bool = False) -> None:
     """Give the processes of an agent that has just been ended a few seconds to leave its folder."""
     for _ in range(_EXIT_POLLS):
-        if not git.find_process_in_folder(path):
+        if not git.find_process_in_folder(path, ignore_setup=ignore_setup):
             return
         clock.sleep(_EXIT_POLL_SECS)
+
+
+def tear_down(clock: Clock, path: str, shown: str = "") -> None:
+    """Run the teardown of a worktree that is about to be removed. Raises RefusedError if the worktree must stay."""
+    try:
+        has_run = teardown.tear_down_worktree(path, shown)
+    except OSError as error:
+        raise RefusedError(f"its teardown could not run: {describe_error(error)}") from error
+    if has_run:
+        wait_until_folder_is_unused(clock, path)
+        if pid := git.find_process_in_folder(path):
+            raise RefusedError(f"process {pid} still works in it after the teardown")
 
 
 def save_commit_as_backup_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
@@ -112,14 +144,17 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
             journal.discard_interrupted_worktree()
             _save_new_bases_of_stacked_worktrees(stacked)
             return ""
+        for name in disposable.split_untracked_files(tree.path)[1]:
+            with suppress(OSError):  # the status below reports it
+                os.unlink(f"{tree.path}/{name}")
         status = git.read_nul_separated_output(
             tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal"
         )
         if any(not entry.startswith("!! ") for entry in status):
             raise RefusedError("it has files that are not committed")
-        disposable = tuple(entry[3:] for entry in status)
+        ignored = tuple(entry[3:] for entry in status)
         journal.begin_operation(
-            worktree_journal.WorktreeJournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, disposable)
+            worktree_journal.WorktreeJournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, ignored)
         )
         removal = git.run(
             top, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal.lock

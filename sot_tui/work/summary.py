@@ -34,6 +34,10 @@ def describe_branch_status(status: GitStatus) -> list[str]:
     """Return phrases for how far a checkout is ahead of and behind its base, and whether everything is committed."""
     distance = [f"{status.ahead} ahead"] * bool(status.ahead) + [f"{status.behind} behind"] * bool(status.behind)
     phrases = [f"{', '.join(distance)}{'' if status.behind else ' of'} {status.base}"] if distance else []
+    if status.is_merged:
+        return [f"merged into {status.base}", *phrases]
+    if count := status.earlier_files:
+        phrases.append(f"{count:,} file{'s' * (count > 1)} changed before it started")
     return phrases if status.clean is None else [*phrases, "all committed" if status.clean else "not committed"]
 
 

@@ -17,7 +17,8 @@ from contextlib import contextmanager, suppress
 
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, ignored_files, worktrees
+from sot_tui.work import git, worktrees
+from sot_tui.work.working_copy.disposable import find_files_blocking_removal
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -181,7 +182,7 @@ class WorktreeJournal:
         if entry.operation == CREATION:  # git may have been killed before it wrote anything to a file
             changed = [name for name in changed if os.lstat(f"{self.folder}/{name}").st_size]
             if others and worktrees.read_gitdir_from_dot_git_file(self.folder):
-                others = list(ignored_files.find_files_blocking_removal(self.folder, others))
+                others = list(find_files_blocking_removal(self.folder, others))
         else:
             folders = tuple(name for name in entry.disposable if name.endswith("/"))
             others = [

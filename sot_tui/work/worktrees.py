@@ -305,7 +305,8 @@ def _describe_unsaved_work(state: WorktreeState, changes: UncommittedFileCounts,
     if state.reverted and not named:
         return f"its work was reverted in {state.base}; name it to remove it"
     if blocking and not ignored:
-        return f"{blocking} ignored path{'s' * (blocking > 1)} would be deleted; --ignored allows that"
+        names = f": {join_names_with_limit(state.blocking_ignored, 3)}" if state.blocking_ignored else ""
+        return f"{blocking} ignored path{'s' * (blocking > 1)} would be deleted; --ignored allows that{names}"
     return ""
 
 

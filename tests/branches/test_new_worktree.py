@@ -3,8 +3,9 @@
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import changes, ignored_files, new_worktree
+from sot_tui.work import changes, new_worktree
 from sot_tui.work.branches import start_point
+from sot_tui.work.working_copy import disposable
 
 A = "worktrees/shop-wt-a"
 REFUSING_HOOK = "printf '#!/bin/sh\\nexit 1\\n' >$hook; chmod +x $hook"
@@ -102,7 +103,7 @@ def test_hooks_when_their_folder_is_ignored_then_they_run_and_do_not_keep_the_wo
     made = create(shop)
     assert shop.sh("git commit -q --allow-empty -m x 2>&1 || echo refused; git status --short", A) == "refused"
     ignored = shop.sh("git ls-files --others --ignored --exclude-standard", A).split()
-    assert (made.errors, ignored_files.find_files_blocking_removal(made.path, ignored)) == ((), ())
+    assert (made.errors, disposable.find_files_blocking_removal(made.path, ignored)) == ((), ())
 
 
 @pytest.mark.parametrize("folder", ["untracked", "../shared", ".git/hooks"])

@@ -41,7 +41,7 @@ async def test_comment_when_the_window_closes_or_the_send_fails_then_it_is_kept(
     (kept,) = Path(paths.tui_state_folder(os.environ)).glob("reviews/*/[0-9]*.json")
     kept.with_name("1.json").write_text("{")
     async with open_review(comm_home, repo) as opened:
-        await wait_for_texts(opened, "Nothing has changed since you last looked", "Why")
+        await wait_for_texts(opened, "Nothing has changed since you last looked", "line 20 · Draft", "Why")
         assert "1.json" in opened.app.window_state.last_outcome.sentence
         put_entries(comm_home, shop={"root": str(repo), "last_seen": "2020-01-01T00:00:00Z"})
         await opened.pilot.press("tab")

@@ -105,23 +105,25 @@ def test_discard_when_an_agent_asks_then_it_is_refused(project, machine):
 
 
 @pytest.mark.usefixtures("forked_subprocesses")
-async def test_dashboard_when_an_agent_is_not_running_then_x_discards_its_work_after_asking_again(project, comm_home):
+@pytest.mark.parametrize("key", "DA")
+async def test_dashboard_when_nothing_would_keep_the_worktree_then_x_offers_to_discard_it(project, comm_home, key):
     async def press(key, text):
         await opened.pilot.press(key)
         await opened.until(lambda: text in opened.screen_text(), text)
 
-    project.write(project.agent("a"), {"new": "untracked\n"})
+    project.write(project.agent("a"), {"new": "untracked\n", "notes.o": "", "__pycache__/a.o": ""})
+    project.git("worktree", "lock", str(project.tree("a")))
     async with joined_dashboard(comm_home, reads_git=True) as opened:
         opened.nav.select("a")
         await opened.until(lambda: opened.app.window_state.fleet.git)
-        await press("x", "Discard work… (A)")
-        await press("A", "Discard the work of")
+        await press("x", "Not possible: git has it locked")
+        assert "Discard (D)" not in opened.screen_text()
+        project.git("worktree", "unlock", str(project.tree("a")))
         await opened.pilot.press("n")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert "a" in opened.fleet.agents
-        await press("x", "Discard work… (A)")
-        await press("A", "Discard the work of")
-        await press("y", "Discarded wt/a")
+        await press("x", "1 ignored path for good: notes.o.")
+        await press(key, "Discarded wt/a")
         await opened.until(lambda: "a" not in opened.fleet.agents)
         message = opened.app.window_state.last_outcome.sentence
     assert is_gone(project)

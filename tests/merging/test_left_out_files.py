@@ -69,7 +69,11 @@ async def test_dialog_when_files_changed_after_a_failed_check_then_commit_first_
 async def test_dialog_when_the_agent_commits_during_a_failing_check_then_it_points_to_the_output(
     project, worktree, comm_home
 ):
-    project.git("config", "sot-tui.check", f"git -C {worktree} commit -q --allow-empty -m Later; seq 50; false")
+    project.git(
+        "config",
+        "sot-tui.check",
+        f"test -e pay.txt || exit 0; git -C {worktree} commit -q --allow-empty -m Later; seq 50; false",
+    )
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")

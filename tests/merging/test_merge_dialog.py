@@ -12,7 +12,7 @@ pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 async def test_dialog_when_a_check_fails_some_time_after_its_last_line_then_that_line_stays_in_view(project, comm_home):
     release = project.work.parent / "release"
-    project.git("config", "sot-tui.check", f"seq 100; until test -e {release}; do sleep 0.1; done; false")
+    project.git("config", "sot-tui.check", f"seq 100; until test -e {release}; do sleep 0.1; done; test ! -e a")
     project.agent("a")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
@@ -49,7 +49,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await opened.pilot.press("escape")
         await opened.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
 
-        await opens("seq 100; false")
+        await opens("seq 100; test ! -e '[b]x'")
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: "Ask it to fix" in opened.screen_text() and " 100 " in opened.screen_text())
         await opened.pilot.click("#merge-reply")
@@ -74,6 +74,17 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         await opened.pilot.press("ctrl+s")
         await closed()
         assert opened.app.window_state.last_outcome.sentence.startswith("Squashed wt/a into main")
+
+
+async def test_list_when_a_merged_agent_is_kept_then_it_reads_merged_and_a_new_one_does_not(project, comm_home):
+    project.agent("a")
+    project.merge("a", "--keep")
+    project.new("b")
+    for name in "ab":
+        project.register_agent(name)
+    async with joined_dashboard(comm_home, (80, 24), reads_git=True) as opened:
+        await opened.until(lambda: len(opened.fleet.git) >= 2 and "Merged into main" in opened.screen_text())
+        assert opened.screen_text().count("Merged into main") == 1
 
 
 def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(project, machine):

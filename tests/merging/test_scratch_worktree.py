@@ -161,7 +161,9 @@ def test_suggested_commit_message_says_whether_files_are_added_or_removed(projec
     tree = project.agent("a", {"old": "1"})
 
     def suggestion():
-        return messages.suggest_commit_message(plans.plan_merge(get_current_comm_home(), str(tree), [], clean=False))
+        return messages.suggest_commit_message(
+            topics=(), plan=plans.plan_merge(get_current_comm_home(), str(tree), [], clean=False)
+        )
 
     project.write(tree, {"new": "1"})
     assert suggestion() == "Add new"

@@ -55,7 +55,7 @@ class GitStatus(NamedTuple):
     base: str = ""
     """The branch that the work is compared with: its base, or else its upstream."""
     can_merge: bool = False
-    """Whether there is a base branch, and work that it lacks."""
+    """Whether there is work that the base branch lacks or, in a main checkout without one, work to commit."""
     ahead: int | None = None
     behind: int | None = None
     clean: bool | None = None
@@ -68,6 +68,10 @@ class GitStatus(NamedTuple):
     conflicts: tuple[PredictedConflict, ...] = ()
     conflicts_error: str = ""
     """Why conflicts could not be predicted."""
+    is_merged: bool = False
+    """Whether the branch has work of its own, and its base holds all of it."""
+    earlier_files: int = 0
+    """How many changed files are not counted, because they are as they were before the agent started."""
 
 
 def sum_changed_files_and_lines(files: tuple[ChangedFile, ...]) -> ChangedFileAndLineCounts:

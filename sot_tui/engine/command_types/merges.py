@@ -28,6 +28,20 @@ class UserConfirmedMergePlan:
     """A fingerprint of the uncommitted work; empty if there is none."""
     rows: tuple[str, ...] = ()
     """The agent terminals that the clean-up may end."""
+    ignored: tuple[str, ...] = ()
+    """The ignored files that the clean-up may delete, although they exist only in the worktree."""
+    files: tuple[str, ...] | None = None
+    """In the main checkout, the uncommitted files that the user chose."""
+
+
+@frozen
+class UncommittedFile:
+    """A file of the main checkout that could be committed."""
+
+    name: str
+    is_chosen: bool
+    is_earlier: bool
+    """It had changes before the agent started."""
 
 
 @frozen
@@ -90,6 +104,9 @@ class MergePreview:
     """The same, if the uncommitted work of every agent in the queue is committed first."""
     has_edits_since_failed_check: bool = False
     """The last check or set-up failed on this commit, and the uncommitted files have changed since."""
+    ignored_files: tuple[str, ...] = ()
+    """The ignored files that keep the worktree unless the user agrees to delete them."""
+    files: tuple[UncommittedFile, ...] = ()
 
 
 @frozen
@@ -108,6 +125,10 @@ class PreviewMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_me
     """Keys of list entries."""
     into: str = ""
     """The target branch; by default each branch's base."""
+    delete_ignored: bool = False
+    """Plan to delete the ignored files that would keep a worktree."""
+    files: tuple[str, ...] | None = None
+    """The main checkout's files to commit; by default those that changed since its agent started."""
 
 
 @frozen
@@ -153,6 +174,8 @@ class MergeOutputTail(ResultWithErrorField):
     fault: str = ""
     ran_without_uncommitted_files: bool = False
     """The check or set-up failed, and the worktree had uncommitted files that it did not see."""
+    is_project_at_fault: bool = False
+    """The check or set-up failed for a reason that is not the agent's work."""
 
 
 @frozen
@@ -193,12 +216,32 @@ class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge
 
 
 @frozen
+class DiscardPreview(ResultWithErrorField):
+    blocker: str = ""
+    """Why the worktree would stay."""
+    ignored: tuple[str, ...] = ()
+    """The ignored files that exist only there. They are not saved."""
+    fault: str = ""
+
+
+@frozen
+class PlanDiscard(Command[DiscardPreview], name="plan_discard", access=READS):
+    """Work out whether a worktree could be discarded once its agent and these terminals are removed."""
+
+    folder: str
+    handle: str = ""
+    rows: tuple[str, ...] = ()
+
+
+@frozen
 class DiscardWorktree(
     UsesCallerEnvironment, Command[CommandOutcome], name="discard_worktree", if_refused="nothing was discarded"
 ):
     """Remove a worktree and its branch although they are not merged. The work is saved under a git ref.
 
-    Refused while an agent or any other process is in the folder, or if it has ignored files that exist only there.
+    Refused while an agent or any other process is in the folder, or if it has ignored files that exist only there
+    and are not in `ignored`.
     """
 
     folder: str
+    ignored: tuple[str, ...] = ()

@@ -150,6 +150,8 @@ class FolderSuggestions(ResultWithErrorField):
     """The agent that the user last started in that project."""
     arguments: tuple[tuple[str, tuple[str, ...]], ...] = ()
     """The extra arguments that are remembered for that project, by agent."""
+    prefers_worktree: bool = False
+    """Whether that project's last agent got a new worktree."""
 
 
 @frozen

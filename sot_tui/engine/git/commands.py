@@ -1,21 +1,31 @@
-"""Handlers of the commands that read an agent's changes and store the user's review."""
+"""Handlers of the commands that read an agent's changes, and store the user's review and a project's settings."""
 
 from __future__ import annotations
 
+import os
+from functools import partial
+
+from sot_tui.agents.definition import expand_home
+from sot_tui.base.errors import SotError, describe_error
 from sot_tui.engine.client import (
+    AnswerProjectQuestion,
     CommandOutcome,
     DiffResult,
+    EventTopic,
     FileLinesResult,
     LoadReview,
     MarkChangesReviewed,
     MarkFileViewed,
+    ProjectQuestionResult,
     ReadDiff,
     ReadFileLinesForDiff,
+    ReadProjectQuestion,
     RefreshGitStatus,
     SavedCodeReview,
     SaveReviewComment,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.work.working_copy import question
 
 
 @command_handler(RefreshGitStatus, rescan=False)
@@ -58,3 +68,26 @@ async def _mark_file_viewed(context: CommandContext, command: MarkFileViewed) ->
         command.folder, lambda store: store.set_viewed_mark(command.fingerprint, viewed=command.viewed)
     )
     return CommandOutcome(good=True)
+
+
+@command_handler(ReadProjectQuestion, rescan=False)
+async def _read_project_question(context: CommandContext, command: ReadProjectQuestion) -> ProjectQuestionResult:
+    read = partial(
+        question.read_question, expand_home(command.folder, context.environ), only_if_due=command.only_if_due
+    )
+    try:
+        return ProjectQuestionResult(await context.in_thread(read))
+    except (SotError, OSError) as error:
+        return command.build_failure(describe_error(error))
+
+
+@command_handler(AnswerProjectQuestion, log=EventTopic.MERGE, rescan=False)
+async def _answer_project_question(context: CommandContext, command: AnswerProjectQuestion) -> CommandOutcome:
+    if not os.path.isabs(command.folder):
+        return command.build_refusal("a project's folder must be an absolute path")
+    try:
+        warnings = await context.in_thread(partial(question.save_answer, command.folder, command.answer))
+    except (SotError, OSError) as error:
+        return command.build_failure(describe_error(error))
+    done = f"{'Saved' if command.answer else 'Did not change'} the settings of {os.path.basename(command.folder)}"
+    return CommandOutcome(good=True, sentence="; ".join((done, *warnings[:1])))

@@ -6,11 +6,12 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine import event_log
 from sot_tui.engine.client import (
     CancelMerges,
     CommandOutcome,
+    DiscardPreview,
     DiscardWorktree,
     DismissFinishedMerge,
     EventTopic,
@@ -18,6 +19,7 @@ from sot_tui.engine.client import (
     MergePreview,
     MergePreviews,
     MergeUndoPreview,
+    PlanDiscard,
     PlanMergeUndo,
     PreviewMerges,
     QueueMerges,
@@ -30,11 +32,13 @@ from sot_tui.engine.ops import json_values
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work import git
-from sot_tui.work.merge import failed_command
+from sot_tui.work import discard_worktree, git
+from sot_tui.work.merge.context import MergeFailureReason
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
+
+_FAILED_COMMAND = frozenset({MergeFailureReason.SETUP, MergeFailureReason.CHECK, MergeFailureReason.PROJECT})
 
 
 async def _run_task_in_worker(context: CommandContext, caller_pid: int, **task: object) -> Any:
@@ -47,8 +51,16 @@ async def _run_task_in_worker(context: CommandContext, caller_pid: int, **task: 
 
 @command_handler(PreviewMerges, rescan=False)
 async def _plan_merges(context: CommandContext, command: PreviewMerges) -> MergePreviews:
-    agents = [_get_agent_key_name_and_folder(context.core.fleet, key) for key in command.agents]
-    previews = await _run_task_in_worker(context, command.asker, task="plan", agents=agents, into=command.into)
+    agents = [_describe_agent_for_worker(context.core.fleet, key) for key in command.agents]
+    previews = await _run_task_in_worker(
+        context,
+        command.asker,
+        task="plan",
+        agents=agents,
+        into=command.into,
+        delete_ignored=command.delete_ignored,
+        files=command.files,
+    )
     annotated = [
         replace(preview, has_edits_since_failed_check=await _has_edits_since_failed_check(context, preview))
         for preview in json_values.decode_value(tuple[MergePreview, ...], previews)
@@ -61,7 +73,7 @@ async def _has_edits_since_failed_check(context: CommandContext, preview: MergeP
     if not (current := preview.shown) or not current.uncommitted:
         return False
     job = context.merges.find_last_job_in_folder(current.folder)
-    if job is None or not failed_command.is_failed_command_message(job.progress.text):
+    if job is None or job.failure not in _FAILED_COMMAND:
         return False
     earlier = job.request.shown
     if not job.request.choices.commit_message:
@@ -71,8 +83,8 @@ async def _has_edits_since_failed_check(context: CommandContext, preview: MergeP
     return await context.in_thread(read_parents) == earlier.head
 
 
-def _get_agent_key_name_and_folder(fleet: Fleet, key: str) -> tuple[str, str, str]:
-    """Look up an agent, and return (its permanent id, its display name, its working folder).
+def _describe_agent_for_worker(fleet: Fleet, key: str) -> tuple[str, ...]:
+    """Look up an agent, and return (its permanent id, its display name, its working folder, *its task and title).
 
     The folder is "" if the agent has none on this machine. An unknown agent gives `(key, key, "")`.
     """
@@ -80,7 +92,7 @@ def _get_agent_key_name_and_folder(fleet: Fleet, key: str) -> tuple[str, str, st
     if agent is None:
         return key, key, ""
     folder = agent.work_folder if agent.is_local else ""
-    return agent.id, labels.display_name(fleet, agent), folder
+    return agent.id, labels.display_name(fleet, agent), folder, *labels.list_topics(agent)
 
 
 @command_handler(QueueMerges, log=EventTopic.MERGE, rescan=False)
@@ -110,8 +122,12 @@ async def _dismiss_merge(context: CommandContext, command: DismissFinishedMerge)
 @command_handler(ReadMergeOutput, rescan=False)
 async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) -> MergeOutputTail:
     job = context.merges.get_job(command.id)
-    left_out = failed_command.mentions_left_out_files(job.progress.text)
-    return MergeOutputTail(job.output, job.fix_prompt, ran_without_uncommitted_files=left_out)
+    return MergeOutputTail(
+        job.output,
+        job.fix_prompt,
+        ran_without_uncommitted_files=job.ran_without_files,
+        is_project_at_fault=job.failure is MergeFailureReason.PROJECT,
+    )
 
 
 @command_handler(PlanMergeUndo, rescan=False)
@@ -132,10 +148,26 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
     return CommandOutcome(good=True, sentence=message)
 
 
-@command_handler(DiscardWorktree, log=EventTopic.MERGE)
-async def _discard_worktree(context: CommandContext, command: DiscardWorktree) -> CommandOutcome:
-    job = context.merges.find_last_job_in_folder(command.folder)
+def _refuse_if_being_merged(context: CommandContext, folder: str) -> None:
+    job = context.merges.find_last_job_in_folder(folder)
     if job and job.progress.is_pending:
         raise RefusedError("its merge is queued or running; cancel that first")
-    message = await _run_task_in_worker(context, command.asker, task="discard", folder=command.folder)
+
+
+@command_handler(PlanDiscard, rescan=False)
+async def _plan_discard(context: CommandContext, command: PlanDiscard) -> DiscardPreview:
+    plan = partial(discard_worktree.plan_discard, context.home, command.folder, command.handle, command.rows)
+    try:
+        _refuse_if_being_merged(context, command.folder)
+        return DiscardPreview(*await context.in_thread(plan))
+    except (SotError, OSError) as error:
+        return DiscardPreview(describe_error(error))
+
+
+@command_handler(DiscardWorktree, log=EventTopic.MERGE)
+async def _discard_worktree(context: CommandContext, command: DiscardWorktree) -> CommandOutcome:
+    _refuse_if_being_merged(context, command.folder)
+    message = await _run_task_in_worker(
+        context, command.asker, task="discard", folder=command.folder, ignored=command.ignored
+    )
     return CommandOutcome(good=True, sentence=message)

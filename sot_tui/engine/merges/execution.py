@@ -16,7 +16,7 @@ from sot_tui.engine.merges.previews import build_merge_confirmation_details
 from sot_tui.work import git
 from sot_tui.work.merge import locking, plan as plans, records, steps, uncommitted, undo, wording
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStoppedError
-from sot_tui.work.worktrees import Worktree
+from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -62,7 +62,13 @@ class MergeAttempt:
         context, shown = self._context, self._shown
         removes = self._choices.clean and self._choices.removal_shown
         plan = plans.plan_merge(
-            context.home, shown.folder, context.list_occupants(), shown.target, clean=self._choices.clean
+            context.home,
+            shown.folder,
+            context.list_occupants(),
+            shown.target,
+            clean=self._choices.clean,
+            consent=RemovalConsent(shown.ignored),
+            chosen=shown.files,
         )
         plan = plan._replace(rows=tuple(occupant for occupant in plan.rows if occupant.row in shown.rows))
         reason = "" if removes else "the plan said that it would stay"
@@ -92,8 +98,8 @@ class MergeAttempt:
         return plan, options
 
     def _save_uncommitted_tree_hash(self, plan: MergePlan) -> None:
-        tree = _hash_tree_with_uncommitted_files(plan.source)
-        if uncommitted.read_uncommitted_files(plan.source.path).fingerprint == self._shown.uncommitted:
+        tree = uncommitted.write_tree(plan.source.path, plan.uncommitted_files)
+        if uncommitted.fingerprint_files(plan.source.path, plan.uncommitted_files) == self._shown.uncommitted:
             self._store_leftovers_tree(tree)
             self._leftovers_tree = tree
 
@@ -108,8 +114,9 @@ class MergeAttempt:
         head, *rest = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
         if rest != [self._leftovers_tree, self._shown.head]:
             return ""
-        if _hash_tree_with_uncommitted_files(Worktree(folder, head=head)) == self._leftovers_tree:
-            git.read_output(folder, "reset", "--quiet")  # that attempt may have been killed before it updated the index
+        names = git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", self._shown.head, head)
+        if uncommitted.write_tree(folder, names) == self._leftovers_tree:
+            uncommitted.reset_index(folder, head, names)  # that attempt may have been killed before it did
         return head
 
     def _finish_interrupted_merge(self) -> MergeResult | None:
@@ -121,6 +128,8 @@ class MergeAttempt:
         common = git.find_common_git_folder(shown.repository)
         with suppress(MergeStoppedError), locking.lock_repository(context, common):
             pass  # that worker may still be running
+        if shown.branch == shown.target and (commit := self._find_commit_from_earlier_attempt()):
+            return MergeResult(ok=True, message=f"Committed the files to {shown.target}", commit=commit)
         record = records.find_record_of_completed_merge(context.home, shown.repository, self._job.id)
         if record is None:
             self._refuse_if_merge_was_undone(common)
@@ -156,12 +165,6 @@ class MergeAttempt:
         if not result.ok:
             return f"Its folder stays: {plan.keep_reason or result.message}"
         return result.message.removeprefix(f"{wording.format_merge_title(plan, options)}. ")
-
-
-def _hash_tree_with_uncommitted_files(worktree: Worktree) -> str:
-    return git.read_output(
-        worktree.path, "rev-parse", f"{uncommitted.create_preview_commit(worktree, 'Leftovers')}^{{tree}}"
-    )
 
 
 def undo_confirmed_merge(context: MergeContext, command: UndoMerge) -> str:

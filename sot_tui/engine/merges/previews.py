@@ -13,10 +13,13 @@ from sot_tui.engine.command_types.merges import (
     MergePreview,
     MergeUndoPreview,
     MergeVariantPreview,
+    PreviewMerges,
+    UncommittedFile,
     UserConfirmedMergePlan,
 )
 from sot_tui.work import changes, gh, git
-from sot_tui.work.merge import dry_run, messages, plan as plans, undo, wording
+from sot_tui.work.merge import cleanup, dry_run, messages, plan as plans, undo, wording
+from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.worktrees import join_names_with_limit
 
@@ -37,10 +40,12 @@ class AgentToMerge(NamedTuple):
     key: str
     name: str
     folder: str
+    topics: tuple[str, ...] = ()
+    """Its task and its title, for the commit message."""
 
 
 def preview_merges(
-    home: CommHome, agents: Sequence[AgentToMerge], occupants: Sequence[AgentOrShellInFolder], into: str
+    home: CommHome, agents: Sequence[AgentToMerge], occupants: Sequence[AgentOrShellInFolder], request: PreviewMerges
 ) -> list[MergePreview]:
     """Plan each agent's merge, and return the plans in merge order.
 
@@ -50,7 +55,10 @@ def preview_merges(
     def get_plan_or_error(agent: AgentToMerge) -> MergePlan | str:
         try:
             if agent.folder:
-                return plans.plan_merge(home, agent.folder, occupants, into)
+                ignored = cleanup.list_ignored_files_to_lose(agent.folder) if request.delete_ignored else ()
+                return plans.plan_merge(
+                    home, agent.folder, occupants, request.into, consent=RemovalConsent(ignored), chosen=request.files
+                )
         except SotError as error:
             return error.message
         return "That agent has no folder on this machine"
@@ -62,10 +70,10 @@ def preview_merges(
             if isinstance(plan, str):
                 unplanned.append(_build_error_preview(agent, plan))
             elif twins := [other for other, item in planned.items() if item.source.path == plan.source.path]:
-                unplanned.append(MergePreview(*agent, error=f"It works on the same branch as {twins[0].name}"))
+                unplanned.append(MergePreview(*agent[:3], error=f"It works on the same branch as {twins[0].name}"))
             else:
                 planned[agent] = plan
-        planned = planned if into else _order_stacked_branches(planned)
+        planned = planned if request.into else _order_stacked_branches(planned)
         previews = pool.map(_build_merge_preview, planned, planned.values())
         return [*_add_conflict_warnings(previews, planned), *unplanned]
 
@@ -81,7 +89,7 @@ def _order_stacked_branches(planned: dict[AgentToMerge, MergePlan]) -> dict[Agen
     def add_after_base_branch(agent: AgentToMerge, descendants: frozenset[AgentToMerge]) -> MergePlan:
         if agent not in ordered:
             plan = planned[agent]
-            if (owner := owners.get((plan.common, plan.target))) and owner not in descendants:
+            if (owner := owners.get((plan.common, plan.target))) and owner not in {agent, *descendants}:
                 base = add_after_base_branch(owner, descendants | {agent})
                 plan = plan._replace(
                     target=base.target, target_folder=base.target_folder, target_blocker=base.target_blocker
@@ -167,12 +175,13 @@ def build_merge_confirmation_details(plan: MergePlan, agent: str, name: str) -> 
         agent, name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
         commit_count=len(plan.commit_subjects), check=settings.check, setup=settings.setup,
         uncommitted=plan.uncommitted_fingerprint if plan.uncommitted_files else "",
-        rows=tuple(occupant.row for occupant in plan.rows),
+        rows=tuple(occupant.row for occupant in plan.rows), ignored=plan.consent.ignored,
+        files=plan.uncommitted_files if plan.is_main_checkout else None,
     )  # fmt: skip
 
 
 def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
-    commit_message = messages.suggest_commit_message(plan) if plan.uncommitted_files else ""
+    commit_message = messages.suggest_commit_message(plan, agent.topics) if plan.uncommitted_files else ""
     all_options = (
         plans.MergeOptions(method, clean, commit_message=message)
         for method, clean, message in product(
@@ -181,17 +190,30 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
     )
     try:
         return MergePreview(
-            *agent,
+            *agent[:3],
             shown=build_merge_confirmation_details(plan, agent.key, agent.name),
             descriptions=tuple(_build_merge_description(plan, options) for options in all_options),
             default_method=plan.default_method,
             commit_message=commit_message,
             branches=tuple(plans.list_target_branches(plan)),
-            can_open_pull_request=gh.is_gh_installed() and bool(git.read_output_or_empty(plan.source.path, "remote")),
+            can_open_pull_request=not plan.is_in_place
+            and gh.is_gh_installed()
+            and bool(git.read_output_or_empty(plan.source.path, "remote")),
             unsent_comments=ReviewStore(os.environ, agent.folder).count_unsent_comments(),
+            ignored_files=cleanup.list_ignored_files_to_lose(agent.folder)
+            if plan.keep_reason_if_committed
+            else plan.consent.ignored,
+            files=_list_files_to_choose_from(plan),
         )
     except SotError as error:
-        return MergePreview(*agent, error=error.message)
+        return MergePreview(*agent[:3], error=error.message)
+
+
+def _list_files_to_choose_from(plan: MergePlan) -> tuple[UncommittedFile, ...]:
+    chosen, earlier = set(plan.uncommitted_files), {*plan.earlier.untouched, *plan.earlier.edited_since}
+    names = chosen.union(plan.unchosen_files) if plan.is_main_checkout else ()
+    files = (UncommittedFile(name, name in chosen, name in earlier) for name in sorted(names))
+    return tuple(sorted(files, key=lambda file: file.is_earlier))
 
 
 def _build_error_preview(agent: AgentToMerge, error: str) -> MergePreview:
@@ -201,7 +223,7 @@ def _build_error_preview(agent: AgentToMerge, error: str) -> MergePreview:
     """
     command = ("for-each-ref", "--sort=-committerdate", "--count=200", "--format=%(refname:lstrip=2)", "refs/heads")
     branches = git.read_output_or_empty(agent.folder, *command).split() if agent.folder else []
-    return MergePreview(*agent, error=error, branches=tuple(branches) if branches[1:] else ())
+    return MergePreview(*agent[:3], error=error, branches=tuple(branches) if branches[1:] else ())
 
 
 def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> MergeVariantPreview:

@@ -16,12 +16,14 @@ from sot_tui.engine.client import EventTopic, MarkTurnSeen, StopAgentTerminal
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.merges.worker_process import WorkerDiedError, run_worker
+from sot_tui.engine.ops.json_values import decode_value
 from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.work.merge.context import MergeResult
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -135,7 +137,13 @@ class MergeQueue:
             merge = job.progress
             has_same_target = (merge.repository, merge.target) == (undone.repository, undone.target)
             if merge.state is MergeState.FAILED and has_same_target and merge.since >= undone.since:
-                self._update_job(job.id, progress=merge._replace(has_fix_prompt=False), fix_prompt="")
+                self._update_job(
+                    job.id,
+                    progress=merge._replace(has_fix_prompt=False),
+                    fix_prompt="",
+                    failure=None,
+                    ran_without_files=False,
+                )
                 self._set_job_state(job.id, MergeState.FAILED, text)
 
     def get_job(self, job_id: str) -> MergeJob:
@@ -203,8 +211,8 @@ class MergeQueue:
                 except WorkerDiedError:  # a second worker finds out whether the first one landed the merge
                     result = await self._run_job_in_worker(job.id)
             except SotError as error:
-                result = {"ok": False, "message": error.message, "fix_prompt": "", "commit": ""}
-            await self._record_merge_result(self._jobs[job.id], **result)
+                result = MergeResult(ok=False, message=error.message)
+            await self._record_merge_result(self._jobs[job.id], result)
         pending = {job.progress.batch for job in self._jobs.values() if job.progress.is_pending}
         self._environments = {batch: environ for batch, environ in self._environments.items() if batch in pending}
 
@@ -212,7 +220,7 @@ class MergeQueue:
         pending = (job for job in self._jobs.values() if job.progress.is_pending)
         return next((job for job in pending if job.progress.repository == repository), None)
 
-    async def _run_job_in_worker(self, job_id: str) -> Any:
+    async def _run_job_in_worker(self, job_id: str) -> MergeResult:
         async def show_progress(report: Mapping[str, Any]) -> None:
             if report["output"] is not None:
                 self._update_job(job_id, output=tuple(report["output"]))
@@ -232,10 +240,10 @@ class MergeQueue:
         job = self._jobs[job_id]
         self._update_job(job_id, has_started=True)
         await self._save_jobs()
-        return await run_worker(
+        data = await run_worker(
             self._in_thread,
             self._environments.get(job.progress.batch) or await self.resolve_caller_environment(0),
-            {"task": "merge", "home": self._core.home.path, "job": job},
+            {"task": "merge", "home": self._core.home.path, "job": job, "whole_result": True},
             {
                 "progress": show_progress,
                 "leftovers": save_uncommitted_tree_hash,
@@ -243,18 +251,25 @@ class MergeQueue:
                 "occupants": self.list_agents_with_folders,
             },
         )
+        result: MergeResult = decode_value(MergeResult, data, lenient=True)
+        return result
 
-    async def _record_merge_result(
-        self, job: MergeJob, *, ok: bool, message: str, fix_prompt: str, commit: str
-    ) -> None:
+    async def _record_merge_result(self, job: MergeJob, result: MergeResult) -> None:
+        ok, message, commit = result.ok, result.message, result.commit
         state = MergeState.MERGED if ok else MergeState.CANCELLED if job.cancel_requested else MergeState.FAILED
-        fix_prompt = fix_prompt if state is MergeState.FAILED else ""
+        fix_prompt = result.fix_prompt if state is MergeState.FAILED else ""
         progress = job.progress._replace(has_fix_prompt=bool(fix_prompt), commit=commit)
         summary = message if ok else f"{progress.branch} was not merged into {progress.target}: {message}"
         moved = f" ({progress.target} is at {commit[:12]})" if commit else ""
         line = f"asked by {job.asked_by}, in {progress.repository}: {summary}{moved}"
         self._core.apply_event(LogOnlyEvent(EventTopic.MERGE, line, ok))
-        self._update_job(job.id, progress=progress, fix_prompt=fix_prompt)
+        self._update_job(
+            job.id,
+            progress=progress,
+            fix_prompt=fix_prompt,
+            failure=result.failure,
+            ran_without_files=result.ran_without_files,
+        )
         self._set_job_state(job.id, state, CANCELLED if state is MergeState.CANCELLED else message)
         await self._save_jobs()
         if ok:

@@ -12,6 +12,7 @@ from sot_tui.base.json_file import JsonFile
 from sot_tui.engine.command_types.merges import ConfirmedMergeRequest  # noqa: TC001  (decoding uses the annotations)
 from sot_tui.engine.ops import json_values
 from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
+from sot_tui.work.merge.context import MergeFailureReason  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
@@ -36,6 +37,8 @@ class MergeJob(NamedTuple):
     cancel_requested: bool = False
     output: tuple[str, ...] = ()
     fix_prompt: str = ""
+    failure: MergeFailureReason | None = None
+    ran_without_files: bool = False
 
     @property
     def id(self) -> str:

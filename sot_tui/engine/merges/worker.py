@@ -19,12 +19,13 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.command_types.merges import UndoMerge
+from sot_tui.engine.command_types.merges import PreviewMerges, UndoMerge
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.engine.ops.json_values import decode_value, encode_value
 from sot_tui.work import discard_worktree, project
 from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -114,12 +115,17 @@ def _run_merge_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> obje
     )
     match task["task"]:
         case "plan":
-            agents = [previews.AgentToMerge(*agent) for agent in task["agents"]]
-            return previews.preview_merges(home, agents, engine.list_agents_with_folders(), task["into"])
+            agents = [
+                previews.AgentToMerge(key, name, folder, tuple(topics)) for key, name, folder, *topics in task["agents"]
+            ]
+            request = PreviewMerges((), task["into"], task.get("delete_ignored", False), task.get("files"))
+            return previews.preview_merges(home, agents, engine.list_agents_with_folders(), request)
         case "plan undo":
             return previews.preview_undo(home, task["folder"], engine.list_agents_with_folders())
         case "discard":
-            return discard_worktree.discard_worktree_of_removed_agent(home, task["folder"])
+            return discard_worktree.discard_worktree_of_removed_agent(
+                home, task["folder"], RemovalConsent(tuple(task.get("ignored", ())))
+            )
         case "undo":
             return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
     job, reporter = decode_value(MergeJob, task["job"], lenient=True), ProgressReporter(engine)
@@ -131,6 +137,9 @@ def _run_merge_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> obje
     )
     result = execution.MergeAttempt(context, job, partial(engine.call_engine_function, "leftovers")).run()
     reporter.send_progress_to_engine()
+    if task.get("whole_result"):
+        return result
+    # An engine that still runs release 0.2 takes exactly these keys.
     return {"ok": result.ok, "message": result.message, "fix_prompt": result.fix_prompt, "commit": result.commit}
 
 

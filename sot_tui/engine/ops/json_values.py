@@ -54,7 +54,13 @@ def encode_value(value: Any) -> Any:
 def encode_command(command: Any) -> dict[str, Any]:
     """Encode a command's fields as JSON. Fields at their default are omitted, as an older engine may not know them."""
     data = ((item, getattr(command, item.name)) for item in fields(command))
-    return {item.name: encode_value(value) for item, value in data if value != item.default}
+    return {item.name: _encode_argument(value) for item, value in data if value != item.default}
+
+
+def _encode_argument(value: Any) -> Any:
+    if type(value) is tuple:
+        return [_encode_argument(part) for part in value]
+    return encode_command(value) if is_dataclass(value) else encode_value(value)
 
 
 def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:

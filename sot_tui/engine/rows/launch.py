@@ -19,12 +19,15 @@ from sot_tui.agents import arguments, catalog, conversations, custom_agents, per
 from sot_tui.agents.definition import AgentDefinition, Argv, expand_home
 from sot_tui.agents.doors import own_server
 from sot_tui.base import paths, user_input
+from sot_tui.base.errors import SotError
 from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows.resume import resuming
 from sot_tui.hooks import install_targets, row_setup
 from sot_tui.setup import scripts
-from sot_tui.work import project, project_environment
+from sot_tui.work import earlier_changes, project_environment
+from sot_tui.work.working_copy import setup_command
+from sot_tui.work.working_copy.environment import WORKTREE_VARIABLES, count_own_path_entries, find_working_copy
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -135,11 +138,18 @@ class LaunchPlan:
 
 
 def plan_launch(
-    home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EngineLocations, *, resumes: bool
+    home: CommHome,
+    row: Row,
+    environ: Mapping[str, str],
+    engine_info: EngineLocations,
+    *,
+    resumes: bool,
+    project_env: Mapping[str, str] | None = None,
 ) -> LaunchPlan:
     """Work out how to start an agent, without writing anything. Raises AgentUnavailable.
 
     With `resumes`, the agent continues the terminal's previous conversation, unless that conversation is empty.
+    `project_env` is the environment of its worktree, if it has one.
     """
     known = custom_agents.load_agent_definitions(home.disk, environ)
     table = known.tables.get(row.agent)
@@ -147,9 +157,9 @@ def plan_launch(
         raise AgentUnavailable(
             known.errors.get(row.agent) or f"there is no {catalog.custom_agents_folder(environ)}/{row.agent}.toml"
         )
-    agent_env = build_environment(row, table, environ, engine_info)
-    project_env = project_environment.strip_other_project_variables(environ, row.root)
-    searched = (project_env.get("PATH", ""), environ.get("PATH", os.defpath), engine_info.path)
+    agent_env = build_environment(row, table, environ, engine_info, project_env)
+    own_env = project_environment.strip_other_project_variables(environ, row.root)
+    searched = (own_env.get("PATH", ""), environ.get("PATH", os.defpath), engine_info.path)
     environ = {**environ, "PATH": ":".join(searched)}
     if not table.program and row.command:
         return LaunchPlan((_find_program(row.command[0], environ, *table.search), *row.command[1:]), agent_env)
@@ -261,7 +271,8 @@ def prepare_launch(
     home: CommHome, row: Row, environ: Mapping[str, str], engine_info: EngineLocations, *, resumes: bool
 ) -> LaunchPlan:
     """Plan a launch and write the files that it needs. Raises AgentUnavailable and OSError."""
-    launch = plan_launch(home, row, environ, engine_info, resumes=resumes)
+    project_env, prefix = _prepare_checkout(row, environ, resumes=resumes)
+    launch = plan_launch(home, row, environ, engine_info, resumes=resumes, project_env=project_env)
     scripts.write_scripts_to_private_folder(home, _get_helper_scripts_folder(environ))
     row_setup.write_agent_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
     if row.account:
@@ -278,7 +289,17 @@ def prepare_launch(
         conversations.store_reported_conversation_id(
             home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder
         )
-    return launch if row.beside else replace(launch, argv=(*project.build_setup_command_prefix(row.root), *launch.argv))
+    return replace(launch, argv=(*prefix, *launch.argv))
+
+
+def _prepare_checkout(row: Row, environ: Mapping[str, str], *, resumes: bool) -> tuple[dict[str, str] | None, Argv]:
+    """Return the environment of a terminal's worktree, if it is in one, and the wrapper that runs its set-up."""
+    with suppress(SotError):  # where git fails, the user needs a terminal all the more
+        if copy := find_working_copy(row.cwd):
+            return copy.build_environment(environ), () if row.beside else setup_command.build_command_prefix(row.root)
+        if row.agent != catalog.SHELL.key and not (resumes or row.past):
+            earlier_changes.record_earlier_changes(row.root)
+    return None, ()
 
 
 def list_available_agents(
@@ -318,10 +339,15 @@ def _get_helper_scripts_folder(environ: Mapping[str, str]) -> str:
 
 
 def build_environment(
-    row: Row, table: AgentDefinition, environ: Mapping[str, str], engine_info: EngineLocations
+    row: Row,
+    table: AgentDefinition,
+    environ: Mapping[str, str],
+    engine_info: EngineLocations,
+    project_env: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
-    project_env = project_environment.strip_other_project_variables(environ, row.root)
-    inherited = {name: value for name, value in project_env.items() if _is_inherited_variable(name)}
+    source = project_env or project_environment.strip_other_project_variables(environ, row.root)
+    own = WORKTREE_VARIABLES if project_env else ()
+    inherited = {name: value for name, value in source.items() if name in own or _is_inherited_variable(name)}
     # The user may start Claude Code manually in any row.
     inherited |= {
         name: expand_home(value, environ) for name, value in (*catalog.DEFAULT.environment, *table.environment)
@@ -348,8 +374,10 @@ def build_environment(
         for folder in (_get_helper_scripts_folder(environ), engine_info.program)
         if folder not in searched.split(":")
     ]
-    first = [local] if local not in searched.split(":") else []
-    return inherited | row_variables | {"PATH": ":".join([*first, searched, *ours]), "PWD": row.cwd}
+    folders = searched.split(":")
+    if local not in folders:  # after a worktree's own tools
+        folders.insert(count_own_path_entries(project_env) if project_env else 0, local)
+    return inherited | row_variables | {"PATH": ":".join([*folders, *ours]), "PWD": row.cwd}
 
 
 def get_address_file_path(engine_info: EngineLocations, row_id: str) -> str:

@@ -18,6 +18,7 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
+from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
@@ -183,6 +184,7 @@ def suggest_project_and_unused_worktrees(
         defaults = start_defaults.read_start_defaults(home, environ, project.root)
     except SotError as error:
         return replace(result, fault=error.message)
+    result = replace(result, prefers_worktree=defaults.worktree and not split_worktree_path(project.root)[0])
     return replace(result, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
 
 

@@ -8,7 +8,6 @@ from textual.content import Content
 
 from sot_tui.base.git.status import sum_changed_files_and_lines
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.work import summary
 from sot_tui.work.review.values import DiffRange
 
@@ -65,8 +64,5 @@ def list_notices_above_diff(loaded: LoadedDiff, selected: DiffRange, seen_at: fl
         note = f"Nothing has changed since {base}" if base else "Everything is committed"
         if loaded.diff.is_since_seen:
             note = f"Nothing has changed since you last looked, {summary.format_age(seen_at, now)}"
-            note += f". Press {key_label_for('next_view', KeyContext.CHANGES)} to see all changes" * bool(
-                status.totals and status.totals.files
-            )
     conflicts = " · ".join(map(summary.describe_conflict, status.conflicts))
     return list(filter(None, (conflicts and f"This work {conflicts}", note)))

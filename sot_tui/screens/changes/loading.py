@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.git.status import GitStatus
-from sot_tui.engine.client import ReadDiff, ReadFileLinesForDiff
+from sot_tui.engine.client import DiffResult, ReadDiff, ReadFileLinesForDiff
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.work import diff
 from sot_tui.work.review.values import DiffRange, ReviewDiff, ReviewedVersion
@@ -50,12 +51,26 @@ class DiffLoader:
         result = await self._client.run_command(ReadDiff(self._folder, self.range, self.seen, quick, known_version))
         if not result.status.at:
             raise UnreadableError(result.fault)
+        if result.diff and not result.diff.files and self.range is DiffRange.SINCE_SEEN:  # the review opens on this
+            result = await self._read_older_changes(result)
         if result.diff is not None:
             rows = await run_in_daemon_thread(_parse_diff, result.diff)
             return LoadedDiff(result.status, result.shown, result.diff, rows)
         if current and not result.fault:
             return current._replace(status=result.status, version=result.shown)
         return make_empty_diff_with_note(f"{self._folder}: {result.fault}", result.status)
+
+    async def _read_older_changes(self, empty: DiffResult) -> DiffResult:
+        """Return the changes that are not new, with a note that says so, or `empty` if there are none."""
+        if empty.status.totals and empty.status.totals.files:
+            diff_range, note = DiffRange.SINCE_BASE, "Nothing has changed since you last looked, so this is everything"
+        elif empty.status.earlier_files:
+            diff_range, note = DiffRange.UNCOMMITTED, "These changes were there before the agent started"
+        else:
+            return empty
+        older = await self._client.run_command(ReadDiff(self._folder, diff_range, self.seen, quick=True))
+        is_same_version = older.status.version == empty.status.version
+        return replace(older, diff=older.diff._replace(note=note * is_same_version)) if older.diff else empty
 
     async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
         """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.window_state import WindowState
 
+DISCARD = 3
 _MAX_WIDTH = 72
 """Maximum width of the dialog; must match the style sheet."""
 _MAX_LINES = 4
@@ -28,7 +29,7 @@ _FRAME_ROWS = 8
 
 
 class ConfirmDialog(YesNoDialog[int]):
-    """A confirmation dialog. Returns 1 for the main action, 2 for the alternative, and 0 if cancelled."""
+    """A confirmation dialog. Returns 1 for the main action, 2 for the alternative, `DISCARD`, or 0 if cancelled."""
 
     WHERE = KeyContext.CONFIRM
     AUTO_FOCUS = "#confirm-no"
@@ -44,6 +45,7 @@ class ConfirmDialog(YesNoDialog[int]):
         other_verb: str = "",
         *,
         focus_confirm: bool = False,
+        offers_discard: bool = False,
     ) -> None:
         """`verb` labels the main button and `other_verb` an optional second one.
 
@@ -51,21 +53,24 @@ class ConfirmDialog(YesNoDialog[int]):
         """
         super().__init__(window_state)
         self._question, self._lines, self._verb, self._other_verb = question, lines, verb, other_verb
-        self._focus_confirm = focus_confirm
+        self._focus_confirm, self._offers_discard = focus_confirm, offers_discard
 
     def compose(self) -> ComposeResult:
         with Vertical(id="confirm"):
             yield show.SanitizedTextWidget(show.make_sanitized_content(self._question, "b"), id="confirm-question")
             with VerticalScroll(id="confirm-body", can_focus=False):
                 yield show.SanitizedTextWidget(id="confirm-lines")
-            with Horizontal(id="confirm-buttons", classes="three" if self._other_verb else ""):
+            with Horizontal(id="confirm-buttons", classes="three" if self._other_verb or self._offers_discard else ""):
                 yield ConfirmationButton("Cancel", "back", id="confirm-no")
                 yield ConfirmationButton(self._verb, "confirm", id="confirm-yes", variant="error")
-                if self._other_verb:
-                    yield ConfirmationButton(
-                        self._other_verb, "confirm_alternative", id="confirm-other", variant="error"
-                    )
+                yield from self._compose_other_buttons()
             yield KeyHintLine(KeyContext.CONFIRM)
+
+    def _compose_other_buttons(self) -> ComposeResult:
+        if self._other_verb:
+            yield ConfirmationButton(self._other_verb, "confirm_alternative", id="confirm-other", variant="error")
+        if self._offers_discard:
+            yield ConfirmationButton("Discard", "discard", id="confirm-discard", variant="error")
 
     def on_mount(self) -> None:
         self.on_resize()
@@ -120,12 +125,21 @@ class ConfirmDialog(YesNoDialog[int]):
     def _dismiss_with_secondary_choice(self) -> None:
         self.dismiss(2)
 
+    @on(Button.Pressed, "#confirm-discard")
+    def action_discard(self) -> None:
+        self.dismiss(DISCARD)
+
+    def _find_button(self, action_name: str) -> ConfirmationButton | None:
+        """The key of the third button also presses Discard, where that is the third."""
+        is_third = action_name == "confirm_alternative" and not self._other_verb
+        return super()._find_button("discard" if is_third else action_name)
+
     def action_confirm(self) -> None:
         """Take the main action, unless its button is disabled."""
         self.get_cached_child("confirm-yes", Button).press()
 
     def action_confirm_alternative(self) -> None:
-        self.get_cached_child("confirm-other", Button).press()
+        self.get_cached_child("confirm-other" if self._other_verb else "confirm-discard", Button).press()
 
     def action_press_button(self) -> None:
         if isinstance(self.focused, Button):

@@ -21,6 +21,7 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.dialogs.project import ask_if_due
 from sot_tui.screens.dialogs.spawn_form import (
     FOLDER_IN_USE_CODES,
     HERE,
@@ -308,6 +309,7 @@ class StartAgentDialog(Dialog[str]):
         where = self._form.choose_folder_or_worktree(
             is_in_git=self._folder_suggestions.in_git if project else None,
             is_in_use=bool(self._find_agent_working_in_folder()),
+            was_last_choice=bool(project) and self._folder_suggestions.prefers_worktree,
         )
         self.set_widget_text("spawn-title", self._form.format_title(project))
         # The proposal depends on the folder, so none is marked until the engine has described it.
@@ -443,6 +445,12 @@ class StartAgentDialog(Dialog[str]):
 
     async def _start_agent(self, request: CreateRow) -> None:
         try:
+            if (
+                request.worktree
+                and await ask_if_due(self, self.window_state, request.root, for_new_worktree=True) is False
+            ):
+                self.call_later(self._show_progress_or_problem)
+                return
             result = await self._request_start(request)
             if result.good:
                 await self._handle_agent_started(result, result.worktree or request.root)

@@ -12,12 +12,13 @@ from textual.content import Content
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.base.task_text import make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.dialogs.worktree_names import is_branch_name_taken, join_first_words, make_unique
+from sot_tui.screens.dialogs.worktree_names import is_branch_name_taken, make_unique
 from sot_tui.wire.machines.status import format_remote_command_failure
 
 if TYPE_CHECKING:
@@ -127,13 +128,17 @@ class StartAgentForm:
         self.keeps_worktree |= has_accepted and self.shown_location == WORKTREE
         self.folder, self.is_folder_from_draft = folder, False
 
-    def choose_folder_or_worktree(self, *, is_in_git: bool | None, is_in_use: bool) -> str:
+    def choose_folder_or_worktree(
+        self, *, is_in_git: bool | None, is_in_use: bool, was_last_choice: bool = False
+    ) -> str:
         """Return where the agent will work: `HERE` (in the folder itself) or `WORKTREE`.
 
-        An explicit choice by the user wins. Otherwise the result is `WORKTREE` if another agent uses the folder or
-        `keeps_worktree` is set, but never for a folder outside git. `is_in_git` is None if that is not known yet.
+        An explicit choice by the user wins. Otherwise the result is `WORKTREE` if another agent uses the folder, the
+        project's last agent got one, or `keeps_worktree` is set, but never for a folder outside git.
+        `is_in_git` is None if that is not known yet.
         """
-        wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree)
+        is_remembered = was_last_choice and self.is_chosen_program_an_agent
+        wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree or is_remembered)
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location
 
@@ -175,9 +180,9 @@ class StartAgentForm:
 
         A name that is `taken` gets a number, as in `fix-the-tests-2`.
         """
-        if stem := join_first_words(self.name or self.task):
+        if stem := make_worktree_name(self.name or self.task):
             return make_unique(stem, taken)
-        kind = "shell" if self.agent == catalog.SHELL.key else join_first_words(self.agent) or "agent"
+        kind = "shell" if self.agent == catalog.SHELL.key else make_worktree_name(self.agent) or "agent"
         return make_unique(kind, {kind, *taken, *(row.root.rpartition("-wt-")[2] for row in fleet.rows.values())})
 
     def build_request(

@@ -1,4 +1,4 @@
-"""Names the worktree of a new agent after its task, and finds another name if that one is taken."""
+"""Finds another name for a new worktree if the proposed one is taken."""
 
 from __future__ import annotations
 
@@ -18,11 +18,6 @@ _NUMBERED_STEM_CHARS = 36
 """Leaves room for a number within the 40 characters of a worktree's name."""
 _NAME_TAKEN = re.compile(r" is there already;|^there is a branch \S+ already,|^git still lists a worktree at ")
 """The refusals of `work/new_worktree.py` that another name avoids. Released engines give them no code of their own."""
-
-
-def join_first_words(text: str) -> str:
-    """Return up to three words of a text as a worktree name, such as `fix-the-tests`. Empty if it has none in ASCII."""
-    return "-".join(re.findall(r"[a-z0-9]{1,12}", text[:200].lower())[:3])
 
 
 def make_unique(stem: str, taken: Collection[str]) -> str:

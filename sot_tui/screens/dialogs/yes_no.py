@@ -28,7 +28,7 @@ T = TypeVar("T")
 
 NEXT_LETTER_SECS = 0.3
 """A `y` pressed just after the question appeared waits this long, and is dropped if another key follows."""
-_CONFIRMING_ACTIONS = frozenset({"confirm", "confirm_alternative"})
+_CONFIRMING_ACTIONS = frozenset({"confirm", "confirm_alternative", "discard"})
 _BUTTON_GAP_CELLS = 3
 """A button's padding and margin in a narrow window."""
 
@@ -102,6 +102,8 @@ class YesNoDialog(Dialog[T]):
     def explain_why_action_unavailable(self, name: str) -> str:
         if name == "confirm_alternative" and self._find_button(name) is None:
             return "There is no third button here"
+        if name == "discard" and self._find_button(name) is None:
+            return "There is nothing to discard here"
         return super().explain_why_action_unavailable(name)
 
     async def action_act(self, name: str, key: str = "") -> None:

@@ -1,6 +1,6 @@
 """Ends or removes the selected agent, or all marked ones, after one confirmation that says what stays on disk.
 
-The worktree of an agent that is no longer running can be discarded with it, after a second confirmation.
+The same dialog offers to discard one agent's worktree, if the engine finds nothing that would keep it.
 """
 
 from __future__ import annotations
@@ -12,12 +12,19 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import CommandOutcome, DiscardWorktree, RemoveStaleAddress, StopAgentTerminal
+from sot_tui.engine.client import (
+    CommandOutcome,
+    DiscardPreview,
+    DiscardWorktree,
+    PlanDiscard,
+    RemoveStaleAddress,
+    StopAgentTerminal,
+)
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
-from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.confirm import DISCARD, ConfirmDialog
 from sot_tui.screens.list import wording
 
 if TYPE_CHECKING:
@@ -76,18 +83,22 @@ async def end_agents(
     skipped = [("Skipped", reason) for reason in map(why_not, entries) if reason]
     if not agents:
         return
-    verbs = ("End", "End and remove") if any(agent.is_running for agent in agents) else ("Remove",)
+    verbs: tuple[str, ...] = ("End", "End and remove") if any(agent.is_running for agent in agents) else ("Remove",)
+    worktree = None if agents[1:] else agents[0].own_worktree
+    discard = await _plan_discard(agents[0], worktree) if worktree else None
+    can_discard = discard is not None and not discard.blocker
+    if can_discard:
+        verbs = (*verbs[:-1], "Remove")  # four buttons must fit in a narrow window
     if agents[1:]:
         subject, facts = f"{len(agents)} marked agents", _describe_ending_several_agents(agents)
     else:
-        subject, facts = agents[0].entry.label.name_and_title, _describe_ending_one_agent(agents[0])
-    worktree = None if agents[1:] or agents[0].is_running else agents[0].own_worktree
+        subject, facts = agents[0].entry.label.name_and_title, _describe_ending_one_agent(agents[0], discard)
     dialog = ConfirmDialog(
-        window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs, *["Discard work…"] * bool(worktree)
+        window_state, f"{verbs[0]} {subject}?", (*facts, *skipped), *verbs, offers_discard=can_discard
     )
     choice = await screen.push_screen_and_await_result(dialog)
-    if worktree and choice > len(verbs):
-        await _confirm_and_discard_work(screen, agents[0], worktree)
+    if worktree and discard and choice == DISCARD:
+        await _discard_work(window_state, agents[0], DiscardWorktree(worktree.top, discard.ignored))
     elif choice:
         remove = choice == len(verbs)
         await _end_agents_and_show_result(
@@ -96,21 +107,30 @@ async def end_agents(
     screen.refresh_from_agent_snapshot()
 
 
-async def _confirm_and_discard_work(screen: BaseScreen[None], agent: _AgentToEnd, git: GitStatus) -> None:
+async def _plan_discard(agent: _AgentToEnd, git: GitStatus) -> DiscardPreview:
+    """Ask what discarding would do. An older engine cannot tell, but still refuses to lose anything."""
+    terminal, rows = agent.terminal, agent.machine.fleet.rows.values()
+    ending = tuple(row.id for row in rows if terminal and terminal.id in {row.id, row.beside})
+    return await agent.machine.client.run_command(PlanDiscard(git.top, agent.entry.agent.address, ending))
+
+
+def _describe_discarding(discard: DiscardPreview) -> list[tuple[str, str]]:
+    if discard.blocker:
+        return [("Discard", f"Not possible: {discard.blocker}.")]
+    facts = [("Discard", "Also deletes its worktree and branch. The work is saved in git, and can be restored.")]
+    if discard.ignored:
+        count = show.pluralize(len(discard.ignored), "ignored path")
+        facts.append(("", f"It deletes {count} for good: {', '.join(discard.ignored)}."))
+    return facts
+
+
+async def _discard_work(window_state: WindowState, agent: _AgentToEnd, command: DiscardWorktree) -> None:
     """Remove an agent, and then its worktree and branch."""
-    window_state, name = screen.window_state, agent.entry.name
-    folder = paths.abbreviate_home(git.top, agent.machine.fleet.user_home)
-    facts = (
-        ("Removes", f"{name} from the list, branch {git.branch} and the worktree {folder}."),
-        ("Saves", "Its commits and uncommitted files in git. You get the command that brings them back."),
-    )
-    dialog = ConfirmDialog(window_state, f"Discard the work of {name}?", facts, "Discard")
-    if not await screen.push_screen_and_await_result(dialog):
-        return
+    name = agent.entry.name
     outcome = await _end_agent(agent, remove=True)
     if outcome.good:
         window_state.marked.discard(agent.entry.identity)
-        outcome = await agent.machine.client.run_command(DiscardWorktree(git.top))
+        outcome = await agent.machine.client.run_command(command)
         if not outcome.good:
             outcome = CommandOutcome.failure(f"Removed {name}, but its worktree stays: {outcome.sentence}")
         if agent.entry.machine:  # the message names a command to run there
@@ -153,7 +173,7 @@ async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
     return await agent.machine.client.run_command(StopAgentTerminal(agent.terminal.id, remove))
 
 
-def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
+def _describe_ending_one_agent(agent: _AgentToEnd, discard: DiscardPreview | None) -> list[tuple[str, str]]:
     facts = [("Now", agent.state_and_summary_text)]
     if agent.terminal and agent.is_running:
         shell = ", including its shell" * agent.has_shell_open_beside_agent
@@ -164,15 +184,21 @@ def _describe_ending_one_agent(agent: _AgentToEnd) -> list[tuple[str, str]]:
             )
         )
     shell = ", and closes its shell" * (agent.has_shell_open_beside_agent and not agent.is_running)
+    takes = "Ends it and takes" if discard and agent.is_running else "Takes"
+    kept = "Unless you discard," if discard and not discard.blocker else "Nothing is deleted:"
     facts += [
-        ("Remove", f"Takes it off the list{shell if agent.terminal else ' until it joins again'}."),
-        ("On disk", f"Nothing is deleted: {_describe_files_kept_on_disk(agent)}."),
+        (
+            "Remove",
+            f"{takes} it off the list{shell if agent.terminal else ' until it joins again'}.",
+        ),
+        *(_describe_discarding(discard) if discard else ()),
+        (
+            "On disk",
+            f"{kept} {_describe_files_kept_on_disk(agent)}.",
+        ),
     ]
     if records := _describe_data_kept_after_ending(agent):
         facts.append(("Also kept", f"Its {records}."))
-    if agent.own_worktree:
-        way = f"End it, then press {key_label_for('end')} again to discard" if agent.is_running else "Instead deletes"
-        facts.append(("Discard", f"{way} its worktree and branch, merged or not."))
     return facts + _describe_queued_prompts([agent])
 
 

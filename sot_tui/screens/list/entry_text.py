@@ -69,6 +69,9 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry, list_width: i
     answered = machine.get_time_user_answered_agent(line.agent) is not None
     merge = progress_text.format_merge_summary_for_agent_list(fleet, line, now)
     summary = show.sanitize(merge or wording.format_agent_summary(fleet, line, now, answered=answered))
+    git = status_text.find_git_status(fleet, line)
+    if git and git.is_merged and not merge and line.state in {State.DONE, State.IDLE, State.ENDED, State.STALE}:
+        summary = f"Merged · {summary}" if line.why else f"Merged into {show.sanitize(git.base)}"
     diff_stat = [] if line.state is State.BLOCKED else status_text.format_pr_number_and_line_counts(fleet, line)
     if machine.outage:
         tail = [

@@ -651,6 +651,13 @@ class AgentListScreen(BaseScreen[None]):
             self.terminal_size(), self.go_to, finished=finished
         )
 
+    @work(group=OPENING, exit_on_error=False)
+    async def action_set_up_project(self) -> None:
+        from sot_tui.screens.dialogs.project import open_project_dialog
+        from sot_tui.screens.list.start_folder import choose_start_folder
+
+        await open_project_dialog(self, *choose_start_folder(self.window_state, self.selection))
+
     def action_set_up_terminals(self) -> None:
         self._open_hook_or_push_setup(hooks=True)
 

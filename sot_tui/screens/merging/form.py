@@ -11,6 +11,8 @@ from textual.content import Content
 from textual.widgets import Button, Input
 
 from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.merging import file_choice
 from sot_tui.screens.merging.proposal import LABEL_CELLS, VERBS
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
@@ -27,21 +29,27 @@ if TYPE_CHECKING:
 _METHODS = [RadioOption(method, VERBS[method].lower()) for method in (MERGE, SQUASH, REBASE, PULL_REQUEST)]
 _LEFTOVERS = (RadioOption("leave", "leave out"), RadioOption("commit", "commit first"))
 _CLEAN_UP = (RadioOption("clean", "clean up"), RadioOption("keep", "keep working"))
+_IGNORED = (RadioOption("keep", "keep the worktree"), RadioOption("delete", "delete them"))
 _MAX_MESSAGE_ROWS = 3
 """Must match the style sheet."""
 
 
-def _build_labelled_form_row(label: str, field: Widget) -> Horizontal:
+def _build_labelled_form_row(label: str, *fields: Widget) -> Horizontal:
     label_text = show.SanitizedTextWidget(show.make_sanitized_content(label), classes="merge-label")
-    return Horizontal(label_text, field, classes="merge-line")
+    return Horizontal(label_text, *fields, classes="merge-line")
 
 
 class MergeForm(Vertical):
-    """The merge dialog's option fields. Each edit updates the given `MergeProposal` and then calls `changed`."""
+    """The merge dialog's option fields. Each edit updates the `MergeProposal`, and calls `changed` or `replan`."""
 
-    def __init__(self, proposal: MergeProposal, changed: Callable[[], None]) -> None:
+    def __init__(self, proposal: MergeProposal, changed: Callable[[], None], replan: Callable[[], None]) -> None:
         super().__init__(id="merge-form")
         self._proposal, self._changed = proposal, changed
+        self._replan = replan
+        self._files = file_choice.FileChoice(self._set_files)
+        self._ignored = RadioGroup(
+            _IGNORED, "keep", self._set_ignored_files_choice, self._focus_next_field, id="merge-ignored"
+        )
         self._method = RadioGroup(_METHODS[:-1], MERGE, self._set_method, self._focus_next_field, id="merge-how")
         self._leftovers = RadioGroup(
             _LEFTOVERS, "leave", self._set_uncommitted_work_choice, self._focus_next_field, id="merge-work"
@@ -60,7 +68,9 @@ class MergeForm(Vertical):
                 ("Message", self._message),
                 ("Into", self._target),
                 ("Then", self._clean_up),
+                ("Ignored", self._ignored),
                 ("Uncommitted", self._leftovers),
+                ("Files", self._files),
             )
         }
 
@@ -86,12 +96,22 @@ class MergeForm(Vertical):
             self._target: any(preview.branches for preview in proposal.previews),
             self._clean_up: is_local and proposal.has_commits and proposal.can_remove_a_worktree,
             self._leftovers: is_local and bool(proposal.previews_with_uncommitted_work),
+            self._ignored: is_local and proposal.clean and proposal.has_ignored_files,
         }
+        if proposal.is_in_place:
+            visible = dict.fromkeys(visible, False) | {self._target: len(proposal.previews[0].branches) > 1}
+        files = (
+            proposal.previews[0].files
+            if proposal.is_for_single_agent and is_local and proposal.commits_leftovers
+            else ()
+        )
+        self._files.show_files(files)
+        visible[self._files] = bool(files)
         for field, line in self._lines.items():
             line.display = visible[field]
         method_cells = sum(len(option.label) + 5 for option in methods) - 3
-        wraps = proposal.has_commits and method_cells > width - LABEL_CELLS
-        return sum(visible.values()) + wraps + self._show_commit_messages()
+        wraps = visible[self._method] and method_cells > width - LABEL_CELLS
+        return sum(visible.values()) + len(files[1 : file_choice.MAX_ROWS]) + wraps + self._show_commit_messages()
 
     def _show_commit_messages(self) -> int:
         proposal = self._proposal
@@ -104,7 +124,12 @@ class MergeForm(Vertical):
             if preview.agent not in self._commit_lines:
                 text = show.sanitize(proposal.commit_messages[preview.agent])
                 field = TextField(text, name=preview.agent, compact=True)
-                line = _build_labelled_form_row("Commit as" if proposal.is_for_single_agent else preview.name, field)
+                hint = show.SanitizedTextWidget(
+                    Content(f" {key_label_for('up', KeyContext.MERGE)} to edit"), classes="merge-hint"
+                )
+                line = _build_labelled_form_row(
+                    "Commit as" if proposal.is_for_single_agent else preview.name, field, hint
+                )
                 self._commit_messages.mount(self._commit_lines.setdefault(preview.agent, line))
         for agent, line in self._commit_lines.items():
             line.display = any(preview.agent == agent for preview in wanted)
@@ -130,6 +155,14 @@ class MergeForm(Vertical):
     def _set_worktree_clean_up_choice(self, key: str) -> None:
         self._proposal.clean = key == "clean"
         self._changed()
+
+    def _set_ignored_files_choice(self, key: str) -> None:
+        self._proposal.deletes_ignored = key == "delete"
+        self._replan()
+
+    def _set_files(self, names: tuple[str, ...]) -> None:
+        self._proposal.files = names
+        self._replan()
 
     @on(Input.Changed)
     def _store_typed_commit_message(self, event: Input.Changed) -> None:

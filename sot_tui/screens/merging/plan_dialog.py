@@ -18,6 +18,7 @@ from sot_tui.engine.client import (
     CancelMerges,
     CommandOutcome,
     MergeOutputTail,
+    MergePreview,
     PlanMergeUndo,
     PreviewMerges,
     QueueMerges,
@@ -27,6 +28,7 @@ from sot_tui.fleet.merges import MergeState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
+from sot_tui.screens.dialogs import project
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.merging.form import MergeForm
@@ -49,7 +51,8 @@ _FRAME_ROWS, _GAP_ROWS, _GAPS_FROM = 6, 5, 30
 """Lines of the top bar, border, title, buttons and key hints; the blank lines between them; the height that has those.
 """
 _PLANNING = "Trying the merge …"
-_CHANGES_PLAN = frozenset({"confirm", "reply", "method", "reload", "target", "commit", "undo"})
+_UPDATING = "Updating the plan …"
+_CHANGES_PLAN = frozenset({"confirm", "reply", "method", "reload", "target", "commit", "undo", "set_up_project"})
 
 
 class MergeDialog(YesNoDialog[bool]):
@@ -79,8 +82,9 @@ class MergeDialog(YesNoDialog[bool]):
         self._other_marked = other_marked or OtherMarkedAgents()
         self._agents = tuple(window_state.split_key_into_machine_state_and_key(key)[1] for key in keys)
         self._into = ""
+        self._asked_projects: set[str] = set()
         self._proposal = MergeProposal()
-        self._form = MergeForm(self._proposal, self._handle_choice_changed)
+        self._form = MergeForm(self._proposal, self._handle_choice_changed, self._replan_for_choice)
         self._busy_text = _PLANNING
         self._error = ""
         self._running_batch = ""
@@ -118,9 +122,37 @@ class MergeDialog(YesNoDialog[bool]):
         self._handle_choice_changed()
         self._fetch_merge_plans()
 
+    def _replan_for_choice(self) -> None:
+        """Plan again while the form keeps its focus, so that the user can tick the next file."""
+        self._busy_text = _UPDATING
+        self._handle_choice_changed()
+        self._fetch_merge_plans()
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_set_up_project(self) -> None:
+        if await project.open_project_dialog(self, self.window_state, self._proposal.previews[0].folder):
+            self.action_reload()
+
+    async def _ask_about_projects(self, previews: tuple[MergePreview, ...]) -> bool:
+        """Ask each project's question if it is open, and return whether the plans are still current."""
+        answers = []
+        for repository, folder in {item.shown.repository: item.folder for item in previews if item.shown}.items():
+            if repository not in self._asked_projects:
+                self._asked_projects.add(repository)
+                answers.append(await project.ask_if_due(self, self.window_state, folder, for_new_worktree=False))
+        if False in answers:
+            self.dismiss(result=False)
+        elif True in answers:
+            self.call_later(self.action_reload)
+        return all(answer is None for answer in answers)
+
     @work(group="plan", exclusive=True, exit_on_error=False)
     async def _fetch_merge_plans(self) -> None:
-        result = await self.window_state.client.run_command(PreviewMerges(self._agents, self._into))
+        result = await self.window_state.client.run_command(
+            PreviewMerges(self._agents, self._into, self._proposal.deletes_ignored, self._proposal.files)
+        )
+        if not await self._ask_about_projects(result.previews):
+            return
         if self._proposal.differs_apart_from_own_commit(result.previews):
             if self._output.lines:
                 self._error += (
@@ -211,8 +243,12 @@ class MergeDialog(YesNoDialog[bool]):
             )
         is_possible, reason = {
             "reload": (True, ""),
-            "method": (proposal.has_commits, "There is nothing to merge"),
-            "commit": (bool(proposal.previews_with_uncommitted_work), "Everything is committed"),
+            "method": (proposal.has_commits and not proposal.is_in_place, "There is nothing to merge"),
+            "commit": (
+                bool(proposal.previews_with_uncommitted_work) and not proposal.is_in_place,
+                "Tick the files to commit" if proposal.is_in_place else "Everything is committed",
+            ),
+            "set_up_project": (any(item.folder for item in proposal.previews[:1]), "That agent has no folder here"),
             "target": (any(item.branches for item in proposal.previews), "There is no other branch"),
             "undo": (
                 proposal.is_for_single_agent and bool(proposal.previews[0].folder),
@@ -251,7 +287,7 @@ class MergeDialog(YesNoDialog[bool]):
         self.set_widget_text("merge-title", show.make_sanitized_content(title, "b"))
         form_rows = self._form.show_applicable_fields(width + 1)
         self._form.display = bool(form_rows) and not self._running_batch
-        self._form.disabled = bool(self._busy_text)
+        self._form.disabled = self._busy_text not in {"", _UPDATING}
         title_wraps = show.cell_width(title) > width
         self._plan_rows = height - _FRAME_ROWS - _GAP_ROWS * (height >= _GAPS_FROM) - title_wraps
         self._plan_rows -= form_rows * self._form.display + self._show_other_marked_agents(width)
@@ -296,7 +332,9 @@ class MergeDialog(YesNoDialog[bool]):
         proposal = self._proposal
         conflicts = any(merge.description.has_conflicts for merge in proposal.planned_merges)
         request = "resolve" if conflicts else "fix" if self._output.fix_prompt else "commit"
-        verb = "Retry" if request == "fix" else VERBS.get(proposal.method, "")  # it never skips a failed check
+        verb = "Commit" if proposal.is_in_place else VERBS.get(proposal.method, "")
+        if request == "fix" or self._output.is_project_at_fault:
+            verb = "Retry"  # it never skips a failed check
         labels = {
             "confirm": verb if proposal.has_commits else "Clean up",
             "reply": f"Ask it to {request}",
@@ -378,6 +416,10 @@ class MergeDialog(YesNoDialog[bool]):
             self._running_batch, self._busy_text, self._error = "", _PLANNING, merge.text
             if output.ran_without_uncommitted_files:
                 self._error += f". {self._proposal.explain_how_to_include_uncommitted_files()}"
+            if output.is_project_at_fault:
+                self._error += (
+                    f". Press {key_label_for('set_up_project', KeyContext.MERGE)} to change the project's set-up"
+                )
             self._fetch_merge_plans()
         self._update_display()
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request"}
 LABEL_CELLS = 12
 _MAX_FACT_LINES = 12
-_COMMAND_LABELS = ("Set-up", "Check")
+_COMMAND_LABELS = ("Set-up", "Check", "Teardown")
 _LINES = Content("\n")
 
 
@@ -45,12 +45,16 @@ class MergeProposal:
     message: str = ""
     commit_messages: dict[str, str] = field(default_factory=dict)
     """The message for each agent's uncommitted work, by the agent's key."""
+    deletes_ignored: bool = False
+    files: tuple[str, ...] | None = None
+    """The main checkout's files that the user has ticked; None until they change the choice."""
 
     def set_merge_previews(self, previews: tuple[MergePreview, ...]) -> None:
         """Replace the merge plans, keeping the options that the user has chosen. The first call sets their defaults."""
         self.previews = previews
         for preview in previews:
-            self.commit_messages.setdefault(preview.agent, preview.commit_message)
+            self.commit_messages[preview.agent] = self.commit_messages.get(preview.agent) or preview.commit_message
+        self.commits_leftovers |= self.is_in_place and bool(self.method)
         if not self.method and (planned := [preview for preview in previews if preview.shown]):
             self.method = planned[0].default_method
             if self.method not in VERBS or (self.method == PULL_REQUEST and not self.can_offer_pull_request):
@@ -69,7 +73,9 @@ class MergeProposal:
 
         def is_expected(old: UserConfirmedMergePlan | None, new: UserConfirmedMergePlan | None) -> bool:
             if old and new and old != new and old in committing:
-                return new == replace(old, head=new.head, commit_count=old.commit_count + 1, uncommitted="")
+                return new == replace(
+                    old, head=new.head, commit_count=old.commit_count + 1, uncommitted="", files=new.files
+                )
             return old == new
 
         return len(previews) != len(self.previews) or not all(
@@ -91,6 +97,16 @@ class MergeProposal:
     @property
     def is_for_single_agent(self) -> bool:
         return len(self.previews) == 1
+
+    @property
+    def is_in_place(self) -> bool:
+        """Whether files of the main checkout are committed to its own branch, and nothing is merged."""
+        shown = self.previews[0].shown if self.is_for_single_agent else None
+        return shown is not None and shown.branch == shown.target
+
+    @property
+    def has_ignored_files(self) -> bool:
+        return any(preview.ignored_files for preview in self.previews)
 
     @property
     def has_commits(self) -> bool:
@@ -178,6 +194,8 @@ class MergeProposal:
         return list(dict.fromkeys(facts))
 
     def explain_how_to_include_uncommitted_files(self) -> str:
+        if self.is_in_place:
+            return "To include them, tick them"
         action = "merge again" if self.commits_leftovers else f"press {key_label_for('commit', KeyContext.MERGE)}"
         return f"To include uncommitted files, {action}"
 

@@ -18,8 +18,9 @@ from sot_tui.session import identity, user_check
 from sot_tui.verbs.shared import ended_agents
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.work import discard_worktree, git, remove_worktree, worktree_journal, worktrees
+from sot_tui.work import discard_worktree, git, project, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.pulls import server_merges
+from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -152,6 +153,15 @@ def _discard_unfinished_worktrees(repo: Repository, wanted: Sequence[str], *, dr
     return outcomes
 
 
+def _tear_down(path: str) -> None:
+    """Run the project's teardown. As with the set-up, a new command is asked about only in a terminal."""
+    if command := project.read_project_settings(path).teardown:
+        if os.isatty(0) and not approval.ask_in_terminal(git.find_common_git_folder(path), "teardown", lambda: command):
+            raise RefusedError("its teardown was not run")
+        print_stderr(f"Tearing down: {command}")
+        remove_worktree.tear_down(get_current_comm_home().clock, path, command)
+
+
 def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: bool, discard: bool) -> str:
     """Remove a worktree and its branch, unless this is a dry run. Return git's error, or "" on success."""
     tree = state.tree
@@ -159,6 +169,7 @@ def _remove_worktree_and_branch(repo: Repository, state: WorktreeState, *, dry: 
         print_result(f"would remove {tree.path} and {tree.branch}")
         return ""
     try:
+        _tear_down(tree.path)
         if discard:
             restore, reason = discard_worktree.save_work_and_remove_worktree(repo, state)
         else:

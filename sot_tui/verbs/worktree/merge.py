@@ -23,12 +23,14 @@ from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.project_advice import print_missing_settings
 from sot_tui.verbs.worktree import pull_request
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
-from sot_tui.work import checkout
-from sot_tui.work.merge import failed_command, messages, plan as plans, steps, undo, wording
-from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStage
+from sot_tui.work import checkout, git
+from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
+from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
+from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
@@ -67,6 +69,7 @@ Usage: sot-tui merge @AGENT... [--merge | --squash | --rebase | --pr] [--into BR
   --yes          do not ask first (it asks only if its input is a terminal)
 
 The result is built with git's hooks and settings in a scratch worktree, and is checked there before the target moves.
+In the main checkout, --commit checks and commits the files that changed since the agent started.
 A branch whose pull request has been merged is only cleaned up.
 The exit code is 1 if any branch could not be merged. Uncommitted work is never removed.
 Only worktrees that sot-tui created are cleaned up; remove others with git worktree remove.
@@ -208,11 +211,16 @@ class _MergeCommand:
         present = occupants.list_agent_folders_and_activity(
             self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
         )
-        plan = plans.plan_merge(self._home, folder, present, args.values_by_option_name.get("--into", ""), clean=clean)
+        consent = RemovalConsent(teardown=git.read_output_or_empty(folder, "config", "sot-tui.teardown").strip())
+        plan = plans.plan_merge(
+            self._home, folder, present, args.values_by_option_name.get("--into", ""), clean=clean, consent=consent
+        )
         if any(occupant.row == self._caller.row for occupant in plan.rows):
             reason = "this command runs in its terminal"
             plan = plan._replace(keep_reason=reason, keep_reason_if_committed=reason)
-        suggested = messages.suggest_commit_message(plan) if args.has_option("--commit") else ""
+        suggested = (
+            messages.suggest_commit_message(plan, labels.list_topics(agent)) if args.has_option("--commit") else ""
+        )
         choices = plans.MergeOptions(
             method=next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method),
             clean=clean,
@@ -222,6 +230,7 @@ class _MergeCommand:
             hooks=not args.has_option("--no-verify"),
         )
         _print_plan(wording.format_merge_title(plan, choices), wording.list_merge_plan_details(plan, choices))
+        print_missing_settings(_PREFIX, folder)
         return _PlannedMerge(agent, plan, choices)
 
     def _replan_if_base_changed(self, merge: _PlannedMerge) -> _PlannedMerge:
@@ -230,7 +239,11 @@ class _MergeCommand:
         The user must confirm a new plan. Raises RefusedError if the user declines.
         """
         folder = merge.plan.source.path
-        if self._args.has_option("--into") or checkout.find_checkout(folder).base == merge.plan.target:
+        if (
+            self._args.has_option("--into")
+            or merge.plan.is_in_place
+            or checkout.find_checkout(folder).base == merge.plan.target
+        ):
             return merge
         merge = self._plan_merge_and_print_plan(merge.agent, folder)
         if not self._ask_user_to_confirm(wording.format_merge_title(merge.plan, merge.options)):
@@ -267,10 +280,17 @@ class _MergeCommand:
             self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"),
         )
         subject = f"{branch}: " if name_branch and not result.message.startswith(branch) else ""
-        hints = ["--commit commits it"] * (not wording.has_work_to_merge(merge.plan, merge.options))
-        hints += ["--commit includes uncommitted files"] * failed_command.mentions_left_out_files(result.message)
-        hints += ["--ask-agent asks the agent to deal with that"] * (not self._args.has_option("--ask-agent"))
-        hint = f"; {', and '.join(hints)}" if hints and result.fix_prompt else ""
+        hints = ["--commit commits it"] * bool(
+            merge.plan.uncommitted_files and not wording.has_work_to_merge(merge.plan, merge.options)
+        )
+        hints += ["--commit includes uncommitted files"] * (
+            result.ran_without_files and not merge.options.commit_message
+        )
+        hints += ["--ask-agent asks the agent to deal with that"] * bool(
+            result.fix_prompt and not self._args.has_option("--ask-agent")
+        )
+        hints += ["see git config sot-tui.copy, .setup and .check"] * (result.failure is MergeFailureReason.PROJECT)
+        hint = f"; {', and '.join(hints)}" if hints else ""
         code = report_failure(f"{_PREFIX} {subject}{result.message}{hint}")
         if result.fix_prompt and asks:
             try:

@@ -11,7 +11,7 @@ import os
 
 from sot_tui.agents import catalog
 from sot_tui.base import options
-from sot_tui.base.errors import ExitCode, SotError
+from sot_tui.base.errors import ExitCode, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import get_current_comm_home
@@ -20,9 +20,11 @@ from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.shared.project_advice import print_missing_settings
 from sot_tui.verbs.spawn import print_undelivered_task, report_spawn_outcome, split_agent_arguments
 from sot_tui.wire import endpoints
 from sot_tui.work import new_worktree, project as projects, worktrees
+from sot_tui.work.working_copy import setup_command
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -45,7 +47,7 @@ Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent 
 The base is fetched first; if the local branch is merely behind, the worktree starts from the remote one.
 If a dashboard or the background service is running, and you ran `sot-tui join` or give --task or ARGS,
 the agent is started too; --no-row skips that. The task and ARGS work as in `sot-tui spawn`.
-Ignored files named in .worktreeinclude are copied, and the command in `git config sot-tui.setup` runs first.
+The ignored files in `git config sot-tui.copy` and .worktreeinclude are copied, and `sot-tui.setup` runs first.
 Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """
 _PREFIX = "sot-tui worktree-new:"
@@ -74,6 +76,7 @@ def main(argv: list[str]) -> int:
         return report_failure(f"{_PREFIX} {error.message}")
     print_stderr(*(f"{_PREFIX} {warning}" for warning in warnings))
     print_result(f"made {path} on {worktrees.branch_name_for_worktree(operands[0])}, from {base}")
+    print_missing_settings(_PREFIX, path)
     may_start = caller.name or caller.row.endswith(rows.SIDE_SHELL_SUFFIX) or task.strip() or agent_args
     if not args.has_option(_NO_ROW) and may_start and endpoints.find_local_daemon(home, os.environ).endpoint:
         return _spawn_agent_in_worktree(
@@ -129,14 +132,19 @@ def _restore_worktree(shortname: str, base: str) -> int:
 
 def _run_setup_command(path: str) -> str:
     """Run the project's setup command in a worktree created without an agent. Return an error, or ""."""
-    command, note = projects.find_pending_setup_command(path)
-    if command and (not os.isatty(0) or projects.confirm_setup_command(command, note)):
-        print_stderr(f"Setting up: {command}")
+    try:
+        command = setup_command.ask_for_approval(path) if os.isatty(0) else setup_command.read_pending_command(path)
+        if not command:
+            return ""
         with CommandOutputForwarder() as relay:
-            if code := projects.run_shell_command(path, command, relay.print_complete_lines):
-                return f"the set-up failed (exit {code}); the worktree stays, so you can run it there again"
-        os.unlink(note)
-    return ""
+            code = setup_command.run_setup(
+                path,
+                command,
+                lambda argv, environ: projects.run_program(argv, path, environ, relay.print_complete_lines),
+            )
+    except (SotError, OSError) as error:
+        return describe_error(error)
+    return f"the set-up failed (exit {code}); the worktree stays, so you can run it there again" if code else ""
 
 
 def _spawn_agent_in_worktree(home: CommHome, caller: SessionIdentity, request: spawning.SpawnRequest) -> ExitCode:

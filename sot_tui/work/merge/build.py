@@ -6,8 +6,9 @@ from contextlib import contextmanager
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
-from sot_tui.work.merge import failed_command, hooks, inspection, locking, messages, prompts, wording
-from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError, run_cancellable_command
+from sot_tui.work.merge import hooks, inspection, locking, messages, prompts, wording
+from sot_tui.work.merge.checking import ScratchCommands
+from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.work.merge.plan import MERGE, REBASE, SQUASH
 from sot_tui.work.merge.scratch import ScratchWorktree
 
@@ -16,8 +17,6 @@ if TYPE_CHECKING:
 
     from sot_tui.work.merge.context import CommandExitAndOutput, MergeContext
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
-
-_COMMAND_NOT_FOUND = 127
 
 
 class BuiltMergeCommit(NamedTuple):
@@ -44,7 +43,9 @@ def _is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
     has_rules = plan.configured_git_merge_options or {"merge.verifysignatures", "pull.twohead"}.intersection(
         plan.config
     )
-    return options.method == MERGE and not (plan.will_create_merge_or_squash_commit(options) or has_rules)
+    return options.method == MERGE and not (
+        plan.will_create_merge_or_squash_commit(options) or has_rules or plan.is_in_place
+    )
 
 
 def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
@@ -57,8 +58,12 @@ def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: 
             )
             scratch = ScratchWorktree(context, on_branch)
             scratch.check_out_target_branch()
-            _run_setup_command(context, on_branch, scratch)
-            _run_check_command(context, on_branch, scratch)
+            commands = ScratchCommands(context, on_branch, scratch, (plan.target, plan.commits.fork))
+            try:
+                commands.set_up()
+                commands.check()
+            finally:
+                commands.tear_down()
 
 
 def build_commit_refused_error(
@@ -82,11 +87,18 @@ class _MergeCommitBuilder:
     def __init__(self, context: MergeContext, plan: MergePlan, options: MergeOptions) -> None:
         self._context, self._plan, self._options = context, plan, options
         self._scratch = ScratchWorktree(context, plan)
+        self._commands = ScratchCommands(context, plan, self._scratch, (plan.target, plan.commits.start))
         self._runs_hooks = bool(plan.hooks_to_run(options))
         self._no_verify = () if options.hooks else ("--no-verify",)
         self._used_rerere = False
 
     def build_and_check(self) -> BuiltMergeCommit:
+        try:
+            return self._build_and_check()
+        finally:
+            self._commands.tear_down()
+
+    def _build_and_check(self) -> BuiltMergeCommit:
         context, plan, scratch = self._context, self._plan, self._scratch
         context.begin_stage(MergeStage.BUILDING)
         scratch.check_out_target_branch()
@@ -94,7 +106,10 @@ class _MergeCommitBuilder:
         if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
             scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
             set_up_tree = ""
-        {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._create_merge_commit)()
+        if plan.is_in_place:
+            self._commit_predicted_tree()
+        else:
+            {SQUASH: self._squash, REBASE: self._rebase}.get(self._options.method, self._create_merge_commit)()
         commit, tree = scratch.read_git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
         if commit == plan.commits.start:
             return BuiltMergeCommit(plan.onto, ())
@@ -105,8 +120,8 @@ class _MergeCommitBuilder:
             if self._runs_hooks:  # they may have edited files without committing them
                 scratch.restore_files(keep_untracked=set_up_tree == tree)
             if set_up_tree != tree:
-                _run_setup_command(context, plan, scratch)
-            _run_check_command(context, plan, scratch)
+                self._commands.set_up()
+            self._commands.check()
         return BuiltMergeCommit(commit, changes, self._used_rerere)
 
     def _run_setup_command_for_hooks(self) -> str:
@@ -117,13 +132,17 @@ class _MergeCommitBuilder:
         """
         plan, scratch = self._plan, self._scratch
         if not plan.settings.setup:
-            scratch.add_worktreeinclude_files_and_submodules()
+            scratch.add_ignored_files_and_submodules()
             return ""
         scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree or plan.commits.start)
-        _run_setup_command(self._context, plan, scratch)
+        self._commands.set_up()
         scratch.run_git_without_hooks("reset", "--quiet", "--hard")
         self._context.begin_stage(MergeStage.BUILDING)
         return plan.result.tree
+
+    def _commit_predicted_tree(self) -> None:
+        self._scratch.run_git_without_hooks("read-tree", "--reset", "-u", self._plan.result.tree)
+        self._run_git_commit("--file", self._scratch.write_message_file(self._options.commit_message))
 
     def _create_merge_commit(self) -> None:
         message = self._options.message
@@ -237,33 +256,3 @@ class _MergeCommitBuilder:
             message = f"A rebase would drop changes made in the merge commits of {plan.source.branch}. Merge or squash"
             raise MergeStoppedError(MergeFailureReason.BLOCKED, message)
         return changes
-
-
-def _run_setup_command(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
-    scratch.add_worktreeinclude_files_and_submodules()
-    if not plan.settings.setup:
-        return
-    context.begin_stage(MergeStage.SETUP)
-    argv = ("/bin/sh", "-c", plan.settings.setup)
-    code, output = run_cancellable_command(context, argv, scratch.path, scratch.environ)
-    if code and plan.settings.generated and not scratch.is_new:  # it may work only in a new worktree
-        scratch.delete_untracked_files(keep_generated=False)
-        scratch.add_worktreeinclude_files_and_submodules()
-        code, output = run_cancellable_command(context, argv, scratch.path, scratch.environ)
-    if code:
-        prompt = prompts.build_failed_command_prompt(plan, f"The set-up `{plan.settings.setup}`", output)
-        message = failed_command.describe_failed_command("set-up", code, plan.uncommitted_files)
-        raise MergeStoppedError(MergeFailureReason.SETUP, message, prompt, output)
-
-
-def _run_check_command(context: MergeContext, plan: MergePlan, scratch: ScratchWorktree) -> None:
-    context.begin_stage(MergeStage.CHECK)
-    code, output = run_cancellable_command(
-        context, ("/bin/sh", "-c", plan.settings.check), scratch.path, scratch.environ
-    )
-    if code:
-        prompt = prompts.build_failed_command_prompt(plan, f"The check `{plan.settings.check}`", output)
-        message = failed_command.describe_failed_command("check", code, plan.uncommitted_files)
-        if code == _COMMAND_NOT_FOUND and not plan.settings.setup:
-            message += ". It runs in a clean checkout, so install its tools with git config sot-tui.setup"
-        raise MergeStoppedError(MergeFailureReason.CHECK, message, prompt, output)

@@ -10,6 +10,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.work import git, remove_worktree, worktrees
 from sot_tui.work.merge.target import list_agents_and_shells_in_checkout
+from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
+from sot_tui.work.working_copy import disposable, teardown
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -29,6 +31,7 @@ def predict_reason_to_keep_worktree(
     present: Sequence[AgentOrShellInFolder],
     *,
     committed: bool,
+    consent: RemovalConsent,
 ) -> str:
     """Return why a worktree would be kept after its merge, or "" if it would be removed.
 
@@ -39,7 +42,7 @@ def predict_reason_to_keep_worktree(
             reason = "has not finished its turn" if occupant.in_turn else "may still be busy; end it first"
             return f"{occupant.name} {reason}"
     ending = [occupant for occupant in present if occupant.row]
-    return find_reason_to_keep_worktree(home, repo, tree, target, ending, committed=committed)
+    return find_reason_to_keep_worktree(home, repo, tree, target, ending, committed=committed, consent=consent)
 
 
 def find_reason_to_keep_worktree(
@@ -50,6 +53,7 @@ def find_reason_to_keep_worktree(
     ending: Sequence[AgentOrShellInFolder] | None = None,
     *,
     committed: bool = False,
+    consent: RemovalConsent = NO_CONSENT,
 ) -> str:
     """Return why `worktree-clean` would keep a worktree, or "" if it would remove it.
 
@@ -70,19 +74,30 @@ def find_reason_to_keep_worktree(
     with suppress(OSError):
         cwd = os.getcwd()
     reasons = [worktrees.find_removal_blocker(state, cwd, named=True, ignored=True)]
-    if state.blocking_ignored and state.origin:
-        reasons.append(
-            f"it has ignored files that exist only there: {worktrees.join_names_with_limit(state.blocking_ignored)}"
-        )
+    if state.origin:
+        reasons.append(consent.describe_other_ignored_files(state))
     if any(reasons):
         return "; ".join(filter(None, reasons))
     return remove_worktree.find_reason_to_keep_parent_worktree(repo, tree, target) or (
         remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, [item.row for item in ending or ()])
+        or teardown.find_blocker(tree.path, consent.teardown)
     )
 
 
+def list_ignored_files_to_lose(folder: str) -> tuple[str, ...]:
+    """Name the ignored files that exist only in a worktree of ours, as its reason to stay does. Raises RefusedError."""
+    top = git.read_output(folder, "rev-parse", "--show-toplevel")
+    if not os.path.exists(f"{git.find_git_folder(top)}/{worktrees.ORIGIN_FILE}"):
+        return ()
+    return disposable.find_files_blocking_removal(top, disposable.list_ignored_paths(top, "traditional"))
+
+
 def remove_merged_worktree(
-    context: MergeContext, source: Worktree, target: str, confirmed: Sequence[AgentOrShellInFolder]
+    context: MergeContext,
+    source: Worktree,
+    target: str,
+    confirmed: Sequence[AgentOrShellInFolder],
+    consent: RemovalConsent = NO_CONSENT,
 ) -> str:
     """Remove a merged worktree and its branch, after stopping the agents and shells in it.
 
@@ -98,7 +113,7 @@ def remove_merged_worktree(
         raise RefusedError(f"{busy[0]} has started working there")
     if confirmed and (  # the check may have taken minutes, and no agent should end for a worktree that stays
         reason := find_reason_to_keep_worktree(
-            context.home, git.find_repository(source.path), source, target, confirmed
+            context.home, git.find_repository(source.path), source, target, confirmed, consent=consent
         )
     ):
         raise RefusedError(reason)
@@ -113,7 +128,8 @@ def remove_merged_worktree(
     repo = git.find_repository(source.path)
     if source not in repo.linked:
         raise RefusedError(f"{source.branch} has changed since")
-    if reason := find_reason_to_keep_worktree(context.home, repo, source, target):
+    if reason := find_reason_to_keep_worktree(context.home, repo, source, target, consent=consent):
         raise RefusedError(reason)
+    remove_worktree.tear_down(context.home.clock, source.path, consent.teardown)
     reason = remove_worktree.remove_worktree_and_branch(repo, source)
     return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"

@@ -25,6 +25,7 @@ class MergeStage(Enum):
     BUILDING = "merging"
     SETUP = "setting up"
     CHECK = "checking"
+    BASE = "failed; trying the base alone"
     LANDING = "landing"
     CLEANUP = "cleaning up"
 
@@ -39,6 +40,8 @@ class MergeFailureReason(Enum):
     """Git refused to make the commit, for example because of a hook or a missing signature."""
     SETUP = "set-up"
     CHECK = "check"
+    PROJECT = "project"
+    """The set-up or check fails without the agent's work too, or would reach into another checkout."""
     BRANCH_CHANGED = "branch changed"
     """The branch, its uncommitted files or the project's commands are no longer those in the plan."""
     TARGET_MOVED = "target moved"
@@ -61,6 +64,8 @@ class MergeResult(NamedTuple):
     commit: str = ""
     """The target's new commit, if it moved."""
     previous_commit: str = ""
+    ran_without_files: bool = False
+    """The set-up or check failed, and there are uncommitted files that it did not see."""
 
 
 class MergeStoppedError(RefusedError):
@@ -86,7 +91,7 @@ class MergeContext(NamedTuple):
     end_row: Callable[[str], None]
     """Stops an agent's terminal and removes it, given its id."""
     on_output: Callable[[bytes], None]
-    """Receives the output of hooks, the set-up and the check, as in `project.run_shell_command`."""
+    """Receives the output of hooks, the set-up and the check, as in `project.run_program`."""
     requester: str = "the user"
     """Who asked for the merge, as it is written in the event log."""
     on_stage: Callable[[MergeStage], None] = lambda _: None
@@ -127,9 +132,15 @@ class CommandExitAndOutput(NamedTuple):
 
 
 def run_cancellable_command(
-    context: MergeContext, argv: Sequence[str], folder: str, environ: dict[str, str], *, show_output: bool = True
+    context: MergeContext,
+    argv: Sequence[str],
+    folder: str,
+    environ: dict[str, str],
+    *,
+    show_output: bool = True,
+    stop_children: bool = True,
 ) -> CommandExitAndOutput:
-    """Run a program until it ends or the merge is cancelled. Processes that it leaves running are stopped."""
+    """Run a program until it ends or the merge is cancelled. By default, what it leaves running is stopped."""
     tail = OutputTail()
 
     def on_output(data: bytes) -> None:
@@ -138,5 +149,5 @@ def run_cancellable_command(
         context.on_output(data if show_output else b"")
 
     return CommandExitAndOutput(
-        project.run_program(argv, folder, environ, on_output, stop_children=True), tail.get_last_lines()
+        project.run_program(argv, folder, environ, on_output, stop_children=stop_children), tail.get_last_lines()
     )

@@ -5,16 +5,26 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches.landed import SQUASH_TRAILER
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.work.merge.plan import MergePlan
 
 
-def suggest_commit_message(plan: MergePlan) -> str:
-    """Return a message for committing the files that the agent left uncommitted, such as `Update a.py, b.py`."""
+def suggest_commit_message(plan: MergePlan, topics: Sequence[str]) -> str:
+    """Return a message for the agent's uncommitted files, from `topics`: its task and its title.
+
+    If neither is known, or a recent commit has used them, the message names the files: `Update a.py, b.py`.
+    """
+    subjects = sorted(filter(None, map(make_commit_subject, topics)), key=lambda subject: subject.endswith("…"))
+    log = ("log", "-20", "--no-show-signature", "--format=%s", plan.source.head, "--")
+    if subjects and subjects[0] not in git.read_output(plan.source.path, *log).split("\n"):
+        return subjects[0]
     names = [sanitize_line(os.path.basename(name.rstrip("/"))) for name in plan.uncommitted_files]
     return f"{plan.uncommitted_verb} {worktrees.join_names_with_limit(names, 3)}"
 

@@ -6,15 +6,19 @@ Planning changes no file, index or ref, and runs no hook. The plan is brought up
 from __future__ import annotations
 
 import os
+import time
 from functools import partial
 
+from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.status_text import describe_pull_request_status
 from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
+from sot_tui.work.earlier_changes import EarlierChanges, find_earlier_changes
 from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.work.merge.commits import CommitsToMerge, select_commits_to_merge
 from sot_tui.work.pulls.tracking import PullRequestTracker
+from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -86,6 +90,24 @@ class MergePlan(NamedTuple):
     keep_reason_if_committed: str = "its removal was not planned"
     open_pull_request: str = ""
     """A description of the branch's open pull request and its checks, as last fetched, or ""."""
+    consent: RemovalConsent = NO_CONSENT
+    unchosen_files: tuple[str, ...] = ()
+    """In the main checkout, the uncommitted files that are not in `uncommitted_files`, and are never committed."""
+    earlier: EarlierChanges = EarlierChanges()
+
+    @property
+    def is_in_place(self) -> bool:
+        """Whether files of the main checkout are committed to its own branch, and nothing is merged."""
+        return self.source.branch == self.target and self.is_main_checkout and self.source.head == self.onto
+
+    @property
+    def is_main_checkout(self) -> bool:
+        return self.source.path == os.path.realpath(self.repo.main.path)
+
+    @property
+    def files_left_out(self) -> tuple[str, ...]:
+        """The uncommitted files that a check of this plan does not see."""
+        return self.unchosen_files if self.is_in_place else self.uncommitted_files + self.unchosen_files
 
     @property
     def commit_subjects(self) -> tuple[str, ...]:
@@ -100,6 +122,8 @@ class MergePlan(NamedTuple):
     @property
     def default_method(self) -> str:
         """The default merge method, used unless the user chooses another."""
+        if self.is_in_place:
+            return MERGE
         return (self.settings.method if self.commit_subjects or self.uncommitted_files else "") or MERGE
 
     @property
@@ -130,6 +154,8 @@ class MergePlan(NamedTuple):
 
     def will_create_merge_or_squash_commit(self, options: MergeOptions) -> bool:
         """Return whether git makes a squash or merge commit, as opposed to a fast-forward or a rebase."""
+        if self.is_in_place:
+            return False
         if options.method != MERGE:
             return options.method == SQUASH
         never_forwards = self.config.get("merge.ff", "").lower() in _FALSE_WORDS
@@ -156,11 +182,19 @@ class MergePlan(NamedTuple):
 
 
 def plan_merge(
-    home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellInFolder], into: str = "", *, clean: bool = True
+    home: CommHome,
+    folder: str,
+    all_occupants: Sequence[AgentOrShellInFolder],
+    into: str = "",
+    *,
+    clean: bool = True,
+    consent: RemovalConsent = NO_CONSENT,
+    chosen: Sequence[str] | None = None,
 ) -> MergePlan:
     """Plan the merge of the branch that is checked out in `folder`. Raises SotError if there is nothing to merge.
 
-    `clean=False` skips the slow check of whether the worktree could be removed afterwards.
+    `clean=False` skips the slow check of whether the worktree could be removed afterwards. In the main checkout,
+    `chosen` names the uncommitted files that may be committed; by default those that changed since its agent started.
     """
     try:
         plan = plan_merge_of_committed_work(work_tree := _find_source_checkout(folder, into), all_occupants)
@@ -180,16 +214,37 @@ def plan_merge(
             uncommitted_verb=files.verb,
             working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
             rows=tuple(occupant for occupant in present if occupant.row),
+            consent=consent,
         )
+        if plan.is_main_checkout:
+            plan = _choose_files(plan, present, chosen)
         if not clean:
             return plan
-        predict = partial(cleanup.predict_reason_to_keep_worktree, home, plan.repo, plan.source, plan.target, present)
+        predict = partial(
+            cleanup.predict_reason_to_keep_worktree, home, plan.repo, plan.source, plan.target, present, consent=consent
+        )
         reason = predict(committed=False)
         return plan._replace(
             keep_reason=reason, keep_reason_if_committed=predict(committed=True) if files.names else reason
         )
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
+
+
+def _choose_files(plan: MergePlan, present: Sequence[AgentOrShellInFolder], chosen: Sequence[str] | None) -> MergePlan:
+    top, names = plan.source.path, plan.uncommitted_files
+    ages = [processes.read_process_age_secs(occupant.pid) for occupant in present if occupant.pid and plan.is_in_place]
+    has_record = any(occupant.row for occupant in present)
+    starts = [time.time() - age for age in ages if isinstance(age, float) and not has_record]
+    earlier = find_earlier_changes(top, names, min(starts, default=0.0))
+    wanted = set(names) - set(earlier.untouched) if chosen is None else set(chosen)
+    files = tuple(name for name in names if name in wanted)
+    return plan._replace(
+        uncommitted_files=files,
+        uncommitted_fingerprint=uncommitted.fingerprint_files(top, files),
+        unchosen_files=tuple(name for name in names if name not in wanted),
+        earlier=earlier,
+    )
 
 
 def list_target_branches(plan: MergePlan) -> list[str]:
@@ -200,7 +255,8 @@ def list_target_branches(plan: MergePlan) -> list[str]:
     options = ("--sort=-committerdate", f"--count={_MAX_TARGETS}", "--format=%(refname:lstrip=2)")
     names = git.read_output(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
     others = sorted(names, key=lambda name: name.startswith(worktrees.BRANCH_PREFIX))
-    return [name for name in dict.fromkeys((plan.target, *others)) if name != plan.source.branch]
+    can_commit = plan.is_main_checkout and bool(plan.uncommitted_files or plan.unchosen_files)
+    return [name for name in dict.fromkeys((plan.target, *others)) if name != plan.source.branch or can_commit]
 
 
 def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
@@ -215,8 +271,12 @@ def _find_source_checkout(folder: str, into: str) -> checkout.Checkout:
             f"Nothing to merge in {work_tree.top}: {'its head is detached' if work_tree.head else 'no commits'}"
         )
     if (into or work_tree.base) in {"", work_tree.branch}:
+        is_main = work_tree.git_folder == work_tree.common
+        if is_main and uncommitted.read_uncommitted_files(work_tree.top).names:
+            return work_tree._replace(base=work_tree.branch)
         raise RefusedError(
-            f"{work_tree.branch} has no base to merge into. Name another branch with sot-tui merge --into"
+            f"{work_tree.branch} has no base to merge into{', and nothing to commit' * is_main}. "
+            "Name another branch with sot-tui merge --into"
         )
     return work_tree._replace(base=into or work_tree.base)
 

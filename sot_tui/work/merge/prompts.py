@@ -62,7 +62,9 @@ def build_failed_command_prompt(plan: MergePlan, command: str, output: Sequence[
     `command` is the text by which the prompt refers to that command.
     """
     branch, target = plan.source.branch, plan.target
-    if target == branch or not plan.commits_behind_target:
+    if plan.is_in_place:
+        request = f"{command} fails on a clean checkout of {branch} with your changes. Please fix that."
+    elif target == branch or not plan.commits_behind_target:
         request = f"{command} fails on a clean checkout of {branch}. Please fix that and commit."
     else:
         request = (
@@ -70,7 +72,7 @@ def build_failed_command_prompt(plan: MergePlan, command: str, output: Sequence[
             f"`git merge {shlex.quote(target)}` in your folder, fix the failure and commit. "
             f"Do not change {target} itself."
         )
-    if plan.uncommitted_files:
+    if plan.uncommitted_files and not plan.is_in_place:
         names = join_names_with_limit([sanitize_line(name) for name in plan.uncommitted_files])
         request += f" It ran without your uncommitted changes to {names}."
     return _append_command_output(request, output)

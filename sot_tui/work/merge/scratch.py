@@ -10,14 +10,16 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from functools import cached_property
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import git, ignored_files, project_environment
+from sot_tui.work import git, ignored_files, project
 from sot_tui.work.merge import hooks, inspection, locking
 from sot_tui.work.merge.context import run_cancellable_command
+from sot_tui.work.working_copy.environment import describe_working_copy
 
 if TYPE_CHECKING:
     from sot_tui.work.merge.context import CommandExitAndOutput, MergeContext
@@ -66,9 +68,15 @@ class ScratchWorktree:
         digest = hashlib.sha256(os.fsencode(plan.common)).hexdigest()[:16]
         self._parent = os.path.realpath(f"{paths.tui_state_folder(os.environ)}/scratch/{digest}")
         self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project_path) or 'project'}"
-        self.environ = _build_env_for_scratch_worktree(self.path, (plan.source.path, plan.checkout))
+        self.working_copy = describe_working_copy(plan.repo, self.path, self._git_folder)
+        self._environ = _remove_agent_variables(project.environ_without_git_repo_variables())
         self.is_new = not os.path.isdir(self.path)
         """Whether nothing is left in it from earlier merges."""
+
+    @cached_property
+    def command_environ(self) -> dict[str, str]:
+        """The environment of hooks and of the project's commands. Read it only once files are checked out."""
+        return self.working_copy.build_environment(self._environ)
 
     def check_out_target_branch(self) -> None:
         """Check out the target branch at the commit that the merge builds on.
@@ -121,14 +129,20 @@ class ScratchWorktree:
     def run_git_without_hooks(self, *args: str) -> None:
         """Run a git command that rewrites the scratch worktree, without hooks. Raises RefusedError if it fails."""
         argv = ["git", *self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args]
-        code, output = run_cancellable_command(self._context, argv, self.path, self.environ, show_output=False)
+        code, output = run_cancellable_command(self._context, argv, self.path, self._environ, show_output=False)
         if code:
             raise RefusedError(f"The scratch worktree {self.path} could not be prepared: {' '.join(output[-2:])}")
 
     def run_git_with_hooks(self, *args: str, show_output: bool) -> CommandExitAndOutput:
         """Run git as the user would, with the hooks that can refuse a commit."""
-        argv = ["git", "-c", f"core.hooksPath={self.hooks_folder}", *args]
-        environ = self.environ | {"GIT_EDITOR": ":", "GIT_TERMINAL_PROMPT": "0"}
+        import shutil  # noqa: PLC0415  (slow to import)
+
+        # The hooks' PATH begins in the scratch worktree, where a branch could have put a `git` of its own.
+        argv = [shutil.which("git") or "git", "-c", f"core.hooksPath={self.hooks_folder}", *args]
+        environ = (self.command_environ if self._plan.hooks else self._environ) | {
+            "GIT_EDITOR": ":",
+            "GIT_TERMINAL_PROMPT": "0",
+        }
         return run_cancellable_command(self._context, argv, self.path, environ, show_output=show_output)
 
     def read_git_output(self, *args: str) -> str:
@@ -145,9 +159,9 @@ class ScratchWorktree:
         _write_file(path := f"{self._git_folder}/sot-tui-message", f"{message}\n")
         return path
 
-    def add_worktreeinclude_files_and_submodules(self) -> None:
-        """Add what the project's commands need besides tracked files: `.worktreeinclude` files and submodules."""
-        if errors := ignored_files.copy_worktreeinclude_files(self._plan.checkout, self.path):
+    def add_ignored_files_and_submodules(self) -> None:
+        """Add what the project's commands need besides tracked files: ignored files and submodules."""
+        if errors := ignored_files.copy_project_files(self._plan.checkout, self.path):
             raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")
         self.check_out_submodules()
 
@@ -278,29 +292,14 @@ def _list_config_files(folder: str) -> list[str]:
     return [os.path.realpath(os.path.join(folder, path)) for path in files]
 
 
-def _build_env_for_scratch_worktree(scratch: str, checkouts: tuple[str, ...]) -> dict[str, str]:
-    """Return this process's environment without the variables that refer to an agent or to another checkout.
-
-    An active virtualenv or a PYTHONPATH would otherwise make the project's check test that other checkout's code.
-    """
+def _remove_agent_variables(environ: dict[str, str]) -> dict[str, str]:
     agent_variables = {
         name for agent in catalog.BUILT_IN.values() for name in (*agent.marks, *agent.telltales, agent.session_variable)
     }
-    environ = {
+    return {
         name: value
-        for name, value in project_environment.strip_other_project_variables(
-            {**os.environ, "PWD": scratch}, scratch
-        ).items()
+        for name, value in environ.items()
         if name not in agent_variables and not name.startswith(_SESSION_PREFIXES)
-    }
-    projects = [top for top in checkouts if not f"{paths.home_folder(environ)}/".startswith(f"{top}/")]
-
-    def redirect_path_to_scratch(entry: str) -> str:
-        return next((scratch + entry.removeprefix(top) for top in projects if f"{entry}/".startswith(f"{top}/")), entry)
-
-    search_paths = {name: value for name, value in environ.items() if name.endswith("PATH")}
-    return environ | {
-        name: ":".join(map(redirect_path_to_scratch, value.split(":"))) for name, value in search_paths.items()
     }
 
 

@@ -18,6 +18,7 @@ from sot_tui.work.merge import (
     build,
     cleanup,
     fast_forward,
+    in_place,
     locking,
     plan as plans,
     records,
@@ -47,6 +48,8 @@ def execute_merge_plan(context: MergeContext, shown: MergePlan, options: MergeOp
         with locking.lock_repository(context, shown.common, shown.target_folder):
             plan = _replan_if_outdated(context, shown, repair=True)
             _raise_if_merge_is_blocked(plan, options)
+            if plan.is_in_place:
+                return _commit_in_place(context, plan, options)
             if plan.will_commit_uncommitted_files(options):
                 plan = _commit_uncommitted_files(context, plan, options)
                 _raise_if_merge_is_blocked(plan, options)
@@ -76,16 +79,20 @@ def dry_run_merge(
     try:
         with locking.lock_repository(context, shown.common, shown.target_folder):
             plan = _replan_if_outdated(context, shown, repair=False)
-            if onto:
+            if onto and not plan.is_in_place:
                 plan = _replan_merge_from_commit(context, plan, plan.source.head, onto)
             _raise_if_merge_is_blocked(plan, options)
-            if plan.will_commit_uncommitted_files(options):
-                tip = uncommitted.create_preview_commit(plan.source, options.commit_message)
+            if plan.will_commit_uncommitted_files(options) and not plan.is_in_place:
+                tip = uncommitted.create_preview_commit(plan.source, plan.uncommitted_files, options.commit_message)
                 plan = _replan_after_committing_files(context, plan, tip, onto)
                 _raise_if_merge_is_blocked(plan, options)
             if not run_commands:
                 options = options._replace(check=False)
                 plan = plan._replace(hooks=()) if plan.settings.setup else plan
+            if plan.is_in_place:
+                return MergeResult(
+                    ok=True, message="", commit=in_place.build_checked_commit(context, plan, options).commit
+                )
             if not plan.commit_subjects:
                 return MergeResult(ok=True, message="", commit=plan.onto)
             built = build.build_and_check_merge_commit(context, plan, options)
@@ -140,6 +147,8 @@ def _replan_merge_from_commit(context: MergeContext, shown: MergePlan, tip: str,
         uncommitted_fingerprint=shown.uncommitted_fingerprint,
         working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
         rows=shown.rows,
+        consent=shown.consent,
+        unchosen_files=shown.unchosen_files,
         keep_reason=shown.keep_reason,
         keep_reason_if_committed=shown.keep_reason_if_committed,
     )
@@ -167,8 +176,9 @@ def _raise_if_source_changed(plan: MergePlan) -> None:
 def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: MergeOptions) -> MergePlan:
     source = plan.source
     context.begin_stage(MergeStage.COMMITTING)
+    names = plan.uncommitted_files if plan.is_main_checkout else uncommitted.read_uncommitted_files(source.path).names
     if (
-        uncommitted.read_uncommitted_files(source.path).fingerprint != plan.uncommitted_fingerprint
+        uncommitted.fingerprint_files(source.path, names) != plan.uncommitted_fingerprint
         or any(
             occupant.in_turn
             for occupant in targets.list_agents_and_shells_in_checkout(source.path, context.list_occupants())
@@ -176,11 +186,23 @@ def _commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: M
         or worktrees.detect_git_operation_in_progress(os.listdir(git.find_git_folder(source.path)))
     ):
         raise _build_branch_changed_error(plan)
-    if failed := uncommitted.commit_all_files(
-        context, source, options.commit_message, plan.hooks, verify=options.hooks
+    if failed := uncommitted.commit_files(
+        context, source, names, options.commit_message, plan.hooks, verify=options.hooks
     ):
         raise build.build_commit_refused_error(plan, source.path, failed.outcome, failed.hook)
     return _replan_after_committing_files(context, plan, git.read_output(source.path, "rev-parse", "HEAD"))
+
+
+def _commit_in_place(context: MergeContext, plan: MergePlan, options: MergeOptions) -> MergeResult:
+    built = in_place.build_checked_commit(context, plan, options)
+    _raise_if_source_changed(plan)
+    folder = _find_target_checkout_or_raise(context, plan, built._replace(changes=()))
+    context.begin_stage(MergeStage.LANDING)
+    in_place.land_commit(plan, built)
+    summary = wording.format_merge_title(plan, options, done=True)
+    _log_landing(context, plan, options, summary, built.commit)
+    _run_post_commit_hook(context, plan, folder)
+    return MergeResult(ok=True, message=summary, commit=built.commit, previous_commit=plan.onto)
 
 
 def _find_target_checkout_or_raise(context: MergeContext, plan: MergePlan, built: build.BuiltMergeCommit) -> str:
@@ -218,11 +240,15 @@ def _apply_merge_to_target_branch(
         wording.format_merge_title(plan, options, done=True)
         + ", with recorded conflict resolutions" * built.used_rerere
     )
-    skipped = "".join(f", skipping {step}" for step in wording.list_checks_disabled_by_options(plan, options))
-    log_merge_event(context, plan.repo.project_path, f"{summary} ({plan.onto[:12]}..{new[:12]}){skipped}", good=True)
+    _log_landing(context, plan, options, summary, new)
     if folder and options.method == plans.SQUASH:
         _run_post_commit_hook(context, plan, folder)
     return MergeResult(ok=True, message=summary, commit=new, previous_commit=plan.onto)
+
+
+def _log_landing(context: MergeContext, plan: MergePlan, options: MergeOptions, summary: str, new: str) -> None:
+    skipped = "".join(f", skipping {step}" for step in wording.list_checks_disabled_by_options(plan, options))
+    log_merge_event(context, plan.repo.project_path, f"{summary} ({plan.onto[:12]}..{new[:12]}){skipped}", good=True)
 
 
 def _build_merge_record(context: MergeContext, plan: MergePlan, options: MergeOptions, new: str) -> records.MergeRecord:
@@ -238,7 +264,7 @@ def _build_merge_record(context: MergeContext, plan: MergePlan, options: MergeOp
 
 
 def _run_post_commit_hook(context: MergeContext, plan: MergePlan, folder: str) -> None:
-    """Run the `post-commit` hook in `folder` after a squash. As in git, a failure of the hook is ignored."""
+    """Run the `post-commit` hook in `folder`. As in git, a failure of the hook is ignored."""
     for hook in plan.hooks:
         if hook.name == "post-commit":
             with suppress(SotError, OSError):
@@ -261,7 +287,7 @@ def _clean_up_after_merge(
         context.on_stage(MergeStage.CLEANUP)
         if plan.keep_reason:
             return result._replace(message=f"{result.message}. Its folder stays: {plan.keep_reason}")
-        removal = cleanup.remove_merged_worktree(context, source, plan.target, plan.rows)
+        removal = cleanup.remove_merged_worktree(context, source, plan.target, plan.rows, plan.consent)
     except (SotError, OSError) as error:
         removal = f"Its folder stays: {describe_error(error)}"
     return result._replace(message=f"{result.message}. {removal}")

@@ -16,6 +16,7 @@ from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans,
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.merge_log import log_merge_event
 from sot_tui.work.merge.wording import describe_updated_folder
+from sot_tui.work.working_copy import setup_command
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -168,11 +169,11 @@ def _recreate_worktree(top: str, record: records.MergeRecord) -> None:
     git_folder = git.read_output(record.folder, "rev-parse", "--absolute-git-dir")
     files = {worktrees.ORIGIN_FILE: record.origin}
     if project.read_project_settings(top).setup:
-        files[project.SETUP_PENDING_FILE] = ""
+        files[setup_command.PENDING_FILE] = ""
     for name, text in files.items():
         with open(f"{git_folder}/{name}", "wb") as file:
             file.write(os.fsencode(text))
-    if errors := ignored_files.copy_worktreeinclude_files(
+    if errors := ignored_files.copy_project_files(
         top, record.folder
     ) + worktree_hooks.copy_ignored_git_hooks_to_worktree(top, record.folder):
         raise RefusedError(errors[0])

@@ -28,6 +28,8 @@ def has_work_to_merge(plan: MergePlan, options: MergeOptions) -> bool:
 
 def format_merge_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) -> str:
     """Return a plan's heading, such as `Merge wt/fix into main`, or with `done` the same in the past tense."""
+    if plan.is_in_place:
+        return f"{'Committed' if done else 'Commit'} {_pluralize(len(plan.uncommitted_files), 'file')} to {plan.target}"
     if not has_work_to_merge(plan, options):
         return f"{plan.source.branch} has no commits to merge into {plan.target}"
     present, past, preposition = _VERBS.get(options.method, _MERGE_VERB)
@@ -49,6 +51,14 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
         return build_failed_merge_result(
             MergeFailureReason.BLOCKED, f"{plan.working_agent} has not finished its turn. Commit when it has"
         )
+    if plan.is_in_place:
+        problem = (
+            "The files are not committed"
+            if plan.uncommitted_files
+            else "No file is chosen. Those from before the agent started are left out"
+        )
+        problem = plan.target_blocker if commits_first else problem
+        return build_failed_merge_result(MergeFailureReason.BLOCKED, problem) if problem else None
     if plan.commits.reverted:
         message = (
             f"{plan.target} has reverted {_pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
@@ -108,7 +118,9 @@ def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
         return obstacle.fix_prompt
     if not plan.result.tree:
         return prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
-    return prompts.build_commit_work_prompt(plan) if plan.uncommitted_files and not obstacle else ""
+    return (
+        prompts.build_commit_work_prompt(plan) if plan.uncommitted_files and not (obstacle or plan.is_in_place) else ""
+    )
 
 
 def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
@@ -134,13 +146,25 @@ def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
 
 def list_merge_plan_details(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
     """Return everything that the merge will do, and what it skips, as (label, text) pairs."""
-    source, details = plan.source, _list_merge_summary_fields(plan, options) if has_work_to_merge(plan, options) else []
+    source, details = plan.source, _list_commands(plan, options)
+    if plan.is_in_place:
+        details += [
+            ("Commits", join_names_with_limit(plan.uncommitted_files)),
+            *_describe_file_choice(plan),
+            ("Hooks", ", ".join(plan.hooks_to_run(options))),
+            ("Skips", "; ".join(list_checks_disabled_by_options(plan, options))),
+        ]
+        return [(label, text) for label, text in details if text]
+    if has_work_to_merge(plan, options):
+        details += [*_list_merge_summary_fields(plan, options), *_describe_file_choice(plan)]
     if plan.uncommitted_files and not plan.will_commit_uncommitted_files(options):
         count = _pluralize(len(plan.uncommitted_files), "file")
         details.append(("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}"))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
         details += [("Ends", ", ".join(occupant.name for occupant in plan.rows)), ("Removes", branch_and_folder)]
+        if plan.consent.ignored:
+            details.append(("Deletes", f"For good, the ignored {join_names_with_limit(plan.consent.ignored, 30)}"))
     else:
         details += [
             ("Keeps", branch_and_folder),
@@ -152,10 +176,32 @@ def list_merge_plan_details(plan: MergePlan, options: MergeOptions) -> list[tupl
     return [(label, text) for label, text in details if text]
 
 
+def _list_commands(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
+    """List the project's commands that will run. They come first in a plan, to be always visible."""
+    settings = plan.settings
+    if not has_work_to_merge(plan, options):
+        return [("Teardown", settings.teardown)] if will_remove_worktree(plan, options) else []
+    check = settings.check if options.check else ""
+    sets_up = check or plan.hooks_to_run(options)
+    return [
+        ("Set-up", settings.setup if sets_up else ""),
+        ("Check", check if settings.check else "Not set, so this work is not tested"),
+        ("Teardown", settings.teardown if sets_up or will_remove_worktree(plan, options) else ""),
+    ]
+
+
+def _describe_file_choice(plan: MergePlan) -> list[tuple[str, str]]:
+    mixed = join_names_with_limit(sorted(set(plan.earlier.edited_since).intersection(plan.uncommitted_files)), 3)
+    return [
+        ("Includes", mixed and f"Edits from before the agent started, in {mixed}"),
+        ("Left out", join_names_with_limit(plan.unchosen_files, 3)),
+    ]
+
+
 def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
     counts = {word: int(count) for count, word in re.findall(r"(\d+) (file|ins|del)", plan.shortstat)}
     size = f"{_pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
-    check, hooks = plan.settings.check if options.check else "", plan.hooks_to_run(options)
+    hooks = plan.hooks_to_run(options)
     conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts) or "In renamed folders"
     if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
         conflicts += ", unless git resolves them"
@@ -165,8 +211,6 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[t
     uncommitted = _pluralize(len(plan.uncommitted_files), "uncommitted file")
     files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
     return [
-        ("Set-up", plan.settings.setup if check or hooks else ""),  # the commands come first, to be always visible
-        ("Check", check if plan.settings.check else "Not set. To add one: git config sot-tui.check COMMAND"),
         ("Bypasses", plan.open_pull_request),
         ("First", files if plan.will_commit_uncommitted_files(options) else ""),
         ("Adds", f"{_pluralize(len(plan.commit_subjects), 'commit')}, {size}" if plan.commit_subjects else ""),

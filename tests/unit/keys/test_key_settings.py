@@ -91,3 +91,8 @@ def test_every_action_when_rebound_then_the_new_key_stands_for_its_default(load)
         defaults = get_default_keys(action)
         assert (warnings, keymap.translate_to_default_key(keys[0], action.where)) == ([], defaults[0]), action
         assert keymap.translate_to_default_key(defaults[0], action.where) is None, action
+
+
+def test_new_action_when_older_settings_use_its_key_then_they_keep_working(load):
+    keymap, warnings = load('[keys]\nnew_agent = "K"\n')
+    assert (warnings, keymap.translate_to_default_key("K", KeyContext.AGENTS)) == ([], "n")

@@ -1,0 +1,43 @@
+"""Turns a task, as people type it, into a worktree's name or a commit's subject. No I/O."""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base.text import sanitize_line
+
+_SUBJECT_CHARS = 72
+_POLITE_OPENING = re.compile(
+    r"(?i)^(?:(?:hi|hey|hello|ok|okay|now|please|pls|kindly|just|(?:can|could|would|will) (?:you|we)|let['’]?s|help me"
+    r"|go ahead and|(?:i|we)(?: want| need| would like|['’]d like)(?: you)? to|(?:we|you) should|try to)[\s,!:]+)+"
+)
+_FILLER = re.compile(
+    r"a|an|the|this|that|these|those|my|our|your|its|it|i|me|we|us|you|to|of|in|on|at|for|from|with|by|into|as|and|or"
+    r"|so|is|are|be|was|do|does|there|some|all|any|also|just|please|should|can|could|would|sure|s|t"
+)
+
+
+def _strip_opening(text: str) -> str:
+    return _POLITE_OPENING.sub("", re.sub(r"^(?:[#>*-]+\s+)+", "", text.strip()))
+
+
+def make_worktree_name(text: str) -> str:
+    """Return up to three telling words of a text, such as `raise-tax-21`. Empty if it has none in Latin letters."""
+    import unicodedata  # noqa: PLC0415  (slow to import)
+
+    decomposed = unicodedata.normalize("NFKD", _strip_opening(text[:300]).casefold())
+    words = re.findall(r"[a-z0-9]+", "".join(char for char in decomposed if not unicodedata.combining(char)))
+    telling = [word for word in words if not _FILLER.fullmatch(word)] or words
+    return "-".join(word[:12] for word in telling[:3])
+
+
+def make_commit_subject(text: str) -> str:
+    """Return a task's first sentence as a commit's subject, ending in `…` if it is cut. Empty for a slash command."""
+    sentence = re.split(r"\n|(?<!\be\.g)(?<!\bi\.e)[.?!](?:\s|$)", _strip_opening(text), maxsplit=1)[0]
+    subject = sanitize_line(re.sub(r"(?i),? (?:please|thanks)$|:$", "", " ".join(sentence.split())))
+    if subject.startswith("/"):
+        return ""
+    if len(subject) > _SUBJECT_CHARS:
+        subject = f"{subject[: _SUBJECT_CHARS - 1].rsplit(' ', 1)[0].rstrip(',;')}…"
+    first_word = subject.partition(" ")[0]
+    return subject[0].upper() + subject[1:] if first_word.isalpha() and first_word.islower() else subject

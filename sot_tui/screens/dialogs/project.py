@@ -1,0 +1,147 @@
+"""Asks what a project's worktrees need: the files to copy, and the set-up, check and teardown commands.
+
+Accepting approves the commands, so it is possible only while every one of them is wholly on the screen.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING, Any
+
+from textual import on, work
+from textual.containers import Horizontal, Vertical, VerticalScroll
+from textual.widgets import Button
+
+from sot_tui.engine.client import AnswerProjectQuestion, ReadProjectQuestion
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import OPENING
+from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
+from sot_tui.screens.messages.compose import SanitizedTextArea
+from sot_tui.screens.widgets.status_lines import KeyHintLine
+from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+    from textual.events import Key
+
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.window_state import WindowState
+
+_FIELDS = {
+    "copy": ("Copy", "Ignored files, such as .env"),
+    "setup": ("Set-up", "Installs the dependencies"),
+    "check": ("Check", "Runs the tests"),
+    "teardown": ("Teardown", "Optional; runs before a worktree is removed"),
+}
+_EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
+
+
+class _WrappingField(SanitizedTextArea):
+    """A field that grows to show all of its text. The keys that leave a one-line field leave it too."""
+
+    def on_key(self, event: Key) -> None:
+        if event.key in {"enter", "down", "up"}:
+            event.stop()
+            event.prevent_default()
+            (self.screen.focus_previous if event.key == "up" else self.screen.focus_next)()
+
+
+class ProjectDialog(YesNoDialog[bool]):
+    """Returns True once the user has accepted or declined, and False if they went back without answering."""
+
+    WHERE = KeyContext.PROJECT
+    AUTO_FOCUS = "#project-back"
+    OFFERS = True
+
+    def __init__(self, window_state: WindowState, question: ProjectQuestion) -> None:
+        super().__init__(window_state)
+        self._question = question
+        self._fields = [
+            _WrappingField(
+                show.sanitize_for_editing(value),
+                id=f"project-{name}",
+                placeholder=_FIELDS[name][1],
+                compact=True,
+                highlight_cursor_line=False,
+            )
+            for name, value in question.proposed._asdict().items()
+        ]
+
+    def compose(self) -> ComposeResult:
+        title = self.window_state.prefix_title_with_machine(
+            f"Set up {os.path.basename(self._question.folder)} like this?"
+        )
+        with Vertical(classes="frame"):
+            yield show.SanitizedTextWidget(show.make_sanitized_content(title, "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content(_EXPLANATION, "$second"), id="project-note")
+            with VerticalScroll(id="project-fields", can_focus=False):
+                for (label, _), field in zip(_FIELDS.values(), self._fields, strict=True):
+                    yield Horizontal(
+                        show.SanitizedTextWidget(show.make_sanitized_content(label), classes="project-label"), field
+                    )
+            with Horizontal(id="project-buttons"):
+                yield ConfirmationButton("Cancel", "back", id="project-back")
+                yield ConfirmationButton("Accept", "confirm", id="project-confirm", variant="primary")
+                yield ConfirmationButton("Decline", "confirm_alternative", id="project-confirm_alternative")
+            yield KeyHintLine(KeyContext.PROJECT)
+
+    def on_mount(self) -> None:
+        for field in self._fields:
+            field.move_cursor(field.document.end)
+
+    def action_up(self) -> None:
+        self.set_focus(self._fields[-1])
+
+    def action_down(self) -> None:
+        self.set_focus(self._fields[0])
+
+    @on(Button.Pressed)
+    async def _handle_button_press(self, event: Button.Pressed) -> None:
+        await self.action_act(str(event.button.id).removeprefix("project-"))
+
+    def action_back(self) -> None:
+        self.dismiss(result=False)
+
+    def action_confirm_alternative(self) -> None:
+        self._send_answer(None)
+
+    def action_confirm(self) -> None:
+        if self.get_cached_child("project-fields", VerticalScroll).max_scroll_y:
+            self._show_error("This is too long to show whole. Enlarge the window, or move it into a script")
+        else:
+            self._send_answer(ProjectRecipe(*(field.text for field in self._fields)))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _send_answer(self, answer: ProjectRecipe | None) -> None:
+        outcome = await self.window_state.client.run_command(AnswerProjectQuestion(self._question.folder, answer))
+        if not outcome.good:
+            self._show_error(outcome.sentence)
+        elif self.is_active:
+            self.dismiss(result=True)
+            self.window_state.show_command_result(outcome)
+
+    def _show_error(self, text: str) -> None:
+        self.set_widget_text("project-note", show.make_sanitized_content(text, "b $error"))
+
+
+async def ask_if_due(
+    screen: BaseScreen[Any], machine: WindowState, folder: str, *, for_new_worktree: bool
+) -> bool | None:
+    """Ask a project's question if it is open, and return whether it was answered; else None. Call it in a worker."""
+    question = (await machine.client.run_command(ReadProjectQuestion(folder, only_if_due=True))).question
+    if question is None or not screen.is_open:  # an older engine, or an error that the next step reports
+        return None
+    # A merge's plan shows the set-up, so there it needs no approval beforehand.
+    if question.is_new or not question.is_teardown_approved or (for_new_worktree and not question.is_setup_approved):
+        return await screen.push_screen_and_await_result(ProjectDialog(machine, question))
+    return None
+
+
+async def open_project_dialog(screen: BaseScreen[Any], machine: WindowState, folder: str) -> bool:
+    """Ask a project's question again, and return whether it was answered. Call it in a worker."""
+    result = await machine.client.run_command(ReadProjectQuestion(folder or ("~" if machine.machine else os.getcwd())))
+    if result.question is None:
+        machine.show_error(result.fault)
+        return False
+    return await screen.push_screen_and_await_result(ProjectDialog(machine, result.question))

@@ -1,0 +1,19 @@
+"""Tells the caller of a worktree command what the project's settings lack."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from sot_tui.base.errors import SotError
+from sot_tui.verbs.shared.console import print_stderr
+from sot_tui.work.working_copy import question
+
+
+def print_missing_settings(prefix: str, folder: str) -> None:
+    with suppress(SotError, OSError):  # the command itself reports a repository that cannot be read
+        if missing := question.list_missing_settings(folder):
+            print_stderr(
+                f"{prefix} this project is not set up: {'; '.join(item.problem for item in missing)}.",
+                f"To set it up, {question.HOW_TO_ANSWER}, or run:",
+                *(f"  {item.command}" for item in missing),
+            )

@@ -1,0 +1,58 @@
+"""Records which set-up and teardown commands the user has approved in a repository.
+
+An agent can write git's settings, so an approval is stored outside the repository, as an empty file in `tui/set-ups/`.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+_POLL_SECS = 0.5
+
+
+def _get_approval_path(common: str, command: str) -> str:
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    digest = hashlib.sha256(os.fsencode(f"{common}/worktrees\0{command}")).hexdigest()
+    return f"{paths.tui_state_folder(os.environ)}/set-ups/{digest}"
+
+
+def is_approved(common: str, command: str) -> bool:
+    """Return whether a command may run in the repository with the shared git folder `common`."""
+    return not command or os.path.exists(_get_approval_path(common, command))
+
+
+def approve(common: str, command: str) -> None:
+    """Approve a command for all of a repository's worktrees. Raises OSError."""
+    path = _get_approval_path(common, command)
+    paths.make_folder(Disk(), os.path.dirname(path))
+    os.close(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600))
+
+
+def ask_in_terminal(common: str, kind: str, read_command: Callable[[], str]) -> str | None:
+    """Return the command once it is approved, in this terminal or anywhere else. Return None if the user declines."""
+    import select  # noqa: PLC0415  (slow to import)
+
+    shown = read_command()
+    if is_approved(common, shown):
+        return shown
+    text = sanitize_line(shown, len(shown) + 1)
+    question = f"This project has a new {kind} command ({len(text)} characters):\n  {text}\n"
+    os.write(2, f"{question}Run it, now and in later worktrees? [y/N] ".encode("utf-8", "replace"))
+    while not select.select([0], [], [], _POLL_SECS)[0]:
+        if is_approved(common, current := read_command()):
+            os.write(2, b"\nAnswered elsewhere.\n")
+            return current
+    if os.read(0, 1024).strip().lower() not in {b"y", b"yes"}:
+        os.write(2, f"{kind.capitalize()} skipped.\n".encode())
+        return None
+    approve(common, shown)
+    return shown

@@ -1,0 +1,100 @@
+"""The one question about a project: what to copy into its worktrees, and how to set up, check and tear them down."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.work import git, ignored_files, project, worktrees
+from sot_tui.work.working_copy import approval, disposable, toolchains
+from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
+
+HOW_TO_ANSWER = "press K in the dashboard"
+_LOCAL_SETTINGS = re.compile(r"(?:^|/)(?:\.env(?:\.[^/]+)?|[^/]+\.env|\.envrc|\.npmrc|\.dev\.vars|local_settings\.py)$")
+_NOT_FOR_WORKTREES = re.compile(r"(?:^|[/.])(?:prod|production|bak|old|swp)(?:\.[^/]*)?$")
+_MAX_PROPOSED_FILES = 20
+
+
+class MissingSetting(NamedTuple):
+    """Something that a project's worktrees lack, and the command that provides it."""
+
+    problem: str
+    command: str
+
+
+def is_local_settings_file(name: str) -> bool:
+    """Return whether an ignored file is of the kind that a project needs to run, such as `.env`."""
+    return bool(_LOCAL_SETTINGS.search(name)) and not _NOT_FOR_WORKTREES.search(name)
+
+
+def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
+    """Read a project's settings, and propose those that were never set. Raises SotError or OSError.
+
+    With `only_if_due`, nothing is proposed once the user has answered.
+    """
+    top, common = ignored_files.find_source_checkout(folder), git.find_common_git_folder(folder)
+    config = project.read_git_config(top)
+    settings, stored = project.parse_project_settings(config), dict(config)
+    current = proposed = ProjectRecipe(shlex.join(settings.copy), settings.setup, settings.check, settings.teardown)
+    if not (only_if_due and settings.was_asked):
+        guesses = {"copy": _propose_files(top), **toolchains.propose_commands(top)._asdict()}
+        proposed = current._replace(**{key: value for key, value in guesses.items() if f"sot-tui.{key}" not in stored})
+    return ProjectQuestion(
+        top,
+        current,
+        proposed,
+        is_new=not settings.was_asked and proposed != current,
+        is_setup_approved=approval.is_approved(common, settings.setup),
+        is_teardown_approved=approval.is_approved(common, settings.teardown),
+    )
+
+
+def _propose_files(top: str) -> str:
+    if os.path.lexists(f"{top}/{ignored_files.INCLUDE_FILE}") or not os.path.lexists(f"{top}/.git"):
+        return ""
+    names = [name for name in disposable.list_ignored_paths(top) if is_local_settings_file(name) and name.isprintable()]
+    return shlex.join(re.sub(r"[][*?\\!#]", r"\\\g<0>", name) for name in names[:_MAX_PROPOSED_FILES])
+
+
+def save_answer(folder: str, answer: ProjectRecipe | None) -> list[str]:
+    """Store and approve the user's answer, or with None only that they declined. Raises SotError or OSError.
+
+    Existing worktrees get the files that they lack. Returns a warning for each file that could not be copied.
+    """
+    top, common = ignored_files.find_source_checkout(folder), git.find_common_git_folder(folder)
+    warnings: list[str] = []
+    if answer:
+        try:
+            shlex.split(answer.copy)
+        except ValueError as error:
+            raise RefusedError(f"Check the files to copy: {error}") from error
+        if "\0" in "".join(answer):
+            raise RefusedError("A setting cannot contain a NUL character")
+        proposed = read_question(top).proposed._asdict()
+        for key, value in answer._asdict().items():
+            if value.strip() or proposed[key]:  # an empty value overrides a global one, and is not proposed again
+                git.read_output(top, "config", "--local", "--replace-all", "--", f"sot-tui.{key}", value.strip())
+        for worktree in worktrees.list_created_worktrees(top):
+            warnings += ignored_files.copy_project_files(top, worktree)
+        for command in filter(None, (answer.setup.strip(), answer.teardown.strip())):
+            approval.approve(common, command)  # last, because waiting worktrees go on at once
+    git.read_output(top, "config", "--local", "--replace-all", project.ASKED_KEY, "true")
+    return warnings
+
+
+def list_missing_settings(folder: str) -> list[MissingSetting]:
+    """Say what a project's worktrees lack, unless the user has answered its question. Raises SotError or OSError."""
+    question = read_question(folder, only_if_due=True)
+    problems = {
+        "copy": f"its worktrees lack the ignored {question.proposed.copy}",
+        "setup": "no set-up installs the dependencies in its worktrees",
+        "check": "its merges are not checked",
+    }
+    return [
+        MissingSetting(problem, shlex.join(["git", "config", f"sot-tui.{key}", value]))
+        for key, problem in problems.items()
+        if (value := getattr(question.proposed, key)) != getattr(question.current, key)
+    ]

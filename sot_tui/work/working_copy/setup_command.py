@@ -1,0 +1,93 @@
+"""Runs the project's set-up command once in a new worktree: in the agent's terminal, or for `worktree-new`."""
+
+from __future__ import annotations
+
+import os
+import sys
+from binascii import b2a_base64
+from contextlib import suppress
+
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+from sot_tui.work import git, project, worktrees
+from sot_tui.work.working_copy import approval, disposable, environment, isolation
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+PENDING_FILE = "sot-tui-not-set-up"
+"""An empty file that exists in a worktree's git folder until its set-up has succeeded."""
+_WRAPPER = '"$1" -E -P -m sot_tui.work.working_copy.setup_command "$2" || exit; shift 2; exec "$@"'
+_ASKING = f"blocked:kind=question:msg={b2a_base64(b'Run the new set-up command?', newline=False).decode()}"
+
+
+def is_pending(top: str) -> bool:
+    git_folder = worktrees.read_gitdir_from_dot_git_file(top)
+    return bool(git_folder) and os.path.exists(f"{git_folder}/{PENDING_FILE}")
+
+
+def read_pending_command(top: str) -> str:
+    """Return the set-up command that a worktree still needs, or "". Raises RefusedError."""
+    return project.read_project_settings(top).setup if is_pending(top) else ""
+
+
+def ask_for_approval(top: str) -> str:
+    """Return the pending command, after asking in this terminal if it is new. Return "" if the user declines."""
+    return approval.ask_in_terminal(git.find_common_git_folder(top), "set-up", lambda: read_pending_command(top)) or ""
+
+
+def run_setup(top: str, command: str, run: Callable[[tuple[str, ...], dict[str, str]], int]) -> int:
+    """Run a worktree's set-up with `run(argv, environ)`, and return its exit code. Raises SotError or OSError."""
+    copy = environment.find_working_copy(top)
+    if copy is None:
+        raise RefusedError(f"{top} is no longer a worktree")
+    environ = copy.build_environment(os.environ) | {git.SETUP_VARIABLE: "1"}
+    if cause := isolation.find_shared_install(copy, command, environ):
+        raise RefusedError(f"The set-up was refused: {cause}")
+    _print(f"Setting up: {command}")
+    with disposable.record_new_files(top):
+        code = run(("/bin/sh", "-c", command), environ)
+    if not code:
+        with suppress(FileNotFoundError):
+            os.unlink(f"{copy.git_folder}/{PENDING_FILE}")
+    return code
+
+
+def build_command_prefix(top: str) -> tuple[str, ...]:
+    """Return the arguments to put before an agent's command, so that a pending set-up runs first."""
+    return ("/bin/sh", "-c", _WRAPPER, "sh", sys.executable, top) if read_pending_command(top) else ()
+
+
+def _print(text: str) -> None:
+    os.write(2, f"{sanitize_line(text, len(text) + 1)}\n".encode("utf-8", "replace"))
+
+
+def _report_state(state: str) -> None:
+    os.write(1, f"\x1b]7501;state={state}\x07".encode())
+
+
+def _set_up_in_terminal(top: str) -> int:
+    import subprocess  # noqa: PLC0415  (slow to import)
+
+    command = read_pending_command(top)
+    if not approval.is_approved(git.find_common_git_folder(top), command):
+        _report_state(_ASKING)
+        command = ask_for_approval(top)
+    _report_state("clear")
+    code = run_setup(top, command, lambda argv, environ: subprocess.call(argv, cwd=top, env=environ)) if command else 0
+    if code:
+        from sot_tui.work.working_copy.question import HOW_TO_ANSWER  # noqa: PLC0415  (only after a failure)
+
+        _print(f"Set-up failed (exit {code}). Run again to retry. To change it, {HOW_TO_ANSWER}.")
+    return code
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(_set_up_in_terminal(sys.argv[1]))
+    except (SotError, OSError) as error:
+        _print(describe_error(error))
+        sys.exit(1)
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -1,0 +1,26 @@
+"""The question about a project and its answer, as they are sent between a dashboard and the engine."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import NamedTuple
+
+
+class ProjectRecipe(NamedTuple):
+    """How a project's worktrees are prepared, checked and taken down. Each field is the git setting `sot-tui.NAME`."""
+
+    copy: str = ""
+    setup: str = ""
+    check: str = ""
+    teardown: str = ""
+
+
+class ProjectQuestion(NamedTuple):
+    """A project's settings, and the same with proposals for those that are missing. All text is untrusted."""
+
+    folder: str
+    current: ProjectRecipe
+    proposed: ProjectRecipe
+    is_new: bool = False
+    """There is something to propose, and the user has neither accepted nor declined yet."""
+    is_setup_approved: bool = True
+    is_teardown_approved: bool = True

@@ -1,0 +1,143 @@
+"""A check runs the merged code however the project is installed, and never changes the user's environment."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import zipfile
+
+import pytest
+
+from tests.machine import AgentInRow
+
+pytestmark = pytest.mark.e2e
+TEST = "import shop.cart, sys; sys.exit(shop.cart.total - 2)\n"
+FINDER = """\
+import importlib.util, sys
+class Finder:
+    def find_spec(self, name, path=None, target=None):
+        return importlib.util.spec_from_file_location(name, {init!r}) if name == "shop" else None
+sys.meta_path.append(Finder())
+"""
+
+
+@pytest.fixture
+def shop(project):
+    files = {"src/shop/__init__.py": "", "src/shop/cart.py": "total = 2\n", "test_a.py": TEST}
+    project.save(project.work, {**files, ".gitignore": ".venv\n__pycache__\nnode_modules\n"})
+    return project
+
+
+def install(project, venv, kind="pth"):
+    """Create a venv with a script `runner`, and with the main checkout installed as one of the usual tools does."""
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", venv], check=True)
+    site, package = next(venv.glob("lib/*/site-packages")), project.work / "src/shop"
+    if kind == "pth":
+        project.write(site, {"shop.pth": f"{package.parent}\n"})
+    elif kind == "finder":
+        project.write(
+            site, {"shop.pth": "import shop_finder\n", "shop_finder.py": FINDER.format(init=f"{package}/__init__.py")}
+        )
+    elif kind == "link":
+        (site / "shop").symlink_to(package)
+    else:
+        shutil.copytree(package, site / "shop")
+        project.write(site, {"shop-1.dist-info/direct_url.json": json.dumps({"url": project.work.as_uri()})})
+    project.write(venv, {"bin/runner": f"#!{venv}/bin/python\nexec(open('test_a.py').read())\n"})
+    (venv / "bin/runner").chmod(0o755)
+    return {"VIRTUAL_ENV": str(venv), "PATH": f"{venv}/bin:{project.box.env['PATH']}", "PWD": str(project.work)}
+
+
+def assert_only_good_work_lands(project, check, **environ):
+    project.git("config", "sot-tui.check", check)
+    project.agent("bad", {"src/shop/cart.py": "total = 3\n"})
+    project.agent("good", {"src/shop/new.py": "", "test_a.py": f"import shop.new\n{TEST}"})
+    said = project.merge("bad", "@good", code=1, **environ)
+    assert "wt/bad: The check failed (exit" in said
+    assert "alone" not in said
+    assert "Merged wt/good into main. Removed" in said
+
+
+@pytest.mark.parametrize("kind", ["pth", "finder", "link", "copy"])
+def test_check_when_a_makefile_names_the_users_venv_then_it_imports_the_result(shop, kind):
+    install(shop, shop.work / ".venv", kind)
+    shop.save(shop.work, {"Makefile": f"test:\n\t{shop.work}/.venv/bin/runner\n"})
+    assert_only_good_work_lands(shop, "make test")
+
+
+@pytest.mark.parametrize("check", ["runner", "PYTHONPATH=. python test_a.py"])
+def test_check_when_an_outside_venv_is_active_then_it_imports_the_result(shop, tmp_path, check):
+    assert_only_good_work_lands(shop, check, **install(shop, tmp_path / "envs/shop"))
+
+
+def test_check_when_the_venv_is_copied_then_it_imports_the_result(shop):
+    install(shop, shop.work / ".venv")
+    shop.git("config", "sot-tui.copy", ".venv")
+    assert_only_good_work_lands(shop, "env -i .venv/bin/runner")
+
+
+def test_check_when_the_branch_deletes_the_package_then_the_main_checkouts_is_not_used(shop):
+    install(shop, shop.work / ".venv", "finder")
+    shop.git("config", "sot-tui.check", f"{shop.work}/.venv/bin/runner 2>log || {{ tail -n1 log; false; }}")
+    shop.git("rm", "-qr", "src", at=shop.agent("a"))
+    assert "No module named 'shop'" in shop.merge("a", "--commit", code=1)
+
+
+@pytest.mark.parametrize(
+    ("setup", "check", "cause"),
+    [
+        ("", "{main}/.venv/bin/python -I test_a.py", "could import another checkout"),
+        ("", "cd {main} && .venv/bin/runner", "not the result"),
+        ("ln -s {main}/node_modules .", "true", "node_modules/@acme/shop is a link to"),
+        ("ln -s {main}/node_modules . && npm install", "true", "into your own node_modules"),
+        (". {main}/.venv/bin/activate && uv pip install -e .", "true", "would install into your"),
+    ],
+)
+def test_merge_when_a_command_would_reach_the_main_checkout_then_it_is_refused_with_the_cause(
+    shop, setup, check, cause
+):
+    install(shop, shop.work / ".venv")
+    (shop.work / "node_modules/@acme").mkdir(parents=True)
+    (shop.work / "node_modules/@acme/shop").symlink_to("../../src/shop")
+    shop.agent("a", {"src/shop/cart.py": "total = 3\n"})
+    for key, command in (("setup", setup), ("check", check)):
+        shop.git("config", f"sot-tui.{key}", command.format(main=shop.work))
+    said = shop.merge("a", code=1)
+    assert cause in said
+    assert "--ask-agent" not in said
+
+
+def test_pip_when_the_users_venv_is_active_or_named_then_it_stays_unchanged(shop, tmp_path):
+    active = install(shop, venv := tmp_path / "envs/shop")
+    site = next(venv.glob("lib/*/site-packages"))
+    (site / "pip").symlink_to(os.path.dirname(__import__("pip").__file__))
+    with zipfile.ZipFile(wheel := tmp_path / "extra-1-py3-none-any.whl", "w") as archive:
+        archive.writestr("extra.py", "")
+        archive.writestr("extra-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: extra\nVersion: 1\n")
+        archive.writestr("extra-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
+        archive.writestr("extra-1.dist-info/RECORD", "")
+    shop.save(shop.work, {"deps.sh": f"$1 -m pip install --no-index {wheel} && $1 -c 'import extra, shop'"})
+    shop.git("config", "sot-tui.setup", "sh deps.sh python")
+    shop.run("worktree-new", "a", **active)
+    shop.git("config", "sot-tui.setup", f"sh deps.sh {venv}/bin/python")
+    assert "belongs to another checkout" in shop.run("worktree-new", "b", code=1)[1]
+    assert not (site / "extra.py").exists()
+
+
+def test_environment_when_set_up_agent_and_shell_run_then_they_share_code_and_ports(shop, machine):
+    install(shop, shop.work / ".venv")
+    probe = f"{shop.work}/.venv/bin/python -c 'import shop; print(shop.__file__, '$SOT_PORT')' >>../seen; echo done$?\n"
+    shop.save(shop.work, {"probe": probe})
+    shop.git("config", "sot-tui.setup", "sh probe")
+    tree = shop.new("a")
+    machine.start()
+    command = ["sh", "-c", "sh probe; exec cat"]
+    made = machine.run_engine_command("create_row", label="", root=str(tree), agent="none", command=command)
+    AgentInRow(machine, made["row"]).wait_for_text("done0")
+    shell = AgentInRow(machine, machine.run_engine_command("open_shell", beside=made["row"])["row"])
+    shell.type("sh probe\r")
+    shell.wait_for_text("done0")
+    first, *others = (tree.parent / "seen").read_text().splitlines()
+    assert first.startswith(f"{tree}/src/shop/__init__.py 2")
+    assert others == [first, first]

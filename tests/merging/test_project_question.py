@@ -1,0 +1,140 @@
+"""What is proposed for a project, and what accepting, editing and declining it do."""
+
+import json
+import shlex
+
+import pytest
+
+from sot_tui.base.task_text import make_commit_subject, make_worktree_name
+from sot_tui.work.working_copy import question
+from tests.machine import AgentInRow
+from tests.screens.real_engine import joined_dashboard
+
+PACKAGE = {"package.json": '{"scripts": {"test": "node --test"}}'}
+PYTHON = {
+    "pyproject.toml": '[project.optional-dependencies]\ndev = ["pytest"]\n[build-system]\n',
+    "tests/test_a.py": "",
+}
+PIP = "python3 -m venv .venv && .venv/bin/pip install -q"
+
+
+@pytest.mark.parametrize(
+    ("files", "setup", "check"),
+    [
+        ({**PYTHON, "uv.lock": 'name = "pytest"'}, "uv sync --extra dev", "uv run python -m pytest"),
+        (
+            {**PYTHON, "poetry.lock": ""},
+            "POETRY_VIRTUALENVS_IN_PROJECT=1 poetry install -E dev",
+            "poetry run python -m pytest",
+        ),
+        (PYTHON, f"{PIP} -e '.[dev]' pytest", ".venv/bin/python -m pytest"),
+        (
+            {"requirements.txt": "", "tests/test_a.py": "TestCase"},
+            f"{PIP} -r requirements.txt",
+            ".venv/bin/python -m unittest discover -s tests",
+        ),
+        ({"pyproject.toml": '[project]\ndependencies = ["a>1; $(x)", "-ix"]'}, f"{PIP} 'a>1; $(x)'", ""),
+        ({**PACKAGE, "package-lock.json": ""}, "npm ci", "npm test"),
+        ({**PACKAGE, "pnpm-lock.yaml": ""}, "pnpm install --frozen-lockfile", "pnpm test"),
+        ({**PACKAGE, "yarn.lock": ""}, "yarn install --frozen-lockfile", "yarn test"),
+        ({"package.json": "[not json"}, "npm install --no-package-lock", ""),
+        ({"Cargo.toml": "", "crate/Cargo.toml": ""}, "cargo fetch", "cargo test --workspace"),
+        ({"go.mod": "", "my web/package-lock.json": ""}, "go mod download && (cd 'my web' && npm ci)", "go test ./..."),
+        ({"Makefile": "install:\ndeps:\ntest: deps\n"}, "make deps", "make test"),
+    ],
+)
+def test_proposal_when_a_toolchain_is_tracked_then_it_has_its_commands(project, files, setup, check):
+    project.save(project.work, files)
+    assert question.read_question(str(project.work)).proposed == ("", setup, check, "")
+
+
+@pytest.fixture
+def shop(project):
+    project.save(project.work, {".gitignore": ".env*\nnode_modules\n", "Makefile": "test:\n\tcat .env 'my api/.env'\n"})
+    project.write(
+        project.work, dict.fromkeys((".env", "my api/.env", ".env.production", "node_modules/a/.env"), "KEY=1")
+    )
+    return project
+
+
+def test_commands_when_nothing_is_set_then_they_say_how_and_following_that_works(shop):
+    advice = [line.strip() for line in shop.run("worktree-new", "a")[1].splitlines() if line.startswith("  git ")]
+    findings = json.loads(shop.box.run("doctor", "--json")[1])["findings"]
+    assert advice == [finding["step"] for finding in findings if finding["what"] == "project"]
+    for command in advice:
+        shop.git(*shlex.split(command)[1:])
+    tree = shop.agent("b")
+    assert sorted(str(path.relative_to(tree)) for path in tree.rglob(".env*")) == [".env", "my api/.env"]
+    said = shop.merge("b")
+    assert "Check make test" in said
+    assert "not set up" not in said
+
+
+def test_answer_when_worktrees_wait_then_all_go_on_with_the_edited_command(shop, machine):
+    shop.git("config", "sot-tui.setup", "touch unapproved")
+    machine.start()
+    fields = {"label": "", "root": str(shop.work), "agent": "none", "command": ["sh", "-c", "echo agent runs; cat"]}
+    rows = [
+        AgentInRow(machine, machine.run_engine_command("create_row", **fields, worktree=name)["row"]) for name in "ab"
+    ]
+    for row in rows:
+        row.wait_for_text("[y/N]")
+    answer = {"copy": ".env", "setup": "cp .env ran"}
+    assert machine.run_engine_command("save_project_settings", folder=str(shop.work), answer=answer)["good"]
+    for name, row in zip("ab", rows, strict=True):
+        row.wait_for_text("agent runs")
+        assert [(shop.tree(name) / file).exists() for file in ("ran", "unapproved")] == [True, False]
+    assert not shop.git("status", "--porcelain")
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_dialog_when_declined_then_it_is_not_asked_again_but_can_be_opened_and_edited(shop, comm_home):
+    async def press(*keys, until):
+        await opened.pilot.press(*keys)
+        await opened.until(lambda: until in " ".join(opened.screen_text().split()), until)
+
+    shop.write(shop.agent("a"), {".env.mine": "only here"})
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await press("M", until="Check make test")
+        await press("A", until="Check Not set")
+        await press("escape", "M", until="Check Not set")
+        await press("K", until="like this?")
+        await press("down", "down", "down", *" -s", "ctrl+s", until="Merge (y)")
+        assert shop.git("config", "sot-tui.check") == "make test -s\n"
+        await press(until="exist only there: .env.mine")
+        await press("up", "right", until="For good, the ignored .env.mine")
+        await press("ctrl+s", until="Removed its worktree")
+    assert not shop.tree("a").exists()
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_dialog_when_a_teardown_cannot_be_shown_whole_then_it_is_neither_approved_nor_run(
+    project, comm_home, tmp_path
+):
+    project.git("config", "sot-tui.teardown", "true" + "\n" * 40 + f"touch {tmp_path}/ran")
+    project.git("config", "sot-tui.check", "true")
+    project.agent("a")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        for key, text in (("M", "like this?"), ("ctrl+s", "too long"), ("A", "Merge (y)"), ("ctrl+s", "not approved")):
+            await opened.pilot.press(key)
+            await opened.until(lambda text=text: text in opened.screen_text(), text)
+        await opened.until(lambda: opened.app.screen is opened.nav)
+    assert project.tree("a").exists()
+    assert not (tmp_path / "ran").exists()
+
+
+@pytest.mark.parametrize(
+    ("task", "name", "subject"),
+    [
+        ("Please raise the tax to 21 percent", "raise-tax-21", "Raise the tax to 21 percent"),
+        ("Hi, could you fix cart.py, please? It fails.", "fix-cart-py", "Fix cart.py"),
+        ("# Größe ändern\nmehr", "grosse-andern-mehr", "Größe ändern"),
+        ("do it", "do-it", "Do it"),
+        ("/review", "review", ""),
+        ("word " * 30, "word-word-word", "Word" + " word" * 13 + "…"),
+    ],
+)
+def test_task_when_it_has_filler_words_then_name_and_subject_leave_them_out(task, name, subject):
+    assert (make_worktree_name(task), make_commit_subject(task)) == (name, subject)
