@@ -34,6 +34,7 @@ from sot_tui.wire import client as socket_client
 from sot_tui.wire.machines import stored, untrusted
 from sot_tui.work import changes, diff
 from sot_tui.work.pulls import feedback, query
+from sot_tui.work.working_copy import teardown
 
 PAGE = Path(__file__).parents[1] / "docs" / "reference" / "limits.md"
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20}
@@ -79,6 +80,7 @@ LIMITS = {
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
     "Output of a merge in the dashboard": [merge_worker.OUTPUT_LINES, merge_worker._OUTPUT_BYTES],
+    "Teardown of a worktree": [teardown.TIMEOUT_S],
     "Finished merges in the queue": [merge_queue.MAX_FINISHED_MERGES],
     "Builds of a queued merge whose target keeps moving": [execution.MAX_ATTEMPTS],
     "Pull requests with one branch name": [query.MAX_PER_BRANCH],

@@ -142,6 +142,8 @@ def read_git_snapshot(
             files = diff_trees(reader, snapshot.fork, tree, omitted)
             uncommitted = (path for _, _, path in _parse_git_status(snapshot.status))
             earlier = set(find_earlier_changes(snapshot.work_tree.top, uncommitted).untouched)
+            if earlier and snapshot.ahead:  # what would land is always shown
+                earlier -= {file.path for file in diff_trees(reader, snapshot.fork, snapshot.work_tree.head)}
             own = tuple(file for file in files if file.path not in earlier)
             return snapshot._replace(files=own, earlier_files=len(files) - len(own), tree=tree, omitted=omitted)
     except RefusedError as refused:

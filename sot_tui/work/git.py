@@ -30,6 +30,12 @@ WRITE_TIMEOUT_S = 900
 TERMINATE_GRACE_S = 10
 """Seconds that git gets to remove its lock files after SIGTERM."""
 
+PLACEHOLDER_IDENTITY = {
+    f"GIT_{role}_{field}": value
+    for role in ("AUTHOR", "COMMITTER")
+    for field, value in (("NAME", "sot-tui"), ("EMAIL", "sot-tui@localhost"))
+}
+"""The author of commits that are never part of a branch."""
 REPOSITORY_VARIABLES = ("GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_PREFIX", "GIT_NAMESPACE")
 """Variables that a git hook inherits, which would redirect every command to the hook's repository."""
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from functools import partial
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -144,9 +145,7 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
             journal.discard_interrupted_worktree()
             _save_new_bases_of_stacked_worktrees(stacked)
             return ""
-        for name in disposable.split_untracked_files(tree.path)[1]:
-            with suppress(OSError):  # the status below reports it
-                os.unlink(f"{tree.path}/{name}")
+        _delete_disposable_untracked_files(tree)
         status = git.read_nul_separated_output(
             tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal"
         )
@@ -178,6 +177,23 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
         finally:
             journal.end_operation()
     return ""
+
+
+def _delete_disposable_untracked_files(tree: Worktree) -> None:
+    """Delete what would make git refuse the removal. All but caches is saved: the user may write during a set-up."""
+    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
+
+    names = disposable.split_untracked_files(tree.path)[1]
+    if saved := [name for name in names if not disposable.is_cache(tree.path, name)]:
+        with TemporaryDirectory(prefix="sot-set-up-") as folder:
+            env = {"GIT_INDEX_FILE": f"{folder}/index", **git.PLACEHOLDER_IDENTITY}
+            run = partial(git.read_output, tree.path, extra_env=env)
+            run("update-index", "--add", "-z", "--stdin", stdin_data=git.join_with_nul(saved))
+            commit = run("commit-tree", "-m", "Files from the set-up", run("write-tree"))
+        save_commit_as_backup_ref(tree.path, REFLOG_REFS, tree.branch, commit)
+    for name in names:
+        with suppress(OSError):  # git's status then reports it
+            os.unlink(f"{tree.path}/{name}")
 
 
 def _save_unreachable_commits(top: str, tree: Worktree) -> None:

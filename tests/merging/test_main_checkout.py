@@ -53,9 +53,15 @@ def test_commit_when_a_hook_reformats_then_that_is_checked_and_reaches_the_files
 
 def test_commit_when_a_file_is_edited_during_the_check_then_nothing_is_committed(shop):
     tip = shop.tip("main")
-    shop.git("config", "sot-tui.check", f"echo more >>'{shop.work}/-n*'")
+    shop.git("config", "sot-tui.check", f"echo more >>{shop.work}/.git/$(echo ..)/'-n*'")
     assert "changed since you looked" in shop.merge("a", "--commit", code=1)
     assert shop.tip("main") == tip
+
+
+def test_changes_when_a_branch_has_commits_to_a_file_with_earlier_edits_then_it_is_listed(shop):
+    shop.git("switch", "-qc", "feature")
+    shop.git("commit", "-qm", "Commit what was staged")
+    assert "one" in [file["path"] for file in json.loads(shop.run("changes", "@a", "--json")[0])["files"]]
 
 
 def test_earlier_changes_when_there_is_no_record_then_the_agents_start_decides(project):

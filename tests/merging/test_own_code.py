@@ -88,6 +88,7 @@ def test_check_when_the_branch_deletes_the_package_then_the_main_checkouts_is_no
     ("setup", "check", "cause"),
     [
         ("", "{main}/.venv/bin/python -I test_a.py", "could import another checkout"),
+        ("", "node --test {main}/src", "not the result"),
         ("", "cd {main} && .venv/bin/runner", "not the result"),
         ("ln -s {main}/node_modules .", "true", "node_modules/@acme/shop is a link to"),
         ("ln -s {main}/node_modules . && npm install", "true", "into your own node_modules"),

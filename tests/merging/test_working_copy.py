@@ -81,3 +81,5 @@ def test_clean_up_when_caches_and_set_up_files_are_left_then_only_other_files_ke
     (tree / "data/results").unlink()
     project.run("worktree-clean")
     assert not tree.exists()
+    saved = project.git("log", "--format=", "--name-only", "--glob=refs/sot-tui/reflog")
+    assert saved.split() == ([] if ignored else ["made.lock"])

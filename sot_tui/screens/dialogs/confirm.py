@@ -60,7 +60,10 @@ class ConfirmDialog(YesNoDialog[int]):
             yield show.SanitizedTextWidget(show.make_sanitized_content(self._question, "b"), id="confirm-question")
             with VerticalScroll(id="confirm-body", can_focus=False):
                 yield show.SanitizedTextWidget(id="confirm-lines")
-            with Horizontal(id="confirm-buttons", classes="three" if self._other_verb or self._offers_discard else ""):
+            with Horizontal(
+                id="confirm-buttons", classes="three" if self._other_verb or self._offers_discard else ""
+            ) as buttons:
+                buttons.set_class(bool(self._other_verb) and self._offers_discard, "four", update=False)
                 yield ConfirmationButton("Cancel", "back", id="confirm-no")
                 yield ConfirmationButton(self._verb, "confirm", id="confirm-yes", variant="error")
                 yield from self._compose_other_buttons()

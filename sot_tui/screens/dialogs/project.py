@@ -32,7 +32,7 @@ _FIELDS = {
     "copy": ("Copy", "Ignored files, such as .env"),
     "setup": ("Set-up", "Installs the dependencies"),
     "check": ("Check", "Runs the tests"),
-    "teardown": ("Teardown", "Optional; runs before a worktree is removed"),
+    "teardown": ("Teardown", "Optional; runs before removal"),
 }
 _EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
 

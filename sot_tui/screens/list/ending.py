@@ -117,11 +117,11 @@ async def _plan_discard(agent: _AgentToEnd, git: GitStatus) -> DiscardPreview:
 def _describe_discarding(discard: DiscardPreview) -> list[tuple[str, str]]:
     if discard.blocker:
         return [("Discard", f"Not possible: {discard.blocker}.")]
-    facts = [("Discard", "Also deletes its worktree and branch. The work is saved in git, and can be restored.")]
-    if discard.ignored:
-        count = show.pluralize(len(discard.ignored), "ignored path")
-        facts.append(("", f"It deletes {count} for good: {', '.join(discard.ignored)}."))
-    return facts
+    saved = "Also deletes its worktree and branch. The work is saved in git, and can be restored."
+    if not discard.ignored:
+        return [("Discard", saved)]
+    count = show.pluralize(len(discard.ignored), "ignored path")
+    return [("Discard", f"Deletes {count} for good: {', '.join(discard.ignored)}."), ("", saved)]
 
 
 async def _discard_work(window_state: WindowState, agent: _AgentToEnd, command: DiscardWorktree) -> None:

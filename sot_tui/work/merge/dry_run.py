@@ -9,11 +9,6 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git
 
 _PLAIN_INDEX = ("-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
-_PLACEHOLDER_IDENTITY = {
-    f"GIT_{role}_{field}": value
-    for role in ("AUTHOR", "COMMITTER")
-    for field, value in (("NAME", "sot-tui"), ("EMAIL", "sot-tui@localhost"))
-}
 
 
 class TrialMergeResult(NamedTuple):
@@ -32,7 +27,7 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: list[str]) ->
     if earlier:
         parents = (arg for parent in (onto, *earlier) for arg in ("-p", parent))
         onto = git.read_output(
-            folder, "commit-tree", "-m", "Trial merge", *parents, f"{onto}^{{tree}}", extra_env=_PLACEHOLDER_IDENTITY
+            folder, "commit-tree", "-m", "Trial merge", *parents, f"{onto}^{{tree}}", extra_env=git.PLACEHOLDER_IDENTITY
         )
     result = git.run(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
     if not result.out:  # these options came with git 2.38

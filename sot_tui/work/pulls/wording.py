@@ -111,6 +111,7 @@ def _list_cleanup_summary_fields(plan: PullRequestPlan, *, clean: bool) -> list[
     if removal.keep_reason or not clean:
         return [("Keeps", branch_and_folder), ("Reason", removal.keep_reason * clean)]
     return [
+        ("Teardown", removal.settings.teardown),
         ("Ends", ", ".join(occupant.name for occupant in removal.rows)),
         ("Removes", branch_and_folder),
         ("Saves", f"Its commits, under {SQUASHED_REFS}/{removal.source.branch}"),

@@ -29,7 +29,7 @@ _CACHE_IF_IGNORED = re.compile(
     r"(?:^|/)(?:node_modules|[^/]+\.egg-info|htmlcov|\.yarn/(?:cache|unplugged)|\.(?:tox|nox|eggs|hypothesis|next|nuxt"
     r"|turbo|vite|svelte-kit|parcel-cache|nyc_output|pnpm-store|gradle))/|\.(?:py[co]|tsbuildinfo)$|\.yarn/install-state\.gz$"
 )
-_CACHE_MARKERS = ("CACHEDIR.TAG", "pyvenv.cfg", "lcov.info", ".rustc_info.json")
+_CACHE_MARKERS = ("CACHEDIR.TAG", "pyvenv.cfg", ".rustc_info.json")
 _BUILD_FOLDERS = frozenset({"build", "_build", "dist", "target", "vendor", "deps"})
 """If the set-up created one of these, later builds into it are disposable too."""
 _MAX_LISTED_FILES = 3
@@ -76,7 +76,8 @@ def is_cache(top: str, name: str) -> bool:
     if os.path.isdir(path := f"{top}/{name}"):
         name = f"{name.rstrip('/')}/"
     is_known = _CACHE.search(name) or _CACHE_IF_IGNORED.search(name)
-    return bool(is_known) or any(os.path.isfile(f"{path}/{marker}") for marker in _CACHE_MARKERS)
+    markers = ("lcov.info", "coverage-final.json") if f"/{name}".endswith("/coverage/") else _CACHE_MARKERS
+    return bool(is_known) or any(os.path.isfile(f"{path}/{marker}") for marker in markers)
 
 
 def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, ...]:

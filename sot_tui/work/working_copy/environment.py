@@ -58,6 +58,11 @@ class WorkingCopy(NamedTuple):
         result = project_environment.strip_other_project_variables(redirected | {"PWD": "/"}, self.top)
         result |= {"PWD": self.top, ports.VARIABLE: str(ports.reserve_ports(self.top))}
         if borrowed := self._find_environment_to_borrow(environ):
+            result |= {  # such as LD_LIBRARY_PATH or GDAL_DATA, which its packages need
+                name: value
+                for name, value in redirected.items()
+                if f"{borrowed}/" in value and name != "PATH" and not name.startswith(("UV_", "PIP_", "CONDA_"))
+            }
             overlay = f"{self.git_folder}/{_OVERLAY_PREFIX}{short_hash(borrowed)}"
             if python_environments.create_overlay(borrowed, overlay):
                 result[_BORROWED_VARIABLE] = borrowed

@@ -58,10 +58,9 @@ def find_shared_install(copy: WorkingCopy, command: str, environ: Mapping[str, s
 def find_foreign_code(copy: WorkingCopy, command: str, environ: Mapping[str, str]) -> str:
     """Say how a check would run another checkout's code. Raises OSError or RefusedError if that cannot be told."""
     text = _expand_variables(_read_command_and_scripts(copy.top, command), environ)
-    for path in re.findall(rf"(?:{_CHANGES_FOLDER}|(?:PYTHON|NODE_)PATH=){_PATH}", text):
-        if copy.find_other_checkout(path) and "/node_modules" not in path:
-            return f"it would test {path}, not the result. Use a relative path"
     names = git.read_nul_separated_output(copy.top, "ls-tree", "-r", "-z", "--name-only", "HEAD")
+    if path := _find_named_source(copy, _expand_variables(command, environ), text, names):
+        return f"it would test {path}, not the result. Use a relative path"
     manifests = [name for name in names if name.endswith(("package.json", "go.mod", "Cargo.toml"))]
     for link in _iter_node_packages(copy.top, manifests, environ):
         real = os.path.realpath(link)
@@ -78,6 +77,17 @@ def find_foreign_code(copy: WorkingCopy, command: str, environ: Mapping[str, str
                 f"it drops PYTHONPATH, so {environment} could import another checkout. "
                 "Keep $PYTHONPATH, or create a .venv in the set-up"
             )
+    return ""
+
+
+def _find_named_source(copy: WorkingCopy, command: str, scripts: str, tracked: list[str]) -> str:
+    """Return a path of another checkout's tracked files that a command names, or that its scripts work in."""
+    paths = re.findall(_PATH, re.sub(rf"\bgit -C {_PATH}", "", command))
+    for path in paths + re.findall(rf"(?:{_CHANGES_FOLDER}|(?:PYTHON|NODE_)PATH=){_PATH}", scripts):
+        if other := copy.find_other_checkout(path):
+            inner = os.path.realpath(path).removeprefix(other)
+            if any(is_inside(f"/{name}", inner) for name in tracked):
+                return str(path)
     return ""
 
 
