@@ -71,11 +71,8 @@ class RegistryWriteFailed(NamedTuple):
 
     message: str
     """The complete FAILED or ERROR line."""
-
-    @property
-    def is_lock_failure(self) -> bool:
-        """Whether the update failed because the lock could not be acquired."""
-        return self.message.startswith("ERROR: ")
+    is_lock_failure: bool = False
+    """Whether the update failed because the lock could not be acquired."""
 
 
 def read_registry_bytes(home: CommHome) -> bytes | RegistryReadFailed:
@@ -116,7 +113,7 @@ def update_registry(
     """
     lock = acquire_registry_lock(home, wait)
     if isinstance(lock, LockNotAcquired):
-        return RegistryWriteFailed(f"ERROR: {lock.message}")
+        return RegistryWriteFailed(f"ERROR: {lock.message}", is_lock_failure=True)
     try:
         return update_registry_while_locked(home, lock, change)
     finally:

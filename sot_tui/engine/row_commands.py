@@ -27,6 +27,7 @@ from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
@@ -160,9 +161,7 @@ async def _stop_agent_or_remove_terminal(
     row = rows.find_terminal(command.row)
     if row is None:
         return CommandOutcome.failure(f"there is no agent {command.row}; nothing was ended")
-    ended = await (
-        rows.stop_and_remove_terminal(row.id) if command.remove else rows.stop_agent(row.id, "ended at the dashboard")
-    )
+    ended = await (rows.stop_and_remove_terminal(row.id) if command.remove else rows.stop_agent(row.id, ENDED_BY_USER))
     if isinstance(ended, TerminalRequestRefused):
         return CommandOutcome.failure(ended.sentence)
     context.running.forget_turn(command.row)

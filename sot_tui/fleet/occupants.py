@@ -20,7 +20,6 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
     occupants = []
     for agent in get_roster(fleet):
         row, state = agent.row, agent.status(now).state
-        in_dialog = state is State.BLOCKED and agent.status(now).fact != "question"
         at_prompt = state is State.SHELL and row is not None and not row.running
         folder = agent.work_folder
         if state is not State.YOU:
@@ -30,7 +29,7 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
                     folder if row is None or folder != agent.root else row.root,
                     agent.address,
                     row.id if row else "",
-                    in_turn=state is State.WORKING or in_dialog,
+                    in_turn=agent.status(now).is_mid_turn,
                     at_rest=state in _AT_REST or at_prompt,
                     pid=agent.session.pid if agent.session else 0,
                 )

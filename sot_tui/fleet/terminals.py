@@ -8,6 +8,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from sot_tui.fleet.values import RowSnapshot
 
+ENDED_BY_USER = "ended at the dashboard"
+"""Part of `RowSnapshot.ended`. Released terminals store it as the only record of who ended them, so it is fixed."""
+ACTIVE_PHASES = frozenset({"starting", "ready"})
 _ENDED_PHASES = {"stopped": "it is not running", "ended_no_respawn": "its run has ended", "terminal": "it was given up"}
 """The phases of a row that is not running, with their descriptions."""
 

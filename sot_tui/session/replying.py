@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import questions
 from sot_tui.session import routes
 
@@ -26,10 +26,28 @@ if TYPE_CHECKING:
 LOCK_SECS = 20.0
 
 
+class SentAnswer(NamedTuple):
+    """The parts of the confirmation that an agent's question or request was answered."""
+
+    choice: str
+    recipient: str
+    subject: str
+
+    @property
+    def sentence(self) -> str:
+        """The confirmation for commands and the log."""
+        return f"sent {self.choice} to {self.recipient} ({self.subject})"
+
+    @property
+    def around_name(self) -> tuple[str, str]:
+        """The confirmation for a dashboard, before and after the recipient."""
+        return f"Sent {self.choice} to ", f" ({self.subject})"
+
+
 def send_reply_to_mail_question(
     home: CommHome, environ: Mapping[str, str], repo: str, question: AgentToAgentQuestion, reply: QuestionReply
-) -> str:
-    """Send `reply` to whoever asked `question`, and return a confirmation to print.
+) -> SentAnswer:
+    """Send `reply` to whoever asked `question`, and return what was sent.
 
     The reply's sender is the address that the question was sent to. Raises RefusedError or UnreadableError.
     """
@@ -55,8 +73,8 @@ def send_reply_to_mail_question(
             home.disk.flush(marks)
     if effective_reply is not reply:
         raise too_late
-    return (
-        f"sent {f'“{reply.text}”' if reply.choice else 'your words'} to @{question.asker} ({question.one_line_title})"
+    return SentAnswer(
+        f"“{reply.text}”" if reply.choice else "your words", f"@{question.asker}", question.one_line_title
     )
 
 

@@ -67,6 +67,7 @@ class TerminalRequestFailure(NamedTuple):
     reason: str
     outcome_unknown: bool = False
     """Whether the request may have been carried out anyway."""
+    is_unknown_op: bool = False
 
 
 def find_daemon(
@@ -110,7 +111,7 @@ def query_project_for_folder(
     """Ask a daemon which project a folder belongs to. Return None if the daemon does not support this request."""
     response = _send_daemon_request(daemon, "tui.project", {"folder": folder})
     if isinstance(response, TerminalRequestFailure):
-        return None if "unknown op" in response.reason else response
+        return None if response.is_unknown_op else response
     project = RemoteProject(*(get_str(response, key).replace("\0", "") for key in RemoteProject._fields))
     return project if project.root.startswith("/") and project.repo else None
 
@@ -227,4 +228,6 @@ def _send_daemon_request(
     answer = wire.send_request(daemon.home.clock, daemon.endpoint, daemon.caller, op, request, daemon.timeout)
     if isinstance(answer, wire.NoResponse):
         return TerminalRequestFailure(answer.reason, outcome_unknown=not answer.unsent)
-    return TerminalRequestFailure(answer.error_message) if answer.error_message else answer.payload
+    if answer.error_message:
+        return TerminalRequestFailure(answer.error_message, is_unknown_op=answer.is_unknown_op)
+    return answer.payload

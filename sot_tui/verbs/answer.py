@@ -18,7 +18,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, operators, replying
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import print_result, report_usage_error
-from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
+from sot_tui.wire.local_engine import NOT_A_PERSON, NOT_RUNNING, EngineRefusal, LocalEngineClient
 
 if TYPE_CHECKING:
     from typing import Any
@@ -62,15 +62,14 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     is_session = not identity.explain_why_cannot_send(caller) and not operators.is_operator_handle(home, caller.name)
     if is_session and (question := questions.read_questions(home, caller.name).get(request_id)):
         reply = question.parse_answer(words) if words else questions.QuestionReply(questions.ANSWER, text)
-        print_result(
-            sanitize_line(replying.send_reply_to_mail_question(home, os.environ, caller.project.repo, question, reply))
-        )
+        sent = replying.send_reply_to_mail_question(home, os.environ, caller.project.repo, question, reply)
+        print_result(sanitize_line(sent.sentence))
         registry.update_last_seen(home, caller.name)
         return ExitCode.OK
     try:
         return _answer_as_user(LocalEngineClient(home, os.environ), request_id, words, text)
-    except RefusedError as refused:
-        if is_session and refused.message.startswith((NO_ENGINE, "only a person")):
+    except EngineRefusal as refused:
+        if is_session and refused.code in {NOT_RUNNING, NOT_A_PERSON}:
             no_question = f"@{caller.name} was asked no question with the id {request_id[:40]}"
             raise RefusedError(f"{no_question}; if it is from sot-tui needs: {refused.message}") from refused
         raise

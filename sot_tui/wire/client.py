@@ -88,6 +88,11 @@ class DaemonResponse(NamedTuple):
         """The error code of a refusal, or "" if there is none."""
         return jsonline.get_str(self.payload, "code")
 
+    @property
+    def is_unknown_op(self) -> bool:
+        """Whether the daemon does not know the request. The protocol prescribes this text, and gives it no code."""
+        return self.error_message.startswith("unknown op")
+
 
 class NoResponse(NamedTuple):
     """A request that got no response. The daemon may still have carried it out, unless `unsent` is set."""

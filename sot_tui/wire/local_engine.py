@@ -15,6 +15,17 @@ if TYPE_CHECKING:
 
 NO_ENGINE = "no daemon runs; open sot-tui, or start one with: sotd run"
 
+NOT_RUNNING, NOT_A_PERSON, NOT_JOINED = "not_running", "not_a_person", "not_joined"
+"""Values of `EngineRefusal.code`: no engine runs; the caller is not the user; the user has no address."""
+
+
+class EngineRefusal(RefusedError):
+    """A request was not carried out. `code` says why, and is empty if the engine gave none."""
+
+    def __init__(self, message: str, code: str) -> None:
+        super().__init__(message)
+        self.code = code
+
 
 class LocalEngineClient:
     """A blocking client for the engine on this machine. `endpoint` is empty if no engine is running."""
@@ -29,26 +40,23 @@ class LocalEngineClient:
     def send_request(self, op: str, **payload: object) -> Mapping[str, Any]:
         """Send a request and return the response's payload."""
         if not self.endpoint:
-            raise RefusedError(NO_ENGINE)
+            raise EngineRefusal(NO_ENGINE, NOT_RUNNING)
         answer = client.send_request(self._home.clock, self.endpoint, self._identity, op, payload, self._timeout)
         if isinstance(answer, client.NoResponse):
             raise RefusedError(answer.reason)
-        if (
-            answer.error_message.startswith("unknown op")
-            or str(answer.payload.get("code")) in versions.UNKNOWN_COMMAND_CODES
-        ):
+        if answer.is_unknown_op or answer.error_code in versions.UNKNOWN_COMMAND_CODES:
             raise RefusedError(
                 f"an older version is still running: {versions.format_upgrade_advice(self._home, self._environ)}"
             )
         if answer.error_message:
-            raise RefusedError(answer.error_message)
+            raise EngineRefusal(answer.error_message, answer.error_code)
         return answer.payload
 
     def run_command(self, name: str, /, **fields: object) -> Mapping[str, Any]:
         """Run an engine command and return its outcome. Raises RefusedError if the command fails."""
         outcome: Mapping[str, Any] = self.send_request("tui.do", command=name, fields=fields)["outcome"]
         if not outcome["good"]:
-            raise RefusedError(outcome["sentence"])
+            raise EngineRefusal(outcome["sentence"], outcome.get("code", ""))
         return outcome
 
     def fetch_attention_items(self) -> dict[str, Any]:

@@ -106,7 +106,8 @@ def test_held_when_a_ruled_wait_is_over_then_a_command_prints_it_with_its_age(he
     here.held_by(HOLDER)
     assert update_registry(here, lambda _: True, RegistryLockTimeout.RULED) == RegistryWriteFailed(
         f"ERROR: registry lock {here.registry_lock_path} is held by box pid 500 start 77 (13s old): it is running. "
-        "If it is dead, run any comm command on box."
+        "If it is dead, run any comm command on box.",
+        is_lock_failure=True,
     )
 
 
@@ -326,7 +327,8 @@ def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: 
     assert update_registry(there, lambda _: True, RegistryLockTimeout.RULED) == RegistryWriteFailed(
         f"ERROR: registry lock {here.registry_lock_path} was not taken: cannot hard-link in {here.path}: "
         "EPERM (Operation not "
-        "permitted)"
+        "permitted)",
+        is_lock_failure=True,
     )
 
 

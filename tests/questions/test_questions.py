@@ -14,6 +14,7 @@ from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.fleet import needs, open_questions
 from sot_tui.fleet.values import Agent, Fleet, InboxSummary
 from sot_tui.session import replying
+from sot_tui.wire.local_engine import EngineRefusal, LocalEngineClient
 from tests.machine import until
 from tests.questions.conftest import read_event_log
 from tests.questions.question_sessions import COMMAND, QuestionSession
@@ -37,6 +38,18 @@ def test_answer_when_a_number_words_or_text_then_the_asker_gets_what_was_meant(m
     for done, why in ((b.run("answer", name, "1"), "already answered"), (a.run("answer", name, "1"), "no question")):
         assert (done.returncode, why in done.stderr) == (1, True)
     assert not list(machine.folder.glob("comm/read/*.cursor"))
+
+
+@pytest.mark.usefixtures("pair")
+def test_refusal_when_callers_handle_it_then_it_has_a_code(machine):
+    def send_as_user(to):
+        with pytest.raises(EngineRefusal) as refusal:
+            LocalEngineClient(get_current_comm_home(), os.environ).run_command("send", to=to, text="hello")
+        return refusal.value.code
+
+    assert send_as_user("a") == "not_running"
+    machine.start()
+    assert (send_as_user("a"), send_as_user("not joined/")) == ("not_joined", "")
 
 
 def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
@@ -99,6 +112,7 @@ def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no
     terminal.press("Space")
     terminal.answer("2 more waiting", "1")
     terminal.wait_for_text("1 more waiting")
+    terminal.wait_for_text("Sent “main” to asker (which branch?)")
     terminal.send("rneither\r")
     assert machine.run_engine_command(
         "send", to="asker", text=f"@asker wrote:\n> [question {names[2]}] …\n> (To…\n\n2\n"

@@ -214,14 +214,18 @@ async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_
             ("Allow Bash?", "", "  rm -r build", "", "❯ 1. Yes", "  2. No"), ("1", "2"), effects=("allow", "deny")
         )
         other = await engine.run_command(AnswerDialog(row, "1", ("Allow Edit?", *dialog.lines[1:])))
-        assert other == CommandOutcome(
-            good=False, sentence="api: too late: that question is no longer on its screen; nothing was typed"
+        assert (other.good, other.sentence) == (
+            False,
+            "api: too late: that question is no longer on its screen; nothing was typed",
         )
+        assert "api".join(other.around_name) == other.sentence
         beyond = await engine.run_command(AnswerDialog(row, "3", dialog.lines))
-        assert beyond == CommandOutcome(good=False, sentence="api: its dialog has no option 3; nothing was typed")
+        assert (beyond.good, beyond.sentence) == (False, "api: its dialog has no option 3; nothing was typed")
+        assert "api".join(beyond.around_name) == beyond.sentence
         assert "chosen" not in await shown(engine, row)
         done = await engine.run_command(AnswerDialog(row, "2", dialog.lines))
-        assert done == CommandOutcome(good=True, sentence="Answered “No” in api: Allow Bash?")
+        assert (done.good, done.sentence) == (True, "Answered “No” in api: Allow Bash?")
+        assert "api".join(done.around_name) == done.sentence
         async with asyncio.timeout(DEADLINE_S):
             while "chosen 2" not in await shown(engine, row):  # noqa: ASYNC110  (a fact of another process)
                 await asyncio.sleep(0.02)

@@ -40,10 +40,10 @@ async def answer_mail_question(
             reply = question.parse_answer(str(command.numbers[0])) if command.numbers else text_reply
             if tuple(command.numbers) == (NO_NUMBER,):
                 reply = questions.QuestionReply(questions.ANSWER, DECLINED)
-            return CommandOutcome(
-                True,
-                replying.send_reply_to_mail_question(home, core.environ, os.path.basename(home.path), question, reply),
+            sent = replying.send_reply_to_mail_question(
+                home, core.environ, os.path.basename(home.path), question, reply
             )
+            return CommandOutcome(True, sent.sentence, around_name=sent.around_name)
         except SotError as error:
             return CommandOutcome(good=False, sentence=error.message) if question else None
 

@@ -15,6 +15,7 @@ from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet import needs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.session.replying import SentAnswer
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -136,7 +137,9 @@ class PendingRequests:
             self.replace_request_id_and_form(
                 pending, needs.make_attention_item_id(pending.id), next_step, ALREADY_ANSWERED
             )
-            return CommandOutcome(good=True, sentence=f"noted {choice}; {name} has another question ({pending.id})")
+            return CommandOutcome.about_agent(
+                f"noted {choice}; ", name, f" has another question ({pending.id})", good=True
+            )
         pending.answered = True
         try:
             reason = await pending.send(next_step)
@@ -145,8 +148,10 @@ class PendingRequests:
             raise
         finally:
             self._publish_to_fleet()
-        subject = request.title.removeprefix("approve ")[:NAME_LIMIT]
-        return CommandOutcome(not reason, f"{name}: {reason}" if reason else f"sent {choice} to {name} ({subject})")
+        if reason:
+            return CommandOutcome.about_agent("", name, f": {reason}", good=False)
+        sent = SentAnswer(choice, name, request.title.removeprefix("approve ")[:NAME_LIMIT])
+        return CommandOutcome(True, sent.sentence, around_name=sent.around_name)
 
     def _unanswered_requests(self) -> list[PendingRequest]:
         unanswered = (pending for pending in self._pending if not pending.answered)

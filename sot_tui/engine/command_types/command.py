@@ -6,6 +6,7 @@ dashboard whose engine runs in another process does not import them.
 
 from __future__ import annotations
 
+from dataclasses import field
 from enum import Enum
 from typing import Any, ClassVar, Generic, NamedTuple, Self, TypeVar, get_args, get_origin
 
@@ -13,6 +14,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 T = TypeVar("T")
+
+OMITTED_IF_EMPTY = {"omitted_if_empty": True}
+"""The metadata of a field that few results have, and that is sent only by those."""
 
 
 class AccessLevel(Enum):
@@ -104,6 +108,14 @@ class CommandOutcome(CommandResult):
 
     good: bool
     sentence: str = ""
+    code: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    """Identifies a failure that callers handle. Never test the sentence instead."""
+    around_name: tuple[str, ...] = field(default=(), metadata=OMITTED_IF_EMPTY)
+    """The message for a dashboard, before and after an agent's name. Each dashboard has its own name for the agent."""
+
+    @classmethod
+    def about_agent(cls, before: str, name: str, after: str, *, good: bool) -> Self:
+        return cls(good, f"{before}{name}{after}", around_name=(before, after))
 
     @classmethod
     def failure(cls, reason: str) -> Self:

@@ -10,6 +10,9 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 PROMPT_CHARS = 100_000
 """The longest prompt that is accepted."""
 
+_NOT_SENT, NOT_CHANGED = "Not sent: ", "Not changed: "
+"""How the refusals of a prompt and of a change to a queue begin. They are part of the window protocol."""
+
 UNSENT_PROMPT = "unsent-prompt:"
 """Slot prefix of the drafts that the engine makes from the queue of an agent that is gone."""
 
@@ -22,6 +25,11 @@ class SendPromptResult(CommandResult):
     sentence: str = ""
     id: str = ""
     delivered: bool = False
+
+    @property
+    def reason(self) -> str:
+        """Why it failed, for use in another sentence. Released engines send it only as part of `sentence`."""
+        return self.sentence.removeprefix(_NOT_SENT)
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -42,7 +50,7 @@ class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY
     """
 
     def build_refusal(self, reason: str) -> SendPromptResult:
-        return self.build_failure(f"Not sent: {reason}")
+        return self.build_failure(_NOT_SENT + reason)
 
 
 @frozen

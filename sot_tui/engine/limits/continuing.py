@@ -76,7 +76,7 @@ class UsageLimitHandler:
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)
         outcome = await self._prompts.send_prompt(SendPrompt(agent.id, CONTINUE_PROMPT), first=True)
-        return CommandOutcome(outcome.good, outcome.sentence.removeprefix("Not sent: "))
+        return CommandOutcome(outcome.good, outcome.reason)
 
     async def change_account(self, rows: RowManager, command: ChangeAccount) -> CommandOutcome:
         """Restart an agent under another account, and tell it to continue if a usage limit had stopped it."""

@@ -24,6 +24,7 @@ from sot_tui.engine.mail.messages import extract_message_text, format_for_editor
 from sot_tui.fleet import scan, unopened_mail
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
 from sot_tui.session import identity, routes
+from sot_tui.wire.local_engine import NOT_JOINED
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
@@ -100,7 +101,7 @@ class MailService:
             return CommandOutcome(good=False, sentence=f"FAILED -> @{to}: {names.format_invalid_handle_error(to)}")
         sender = self._verify_sender(f"@{to}")
         if isinstance(sender, str):
-            return CommandOutcome(good=False, sentence=sender)
+            return CommandOutcome(good=False, sentence=sender, code=NOT_JOINED if self.user is None else "")
         outcome = routes.send_message(self._home, sender.name, sender.project.repo, to, text, environ=self._environ)
         return CommandOutcome(good=isinstance(outcome, routes.SendSuccess), sentence=outcome.message)
 

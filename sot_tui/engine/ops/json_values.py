@@ -15,6 +15,7 @@ from functools import cache
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
+from sot_tui.engine.command_types.command import OMITTED_IF_EMPTY
 from sot_tui.fleet.proc_locks import InboxLockScan
 
 _ANNOTATION_NAMES = {
@@ -41,7 +42,8 @@ def encode_value(value: Any) -> Any:
     if isinstance(value, Enum):
         return value.name.lower()
     if is_dataclass(value) and not isinstance(value, type):
-        return {field.name: encode_value(getattr(value, field.name)) for field in fields(value)}
+        parts = ((field, getattr(value, field.name)) for field in fields(value))
+        return {field.name: encode_value(part) for field, part in parts if part or field.metadata != OMITTED_IF_EMPTY}
     if isinstance(value, tuple) and hasattr(value, "_fields"):
         return {name: encode_value(part) for name, part in zip(value._fields, value, strict=True)}
     if isinstance(value, list | tuple | set | frozenset):

@@ -37,6 +37,7 @@ from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
 from sot_tui.session import user_check
+from sot_tui.wire.local_engine import NOT_A_PERSON
 
 if TYPE_CHECKING:
     from sot_tui.engine.ops.request import ConnectedClient
@@ -108,7 +109,7 @@ async def refuse_unless_peer_is_user(context: OpContext, peer: ConnectedClient) 
         partial(user_check.explain_why_caller_is_not_user, context.home, context.environ, peer.pid)
     )
     return (
-        build_error_reply("not_a_person", f"only a person may do this, and not this process: {reason}")
+        build_error_reply(NOT_A_PERSON, f"only a person may do this, and not this process: {reason}")
         if reason
         else None
     )
@@ -129,7 +130,7 @@ async def register_dashboard_connection(context: OpContext, request: OpRequest) 
     reason = await _explain_why_peer_is_not_user(context, request.peer)
     if reason:
         context.client.log_refused_caller("opening a window", identify_command_sender(request.peer), reason)
-        return build_error_reply("not_a_person", reason)
+        return build_error_reply(NOT_A_PERSON, reason)
     if not request.peer.window:
         request.peer.window = True
         context.roster.report_connected_dashboard_count()
@@ -195,7 +196,7 @@ def get_command_id(request: OpRequest) -> str:
 async def refuse_if_run_by_agent(context: OpContext, peer: ConnectedClient, action: str) -> OpReply | None:
     """Return a refusal if the peer runs under an agent or in an agent's terminal."""
     reason = await _explain_why_peer_is_not_user(context, peer)
-    return build_error_reply("not_a_person", f"{action} is not done for {reason}") if reason else None
+    return build_error_reply(NOT_A_PERSON, f"{action} is not done for {reason}") if reason else None
 
 
 async def _run_command_at_most_once(

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import (
+    NOT_CHANGED,
     PROMPT_CHARS,
     UNSENT_PROMPT,
     CommandOutcome,
@@ -139,7 +140,7 @@ class PromptDispatcher:
             await self._require_queues_available()
             yield self._queues
         except RefusedError as refused:
-            raise RefusedError(f"Not changed: {refused.message}") from refused
+            raise RefusedError(NOT_CHANGED + refused.message) from refused
 
     async def _require_queues_available(self) -> None:
         if not await wait_for_event(self._running, START_SECS):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_at_same_usage_limit
+from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.usage import format_usage_limit_summary
 from sot_tui.fleet.values import BETWEEN_TURNS, Fleet, State
 from sot_tui.github import status_text
@@ -59,7 +60,7 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
             doubtful=True,
         )
     row = agent.row
-    if row is not None and state is not State.ENDED and row.phase not in {"starting", "ready"}:
+    if row is not None and state is not State.ENDED and row.phase not in ACTIVE_PHASES:
         summary = " · ".join(filter(None, (row.phase, row.error, summary)))
     summary = " · ".join(filter(None, (describe_pull_request_updates(agent, state), summary)))
     dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))

@@ -25,7 +25,7 @@ from sot_tui.fleet.labels import SEPARATOR
 from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
 from sot_tui.fleet.status.display import build_display_status, describe_pull_request_updates
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
-from sot_tui.fleet.terminals import get_terminal_program_name
+from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER, get_terminal_program_name
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -71,7 +71,7 @@ def describe_how_agent_exited(row: RowSnapshot) -> str:
     """Return a short description of how an agent's process ended, such as "Crashed (exit 1)"."""
     if row.error:
         return f"Could not run: {row.error}"
-    if "at the dashboard" in row.ended:
+    if ENDED_BY_USER in row.ended:
         return "Ended by you"
     match = _CODE.search(row.ended)
     code = f" ({match[2] or f'exit {match[1]}'})" if match and match[1] != "0" else ""
@@ -106,13 +106,17 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
         if row and row.interrupted:
             text = f"{text} in the middle of a turn" if row.crashed else "Interrupted, and not running"
     elif state is State.SHELL:
-        text = text.replace("running", "Running", 1) if text.startswith("running") else ""
+        text = (
+            f"Running {agent.row.running}"
+            if agent.row and agent.row.running and agent.row.phase in ACTIVE_PHASES
+            else ""
+        )
     elif state is State.STALE:
         text = f"Offline, {show.pluralize(unread, 'unread message')}" if (unread := agent.mail.unread) else ""
     elif state is State.DONE:
         text = agent.status(now).summary
     elif state in _DASHBOARD_SUMMARY_STATES:
-        text = _capitalize_first(text).replace("new mail", "new messages")
+        text = "No new messages" if agent.is_user and not agent.mail.unseen_count else _capitalize_first(text)
     elif state is State.WAITING and text.startswith("for "):
         text = f"Waiting {text}"
     elif state is State.WORKING and derived.doubtful:
@@ -140,7 +144,8 @@ def format_pane_header(
     if folder == agent.root:
         folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
     home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
-    state_name = line.state_label + "?" * build_display_status(fleet, agent, now).word.endswith("?")
+    status = agent.status(now)
+    state_name = line.state_label + "?" * (status.state is State.WORKING and status.is_doubted)
     program = session.agent if session else get_terminal_program_name(row)
     is_outside = bool(line.label.place)
     title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.containers import Vertical
 
-from sot_tui.engine.client import EditPrompt, RemovePrompt, ReorderQueuedPrompt, SetPromptQueuePaused
+from sot_tui.engine.client import NOT_CHANGED, EditPrompt, RemovePrompt, ReorderQueuedPrompt, SetPromptQueuePaused
 from sot_tui.fleet.values import NO_QUEUE
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -208,7 +208,7 @@ class PromptQueueDialog(Dialog[None]):
             await window_state.drafts.save(draft)
             outcome = await window_state.client.run_command(EditPrompt(prompt_id, draft.text))
             if not outcome.good:
-                draft.send_error = f"Your edit was not saved: {outcome.sentence.removeprefix('Not changed: ')}"
+                draft.send_error = f"Your edit was not saved: {outcome.sentence.removeprefix(NOT_CHANGED)}"
                 await window_state.drafts.save(draft)
                 window_state.show_error(f"{draft.send_error.rstrip('.')}. It is kept in the drafts (u)")
                 return

@@ -44,7 +44,7 @@ async def send_prompt_or_message(window_state: WindowState, recipient: str, text
         return SendPromptResult(good=False, sentence=error.message)
     if outcome.good:
         return SendPromptResult(good=True, id=outcome.id or prompt_id, delivered=outcome.delivered)
-    return SendPromptResult(good=False, sentence=outcome.sentence.removeprefix("Not sent: "))
+    return SendPromptResult(good=False, sentence=outcome.reason)
 
 
 def _hash_prompt_into_id(source: str, recipient: str, text: str) -> str:

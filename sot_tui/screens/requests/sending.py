@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
@@ -53,13 +52,4 @@ async def send_answer(
             return make_too_late_to_answer_outcome(line)
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
-    message = _replace_address_with_display_name(outcome.sentence, line, row.label if row else "")
-    return CommandOutcome(outcome.good, re.sub("^sent ", "Sent ", message))  # commands and the log keep the lower case
-
-
-def _replace_address_with_display_name(message: str, line: AgentListEntry, row_label: str) -> str:
-    """Replace the agent's address or terminal label in an engine message with the name that the list shows."""
-    names = [rf"{re.escape(line.agent.mention)}(?![\w-])"]
-    if row_label:
-        names.append(rf"(?:^|(?<=” in )){re.escape(row_label)}(?=:)")
-    return re.sub("|".join(names), lambda _: line.name, message, count=1)
+    return CommandOutcome(outcome.good, line.name.join(outcome.around_name) or outcome.sentence)

@@ -214,7 +214,7 @@ def assess_registry(home: CommHome, snapshot: Registry | RegistryReadFailed, *, 
         )
     fact = f"could not be read: {snapshot.why}"
     step = _suggest_fix_for_read_error(home.registry_path, PathReadError(snapshot.why, snapshot.errno))
-    if step.startswith("mv "):
+    if snapshot.errno in _INVALID_FILE_ERRNOS:
         fact += "; if you move it away, the next command creates an empty one"
     return DoctorFinding(FindingLevel.FAULT, "registry", fact, step)
 

@@ -27,11 +27,10 @@ def check_agent_start_options(
         return [DoctorFinding(FindingLevel.WARN, what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
     if why := plugin.explain_why_plugin_option_is_rejected(home, table, environ):
         fact = f"{why}, so it starts without the sot-tui plugins; where none is loaded, {_FALLBACK}"
-        return [
-            DoctorFinding(
-                FindingLevel.WARN, what, fact, "ask your administrator to allow it" if " forbids " in why else ""
-            )
-        ]
+        setting = start_options.get_hook_loading_options(table).plugins_forbidden
+        policy_file, _ = plugin.find_admin_managed_setting(home, table, environ, setting)
+        step = "ask your administrator to allow it" if policy_file else ""
+        return [DoctorFinding(FindingLevel.WARN, what, fact, step)]
     return (
         [DoctorFinding(FindingLevel.OK, what, f"gets {summary} from its start command", quiet=True)] if summary else []
     )

@@ -25,7 +25,7 @@ from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.verbs.shared.project_advice import print_missing_settings
 from sot_tui.verbs.worktree import pull_request
-from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
+from sot_tui.wire.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import checkout, git
 from sot_tui.work.merge import messages, plan as plans, steps, undo, wording
@@ -381,8 +381,8 @@ def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, 
         print_result(
             sanitize_line(LocalEngineClient(home, os.environ).run_command("send", to=handle, text=task)["sentence"])
         )
-    except RefusedError as refused:
-        if refused.message.startswith(NO_ENGINE) or "not joined" in refused.message:
+    except EngineRefusal as refused:
+        if refused.code in {NOT_RUNNING, NOT_JOINED}:
             raise RefusedError("The task has no sender. Open the dashboard, or run sot-tui join here") from refused
         raise
 

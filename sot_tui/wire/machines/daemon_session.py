@@ -106,7 +106,7 @@ class RemoteDaemonSession:
         """Send a request and return the response's payload."""
         self.connect()
         response = wire.DaemonResponse(self._send_and_read_response(op, payload, RESPONSE_SECS))
-        if response.error_message.startswith("unknown op") or response.error_code in versions.UNKNOWN_COMMAND_CODES:
+        if response.is_unknown_op or response.error_code in versions.UNKNOWN_COMMAND_CODES:
             raise RequestRefused(handshake.describe_missing_feature(self.machine, self.daemon))
         if response.error_message:
             raise RequestRefused(sanitize_line(response.error_message), response.error_code)

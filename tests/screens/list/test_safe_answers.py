@@ -10,6 +10,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.terminal import question
+from sot_tui.session.replying import SentAnswer
 from tests.screens.list.scenes import Scene, click_words, open_scene, press, terminal
 from tests.screens.list.test_requests import ASKED, asking
 from tests.screens.pictures import assert_snapshot
@@ -427,7 +428,8 @@ async def test_words_that_were_not_sent_are_kept_as_a_draft(failure):
 async def test_the_outcome_uses_the_name_in_the_list():
     async with open_scene(door()) as one:
         line = one.nav.selected_entry
-        one.engine.answers[AnswerAgentRequest] = CommandOutcome(True, f"sent “Yes” to {line.agent.mention} (Bash)")
+        sent = SentAnswer("“Yes”", line.agent.mention, "Bash")
+        one.engine.answers[AnswerAgentRequest] = CommandOutcome(True, sent.sentence, around_name=sent.around_name)
         await press(one, "1")
         assert one.widget_text("#message") == f"Sent “Yes” to {line.name} (Bash)"
 
