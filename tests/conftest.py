@@ -104,6 +104,18 @@ def private_folder(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     shutil.rmtree(folder, ignore_errors=True)
 
 
+@pytest.fixture(autouse=True)
+def shortened_waits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, str, float]]:
+    """Apply the test's `shorten` marks, and return them as (module, constant, seconds)."""
+    waits = []
+    for marker in request.node.iter_markers("shorten"):
+        (module,) = marker.args
+        for name, secs in marker.kwargs.items():
+            monkeypatch.setattr(module, name, secs)
+            waits.append((module.__name__, name, secs))
+    return waits
+
+
 @pytest.fixture
 def comm_home(private_folder: Path) -> Path:
     """Return the path of this test's comm home, which does not exist yet."""

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -38,8 +39,9 @@ def until(condition, describe_failure=str):
 class Machine:
     """One project folder, with the daemon and agents started for it."""
 
-    def __init__(self, folder, *, forks=False):
-        self._run, self._popen = (preloaded.run, preloaded.popen) if forks else (subprocess.run, subprocess.Popen)
+    def __init__(self, folder, *, forks=False, shortened_waits=()):
+        fork = partial(preloaded.popen, shortened_waits=shortened_waits)
+        self._run, self._popen = (preloaded.run, fork) if forks else (subprocess.run, subprocess.Popen)
         self.folder, self.home, self.project = folder, folder / "home", folder / "Api"
         subprocess.run(["git", "init", "-q", str(self.project)], check=True)
         self.daemon = None
@@ -224,7 +226,7 @@ class AgentInTmux(RunningAgent):
 
 
 @pytest.fixture
-def machine(request, comm_home, monkeypatch):
+def machine(request, comm_home, monkeypatch, shortened_waits):
     for name, value in {
         "SOT_SELF_HOST": "box",
         "SOT_COMM_TEST_HOST": "box",
@@ -232,7 +234,8 @@ def machine(request, comm_home, monkeypatch):
         "LANG": "C.UTF-8",
     }.items():
         monkeypatch.setenv(name, value)
-    created = Machine(comm_home.parent, forks=not request.node.get_closest_marker("live"))
+    forks = not request.node.get_closest_marker("live")
+    created = Machine(comm_home.parent, forks=forks, shortened_waits=shortened_waits)
     monkeypatch.setenv("PATH", f"{created.home}/.local/bin", prepend=":")
     yield created
     created.stop()

@@ -90,7 +90,7 @@ class PushService:
         fleet: Callable[[], Fleet],
         log_push: Callable[[str, bool], None],
         log_status: Callable[[str], None],
-        tick_s: float = TICK_SECS,
+        tick_s: float | None = None,
         wedged_s: float = engine_pushes.WEDGED_SECS,
     ) -> None:
         """Set up the service without starting it.
@@ -100,7 +100,7 @@ class PushService:
         """
         self._home, self._environ, self._what = home, environ, what
         self._fleet, self._log_push, self._log_status = fleet, log_push, log_status
-        self._tick_s, self._wedged_s = tick_s, wedged_s
+        self._tick_s, self._wedged_s = TICK_SECS if tick_s is None else tick_s, wedged_s
         self.host, self._base = settings.short_host_name(home), settings.notify_state_dir(environ)
         self._path = settings.get_notify_socket_path(environ)
         self._gate = quiet_queue.open_held_push_queue(home, environ, self._base)

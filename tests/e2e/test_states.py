@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from sot_tui.engine import pushing
 from tests.e2e.cli_sandbox import COMMAND
 from tests.machine import until
 from tests.notify import ntfy
@@ -208,6 +209,7 @@ def test_report_when_a_wrapper_outlives_its_agent_then_it_does_not_count(machine
     row.wait_for_state("shell", "running wrapper", needs_you=None)
 
 
+@pytest.mark.shorten(pushing, TICK_SECS=0.2)
 def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_restart(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
@@ -230,6 +232,7 @@ def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_re
         until(lambda: len(topic.bodies) == 3)
 
 
+@pytest.mark.shorten(pushing, TICK_SECS=0.2)
 def test_dialog_when_its_agents_hooks_push_it_then_the_engine_does_not(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)

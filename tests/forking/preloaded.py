@@ -32,13 +32,16 @@ _SUPPORTED_OPTIONS = {"executable", "cwd", "env", "stdin", "stdout", "stderr", "
 _PIPE_BYTES = 4096
 
 
-def popen(argv, *, redirections="", **options):
-    """Start a process like `subprocess.Popen`, as a fork if possible. `redirections` are a shell's, such as `<&-`."""
+def popen(argv, *, redirections="", shortened_waits=(), **options):
+    """Start a process like `subprocess.Popen`, as a fork if possible. `redirections` are a shell's, such as `<&-`.
+
+    `shortened_waits` holds (module, constant, seconds). A process that is not forked keeps the real waits.
+    """
     argv = [os.fsdecode(word) for word in argv]
     environ = os.environ if options.get("env") is None else options["env"]
     program = options.get("executable", argv[0])
     if options.keys() <= _SUPPORTED_OPTIONS and (server := _find_server(program, argv, environ)):
-        return _ForkedProcess(server, argv, {"redirections": redirections}, **options)
+        return _ForkedProcess(server, argv, {"redirections": redirections, "waits": shortened_waits}, **options)
     return subprocess.Popen(
         ["/bin/sh", "-c", f'exec "$@" {redirections}', "sh", *argv] if redirections else argv, **options
     )

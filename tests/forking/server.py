@@ -216,6 +216,8 @@ def _main():
     server.send(b"!")
     request, descriptors = _serve(server)
     _take_on_identity(request, descriptors)
+    for module, name, secs in request.get("waits", ()):
+        setattr(sys.modules[module], name, secs)
     if is_dashboard:  # it turns garbage collection on itself, and tests watch how it exits
         sys.exit(_run_program(request["program"], request["argv"]))
     gc.enable()

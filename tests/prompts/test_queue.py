@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sot_tui.engine.client import PROMPT_CHARS
+from sot_tui.engine.prompts import dispatcher, routes
 from tests.e2e.cli_sandbox import COMMAND
 from tests.forking import preloaded
 from tests.machine import until
@@ -119,12 +120,14 @@ def test_prompt_that_the_agent_refuses_stays_queued_with_the_reason(busy):
     assert busy.wait_until_paused() == "a prompt was not delivered: no such command"
 
 
+@pytest.mark.shorten(routes, CONNECT_SECS=0.2)
 def test_session_without_the_plugin_keeps_the_text_and_names_the_step(start_session):
     session = start_session(plugin=False)
     outcome = session.prompt("hello")
     assert "sot-tui setup" in (session.wait_until_paused() if outcome["good"] else outcome["sentence"])
 
 
+@pytest.mark.shorten(routes, CONNECT_SECS=0.2)
 def test_session_without_the_plugin_when_setup_has_run_then_only_the_restart_is_asked_for(machine, start_session):
     session = start_session(plugin=False)
     machine.run("setup", "--yes")
@@ -133,6 +136,7 @@ def test_session_without_the_plugin_when_setup_has_run_then_only_the_restart_is_
     assert (reason.endswith("restart it"), "sot-tui setup" in reason) == (True, False)
 
 
+@pytest.mark.shorten(dispatcher, GONE_SECS=1.0)
 def test_queue_of_a_session_that_has_exited_becomes_drafts_for_its_conversation(machine, busy):
     assert busy.prompt("later")["good"]
     busy.close()

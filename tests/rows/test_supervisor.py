@@ -15,6 +15,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.engine.rows import orphans
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.rows.row_manager import RowManager, TerminalInputResult, TerminalRemoved
 from tests.rows.real_rows import find_capsules_under, until
@@ -480,6 +481,7 @@ def other() -> Iterator[subprocess.Popen[bytes]]:
         one.kill()
 
 
+@pytest.mark.shorten(orphans, SIGNAL_WAIT_SECS=0.2)
 async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_nobody_claims_it(
     start_row_manager: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
 ) -> None:
@@ -500,6 +502,7 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
         assert now(rows).phase is TerminalPhase.ENDED
 
 
+@pytest.mark.shorten(orphans, SIGNAL_WAIT_SECS=0.2)
 async def test_row_when_its_agent_does_not_end_then_it_is_not_given_up(
     start_row_manager: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
 ) -> None:

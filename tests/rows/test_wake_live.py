@@ -211,6 +211,7 @@ async def test_row_when_no_claude_row_then_it_is_never_typed_into_and_says_why(a
     assert not [said for said in awake.log(row) if "got" in said]
 
 
+@pytest.mark.shorten(waking, TICK_SECS=0.2)
 async def test_draft_when_in_the_box_then_it_is_left_and_the_row_is_woken_once_it_is_gone(awake: Awake) -> None:
     row = await awake.row("alpha")
     await awake.press(row, "half a thought")
@@ -231,6 +232,7 @@ async def test_draft_when_in_the_box_then_it_is_left_and_the_row_is_woken_once_i
         ("{project}/.claude/settings.local.json", '{ "editorMode" : "vim" }'),
     ],
 )
+@pytest.mark.shorten(waking, TICK_SECS=0.2)
 async def test_vim_when_it_stands_in_the_agent_s_settings_then_nothing_is_typed(
     awake: Awake, file: str, said: str
 ) -> None:
@@ -248,6 +250,7 @@ async def test_vim_when_it_stands_in_the_agent_s_settings_then_nothing_is_typed(
     await _woken(awake, row, "alpha")
 
 
+@pytest.mark.shorten(waking, TICK_SECS=0.2)
 async def test_stop_hook_when_it_runs_then_nothing_is_typed_until_the_mark_is_gone(awake: Awake) -> None:
     """WAK-11: a `stop_at` from the last 60 seconds postpones the wake."""
     row = await awake.row("alpha")
@@ -293,6 +296,7 @@ async def test_agent_when_it_hangs_then_nothing_is_typed_behind_keys_that_it_has
     assert awake.submitted(row) == [WAKE_LINE]
 
 
+@pytest.mark.shorten(waking, TICK_SECS=0.2)
 async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: Awake) -> None:
     first = await awake.row("alpha")
     second = await awake.row("beta")
@@ -317,6 +321,7 @@ async def test_row_when_nothing_hints_then_it_is_looked_at_every_two_seconds(awa
     assert waking.TICK_SECS == 2.0
 
 
+@pytest.mark.shorten(waking, TICK_SECS=0.2)
 async def test_inbox_when_it_is_being_written_then_the_wake_checks_again_at_its_next_tick(awake: Awake) -> None:
     """RDR-06: a busy inbox is retried one tick later."""
     row = await awake.row("alpha")

@@ -15,9 +15,11 @@ from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
 from sot_tui.wake.prompt import read_screen_lines
+from tests.forking.preloaded import forked_subprocesses
 from tests.rows.real_rows import DEADLINE_S, install_scripted_agents, start_row_manager, until
 
-__all__ = ["start_row_manager"]
+__all__ = ["forked_subprocesses", "start_row_manager"]
+pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 RULE = "─" * 120
 BOX = f"\x1b[?2004h\x1b[2J\x1b[H{RULE}\r\n❯\u00a0\r\n{RULE}\x1b[2;3H"
