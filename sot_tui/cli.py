@@ -187,9 +187,9 @@ def _dispatch_local_command(args: list[str]) -> int:
             return 0
         if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
             from sot_tui.comm.home import get_current_comm_home
-            from sot_tui.session.codex_thread import build_codex_sandbox_advice, prepare_subcommand_environment
+            from sot_tui.session.server_thread import build_sandbox_advice, prepare_subcommand_environment
 
-            print_stderr(*build_codex_sandbox_advice(get_current_comm_home(), os.environ, verb))
+            print_stderr(*build_sandbox_advice(get_current_comm_home(), os.environ, verb))
             prepare_subcommand_environment(get_current_comm_home(), os.environ, verb)
         if verb not in NEVER_UPGRADE and (message := _upgrade_daemon()):
             print_stderr(f"sot-tui: {message}")

@@ -27,6 +27,7 @@ WITH_HOOKS = {key: table for key, table in BUILT_IN.items() if table.hooks}
 PROTOCOL_AGENTS = (claude.TABLE, codex.TABLE)
 """The agents that the protocol defines. Only they count when mail commands search a process's ancestors."""
 
+_SERVERS = [table.server_arguments for table in BUILT_IN.values() if table.server_arguments]
 _SHELLS = frozenset({"sh", "ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "mksh", "nu", "pwsh", "tcsh", "zsh"})
 INTERPRETERS = _SHELLS | {"bun", "node", "perl", "python", "ruby"}
 
@@ -60,6 +61,16 @@ def find_agent_by_program(program: str, tables: Mapping[str, AgentDefinition] = 
 def find_agent_by_app_name(app: str) -> AgentDefinition | None:
     """Return the definition of the agent that uses this `app` name in its status reports, or None."""
     return next((table for table in BUILT_IN.values() if app and table.app == app), None)
+
+
+def is_server(argv: Sequence[str]) -> bool:
+    """Return whether an agent's command line starts its server."""
+    return any(server.command in argv for server in _SERVERS)
+
+
+def is_shared_server(argv: Sequence[str]) -> bool:
+    """Return whether a command line starts a server that runs the sessions of several terminals."""
+    return any(server.shared in argv for server in _SERVERS)
 
 
 def list_account_folders(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:

@@ -3,7 +3,6 @@
 from sot_tui.agents.definition import DAY_S, NOTIFY, AgentCliOptionKinds, AgentDefinition, HookSpec
 
 ASK_TOOL = "AskUserQuestion"
-"""The tool that Claude Code calls to ask the user a question."""
 
 _FOOTER = r"─\n(?:[^─\n]*\n){0,5} *[⏸⏵]+ %s on\b[^─]*\Z"
 """The mode is shown below the input box, after the user's status line."""
@@ -27,6 +26,8 @@ TABLE = AgentDefinition(
     turn_over=r"^\d+ .* still running$",
     command_part=r"^b[a-z0-9]{8}$",
     vague="dialog open",
+    vague_dialogs=(("permission prompt", "permission"), ("input needed", "question")),
+    question_tool=ASK_TOOL,
     restart_advice="A running Claude Code takes prompts and messages after a restart.",
     untrusted_exit_text="didn't start because this folder isn't trusted",
     headings=(

@@ -1,21 +1,14 @@
 """The definition of Codex. Its status reports carry a state but no text, and it chooses its own conversation ids."""
 
-from sot_tui.agents.definition import DAY_S, AgentCliOptionKinds, AgentDefinition, HookSpec
+from sot_tui.agents.definition import DAY_S, AgentCliOptionKinds, AgentDefinition, HookSpec, ServerArguments
 
-SERVER, SHARED, _UNIX = "app-server", "--managed-daemon", "unix://"
-"""The arguments that start a Codex server, and that mark the server shared by ordinary sessions."""
-
-SETTINGS = frozenset({"-c", "--config", "--enable", "--disable"})
-"""Options that take a value and may precede a subcommand."""
+SERVER = ServerArguments("app-server", "--managed-daemon", ("-c", "--config", "--enable", "--disable"))
 
 LOCKS = "thread-writer-locks"
 """The subfolder that holds one lock file per open thread."""
 
 PLAN_QUESTION = "Implement this plan?"
 """The heading of the menu shown after a plan. The menu exists only in the terminal, not on the server."""
-
-SANDBOX_STEP = "sot-tui hooks install --sandbox"
-"""The command that lets the messaging commands run outside Codex's sandbox."""
 
 TABLE = AgentDefinition(
     key="codex",
@@ -24,8 +17,9 @@ TABLE = AgentDefinition(
     # Commands run in a login shell, whose profile may reset PATH so that `sot-tui` is not found.
     start=("-c", "shell_environment_policy.set.PATH={path}"),
     # The shared server would run a row's hooks outside the row, and keep working after the row has ended.
-    server=(SERVER, "--listen", "unix://{socket}"),
+    server=(SERVER.command, "--listen", "unix://{socket}"),
     client=("--remote", "unix://{socket}", "-C", "{root}"),  # without -C, Codex skips the trust prompt
+    server_arguments=SERVER,
     serverless=("--no-daemon",),
     resume=("resume", "{id}"),
     fork=("fork", "{id}"),
@@ -79,6 +73,7 @@ TABLE = AgentDefinition(
     ),
     prompts_by="server",
     hook_hides_dialog=True,
+    shows_blocked_stop=True,
     sandbox_rules="rules/sot-tui.rules",
     doors="can be answered and prompted in any terminal. To get messages there, it must first run the command sot-tui "
     "join. If you started it with --no-daemon, it can be answered only after sot-tui away on",
@@ -94,11 +89,3 @@ TABLE = AgentDefinition(
 def has_folder_option(arguments: list[str] | tuple[str, ...]) -> bool:
     """Return whether the user's arguments name the folder that Codex works in."""
     return any(argument.startswith(("-C", "--cd")) for argument in arguments)
-
-
-def socket_path_from_argv(argv: list[str] | tuple[str, ...]) -> str:
-    """Return the path of the Unix socket named in a Codex server's or client's command line, or "" if there is none.
-
-    Codex's default server, which all ordinary sessions share, names no socket and so gives "".
-    """
-    return next((arg.removeprefix(_UNIX) for arg in argv if arg.startswith(f"{_UNIX}/")), "")

@@ -6,13 +6,16 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import home_folder
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
 HOOK, NOTIFY = "hook", "notify"
 """The two verbs that hooks run. One tracks the session's state, and the other notifies a user who is away."""
 
 DAY_S = 86400
 """How long a hook may wait for the user."""
+
+SANDBOX_STEP = "sot-tui hooks install --sandbox"
+"""The command that installs `AgentDefinition.sandbox_rules`."""
 
 Argv = tuple[str, ...]
 Pairs = tuple[tuple[str, str], ...]
@@ -59,11 +62,32 @@ class AgentCliOptionKinds(NamedTuple):
     long_short_options: bool = False
     """Whether `-nt` is one option, and not `-n` with the value `t`."""
     takes_prompt: bool = True
-    """Describes how to start one kind of agent, read its state and install its hooks.
 
-    In arguments, `{id}` is replaced by a conversation id and `{path}` by the PATH of the agent's terminal. Patterns are
-    regexes.
-    """
+
+class ServerArguments(NamedTuple):
+    """How to recognise an agent's server among processes."""
+
+    command: str
+    """The subcommand that starts a server."""
+    shared: str
+    """The option that marks the server which all ordinary sessions share."""
+    settings: Argv
+    """Options that take a value and may precede the subcommand."""
+
+    def find_socket(self, argv: Sequence[str]) -> str:
+        """Return the socket that a server's or client's command line names. The shared server names none."""
+        return next((arg.removeprefix("unix://") for arg in argv if arg.startswith("unix:///")), "")
+
+    def is_one_session(self, server: Argv, client: Argv, *, is_parent: bool) -> bool:
+        """Return whether two of the agent's processes, given by their arguments, are a server and its own client."""
+        if self.command not in server or self.command in client:
+            return False
+        socket = self.find_socket(server)
+        if socket and socket == self.find_socket(client):
+            return True
+        while server and server[0] in self.settings:
+            server = server[2:]
+        return is_parent and (server[:1] == (self.command,) or self.shared in server)
 
 
 class AgentDefinition(NamedTuple):
@@ -112,6 +136,10 @@ class AgentDefinition(NamedTuple):
     """Matches the ids of background tasks that are commands rather than sub-agents."""
     vague: str = ""
     """The text that the agent reports for a dialog without a description."""
+    vague_dialogs: Pairs = ()
+    """Texts in the agent's session file that give only a dialog's kind, each with that kind."""
+    question_tool: str = ""
+    """The tool that the agent calls to ask the user a question."""
     generic: Argv = ()
     """Messages reported for any dialog. They are dropped so that the text on screen is shown instead."""
     headings: Pairs = ()
@@ -177,6 +205,9 @@ class AgentDefinition(NamedTuple):
     """The install path of the rules that let mail commands leave the sandbox. Requires the user's consent."""
     hook_hides_dialog: bool = False
     """The agent shows no dialog while a hook waits, so the hook may only wait in away mode."""
+    shows_blocked_stop: bool = False
+    """The agent shows "Blocked by hook" when a hook keeps its turn from ending, so a queued notice is preferred."""
+    server_arguments: ServerArguments | None = None
     server: Argv = ()
     """Arguments that start a row's private server at `{socket}`."""
     client: Argv = ()
@@ -197,6 +228,11 @@ class AgentDefinition(NamedTuple):
     """The protocol lets the daemon type the wake line into this agent, and has it record the agent's dialogs."""
     reports_done: bool = False
     """The agent's status reports distinguish a finished turn from an idle prompt."""
+
+    @property
+    def is_answered_by_hook(self) -> bool:
+        """Whether a hook can answer a dialog while the agent shows it, in any terminal."""
+        return not self.hook_hides_dialog and any(hook.words.split()[0] == "ask" for hook in self.hooks)
 
     def config_folder(self, environ: Mapping[str, str]) -> str:
         """Return the agent's config folder for a process with this environment."""

@@ -11,7 +11,6 @@ from enum import Enum, auto
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import SCREEN, TITLE
-from sot_tui.agents.sessions import claude_files
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY, SETTLE_SECS
@@ -245,4 +244,5 @@ def _is_status_text_pending(status: DerivedAgentState, session: Session | None) 
         return False
     if status.reported is State.DONE:
         return not session.finished
-    return status.reported is State.BLOCKED and status.summary in claude_files.DIALOGS
+    vague = dict(catalog.get_agent_definition(session.agent).vague_dialogs)
+    return status.reported is State.BLOCKED and status.summary in vague

@@ -13,10 +13,9 @@ import stat
 from itertools import compress, filterfalse
 from operator import attrgetter, not_
 
-from sot_tui.agents.sessions.codex_files import parse_thread_names
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.agents.sessions.session import CachedFileReader, parse_json_object
-from sot_tui.agents.transcripts import claude_records, codex_records
 from sot_tui.agents.transcripts.events import SUBAGENT
 from sot_tui.base import config
 from sot_tui.base.disk import read_first_bytes
@@ -30,7 +29,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.transcripts.events import TranscriptFormat
     from sot_tui.comm.home import CommHome
 
-FORMATS = {entry.table.key: entry for entry in (claude_records.FORMAT, codex_records.FORMAT)}
 MAX_LINE_BYTES = 4 << 20
 """The longest line that is read. Parsing one can take fifteen times its size."""
 _CHUNK_BYTES, _SMALL_FILE_BYTES = 120 << 10, 1 << 20
@@ -95,10 +93,9 @@ class TranscriptArchive:
         seen = set()  # accounts may share their conversations through a symlink
         extra_folders = config.load_config(self.environ, self.home.disk).get_str("agent_folders")
         for agent, folder in SessionScanner(self.home, self.environ, extra_folders).find_config_folders():
-            if transcript_format := FORMATS.get(agent):
-                self.names |= CachedFileReader(self.home.disk).read_and_parse(
-                    f"{folder}/{transcript_format.names}", parse_thread_names, end=True
-                )
+            adapter = get_adapter(agent)
+            if transcript_format := adapter.load_transcript_format():
+                self.names |= adapter.read_conversation_names(CachedFileReader(self.home.disk), folder)
                 for name, depth in transcript_format.trees:
                     if (real := os.path.realpath(f"{folder}/{name}")) not in seen:
                         seen.add(real)

@@ -10,8 +10,9 @@ import json
 import select
 from contextlib import suppress
 
-from sot_tui.agents import codex
-from sot_tui.agents.sessions import claude_files, handle_links
+from sot_tui.agents import catalog
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import CachedFileReader
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -48,10 +49,11 @@ class PermissionDialogWatcher:
     ) -> None:
         self._home, self.table, self.event, self._signal_file = home, table, event, signal_file
         self._files, self._folder = CachedFileReader(home.disk), table.config_folder(environ)
+        self._adapter = get_adapter(table.key)
         self.started_at = self._opened_at = home.clock.now()
         self._agent_pid = handle_links.find_ancestor_agent(home.procs.pid())[0]
         self.is_hidden = table.hook_hides_dialog or event.get_str("hook_event_name") == "Elicitation"
-        self.has_agent_server = codex.SERVER in processes.read_arguments_or_process_name(self._agent_pid)
+        self.has_agent_server = catalog.is_server(processes.read_arguments_or_process_name(self._agent_pid))
         """Whether the agent runs as a server, which is a better answer channel than this hook."""
         self._agent_start_time = home.procs.read_process_start_time(self._agent_pid) if self._agent_pid else None
         # If the session has several dialogs waiting, only this tool call's completion shows that this one was answered.
@@ -69,7 +71,7 @@ class PermissionDialogWatcher:
         is_main = not self.event.get_str("agent_id")
         deadline = self._home.clock.monotonic() + (DIALOG_TIMEOUT_SECS if is_main else SUBAGENT_DIALOG_TIMEOUT_SECS)
         while not self.is_hidden:
-            report = claude_files.read_session_status(self._files, self._folder, self._agent_pid)
+            report = self._adapter.read_status(self._files, self._folder, self._agent_pid)
             is_late = self._home.clock.monotonic() > deadline
             if report.is_blocked:
                 self._opened_at = max(self.started_at, report.since)
@@ -94,7 +96,7 @@ class PermissionDialogWatcher:
             tool_input.get_str("planFilePath"), tool_input.get_str("plan")
         ):
             return False  # the plan file has changed, so a yes would approve a plan that was not shown
-        report = claude_files.read_session_status(self._files, self._folder, self._agent_pid)
+        report = self._adapter.read_status(self._files, self._folder, self._agent_pid)
         return (
             bool(report.state)
             and report.since <= self._opened_at

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from sot_tui.agents import catalog, codex
+from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -120,7 +120,7 @@ def analyze_ancestry(walk: AncestorChain, row: str) -> AncestorAgentsReport:
             if not (
                 agents
                 and name == agents[-1]
-                and _is_same_codex_instance(last_agent, process, is_parent=last_agent is child)
+                and _is_one_session(name, last_agent, process, is_parent=last_agent is child)
             ):
                 agents.append(name)
             last_agent = process
@@ -138,19 +138,14 @@ def _is_capsule_process(process: AncestorProcess) -> bool:
     )
 
 
-def _is_same_codex_instance(server: AncestorProcess, terminal: AncestorProcess, *, is_parent: bool) -> bool:
-    """Return whether two processes belong to one Codex session: its UI, and the server that the UI uses."""
-    if codex.SERVER not in server.args or codex.SERVER in terminal.args:
+def _is_one_session(program: str, server: AncestorProcess, terminal: AncestorProcess, *, is_parent: bool) -> bool:
+    """Return whether two processes of one agent are its UI and the server that the UI uses."""
+    table = catalog.find_agent_by_program(program)
+    if table is None or table.server_arguments is None:
         return False
-    socket = codex.socket_path_from_argv(server.args)
-    if socket and socket == codex.socket_path_from_argv(terminal.args):
-        return True
-    server_args = (
-        _parse_agent_from_node_args(server.args)[1] if _program_name(server.args[0]) == "node" else server.args[1:]
-    )
-    while server_args and server_args[0] in codex.SETTINGS:
-        server_args = server_args[2:]
-    return is_parent and (server_args[:1] == (codex.SERVER,) or codex.SHARED in server_args)
+    is_node = _program_name(server.args[0]) == "node"
+    arguments = _parse_agent_from_node_args(server.args)[1] if is_node else server.args[1:]
+    return table.server_arguments.is_one_session(arguments, terminal.args, is_parent=is_parent)
 
 
 def _program_name(path: str) -> str:

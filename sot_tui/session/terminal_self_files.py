@@ -11,7 +11,7 @@ import os
 import zlib
 from contextlib import contextmanager, suppress
 
-from sot_tui.agents import catalog, codex
+from sot_tui.agents import catalog
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import UnreadableError, describe_error
@@ -138,7 +138,7 @@ def _find_file_of_ancestor_process(home: CommHome, files: list[str], suffix: str
     """
     pids = [os.getsid(0)]
     for pid in processes.iter_ancestors(home.procs.pid()):
-        if codex.SHARED in processes.read_arguments_or_process_name(pid):
+        if catalog.is_shared_server(processes.read_arguments_or_process_name(pid)):
             return ""  # the shared server also runs other terminals' sessions
         pids.append(pid)
     return next((name for pid in pids if (name := _make_pid_and_start_time_key(home, str(pid)) + suffix) in files), "")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents import claude
+from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import install_targets
@@ -31,14 +31,14 @@ def find_accounts_without_hooks(home: CommHome, environ: Mapping[str, str], *, n
 def annotate_with_missing_setup_step(home: CommHome, environ: Mapping[str, str], session: Session) -> Session:
     """Return `session`, with `missing_step` set to what the user must do before the dashboard can answer it.
 
-    The step is either to run setup or to restart the session. This applies only to a Claude Code session that runs
-    outside the dashboard and is waiting for an answer. Any other session is returned unchanged, without reading a file.
-    For other agents, installing hooks would not be enough.
+    The step is either to run setup or to restart the session. This applies only to a session that runs outside the
+    dashboard and waits for an answer that a hook could give. Any other is returned unchanged, without reading a file.
     """
-    if session.agent != claude.TABLE.key or not session.report.is_blocked or session.row or session.elsewhere:
+    table = catalog.get_agent_definition(session.agent)
+    if not session.report.is_blocked or session.row or session.elsewhere or not table.is_answered_by_hook:
         return session
-    account = {claude.TABLE.folder_variable: session.account} if session.account else {}
-    target = install_targets.InstallTarget(claude.TABLE, {**environ, **account})
+    account = {table.folder_variable: session.account} if session.account else {}
+    target = install_targets.InstallTarget(table, {**environ, **account})
     if install_targets.lacks_hooks(home, target, notify=False):
         is_covered = any(
             os.path.realpath(known.folder) == os.path.realpath(target.folder)

@@ -13,8 +13,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import catalog, codex
-from sot_tui.agents.claude import ASK_TOOL
+from sot_tui.agents import catalog
 from sot_tui.base import options, paths, user_input
 from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError
 from sot_tui.base.jsonline import encode_compact
@@ -234,10 +233,10 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
         _run_hook_action_reporting_errors(event, lambda: _join_or_leave_external_session(home, event, agent, payload))
     if event == "session-end":
         return False
-    if agent == codex.TABLE.key:
-        from sot_tui.session import codex_thread  # noqa: PLC0415  (each event imports only what it needs)
+    if catalog.get_agent_definition(agent).server_arguments:
+        from sot_tui.session import server_thread  # noqa: PLC0415  (each event imports only what it needs)
 
-        codex_thread.set_thread_identity_in_env(home, os.environ, payload.session_id)
+        server_thread.set_thread_identity_in_env(home, os.environ, payload.session_id)
     _run_hook_action_reporting_errors(event, lambda: _retry_failed_terminal_registration(home, event))
     call = _HookInvocation(
         event, agent, payload, scratch.get_file_safe_session_id(os.environ, payload.get_str("session_id"))
@@ -337,12 +336,17 @@ def _notify_agent_of_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     return True
 
 
+def _is_question(call: _HookInvocation) -> bool:
+    tool = call.input.get_str("tool_name")
+    return bool(tool) and tool == catalog.get_agent_definition(call.agent).question_tool
+
+
 def _update_status_for_event(home: CommHome, call: _HookInvocation) -> bool:
     """Update the agent's status for a hook event. Return True if the agent must keep working instead of stopping."""
-    event, payload = call.event, call.input
+    event = call.event
     if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
         return False  # nobody has joined on this machine, and a hook must not create the comm home
-    if event == "heartbeat" and payload.get_str("tool_name") != ASK_TOOL:
+    if event == "heartbeat" and not _is_question(call):
         from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each event imports only what it needs)
 
         if not heartbeat.is_heartbeat_due(home, call.session):
@@ -394,15 +398,15 @@ def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _Ho
     match call.event:
         case "prompt":
             return hook_events.record_turn_start(home, caller, call.input.get_str("prompt"), call.session)
-        case "blocked" if tool in {"", ASK_TOOL}:
+        case "blocked" if not tool or _is_question(call):
             return hook_events.record_question(home, caller, call.input)
-        case "permission" if tool != ASK_TOOL:
+        case "permission" if not _is_question(call):
             return hook_events.record_permission_dialog(home, caller, call.input, call.session)
         case "interrupt" if is_main:
             return hook_events.record_interrupt(home, caller)
         case "failure" if is_main:
             return hook_events.record_turn_failure(home, caller, call.input)
-        case "heartbeat" if tool == ASK_TOOL:
+        case "heartbeat" if _is_question(call):
             return hook_events.record_question_answered(home, caller, call.input)
         case "heartbeat":
             hook_events.record_heartbeat(home, caller, call.session, resumes=is_main)
@@ -486,15 +490,12 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
 
 
 def _will_engine_queue_mail_notice(home: CommHome, call: _HookInvocation) -> bool:
-    """Return whether the engine will tell the agent about new mail with a queued prompt, so this hook need not.
-
-    That is preferred, because Codex shows "Blocked by hook" whenever a hook keeps a turn from ending.
-    """
+    """Return whether the engine will tell the agent about new mail with a queued prompt, so this hook need not."""
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
-    is_codex = (call.event, call.agent) == ("stop-gently", codex.TABLE.key)
     return (
-        is_codex
+        call.event == "stop-gently"
+        and catalog.get_agent_definition(call.agent).shows_blocked_stop
         and hook_to_engine.connect_to_engine(
             home, hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
         )

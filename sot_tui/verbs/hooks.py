@@ -10,8 +10,7 @@ import os
 from functools import partial
 
 from sot_tui.agents.catalog import WITH_HOOKS
-from sot_tui.agents.codex import SANDBOX_STEP
-from sot_tui.agents.definition import HOOK
+from sot_tui.agents.definition import HOOK, SANDBOX_STEP
 from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError

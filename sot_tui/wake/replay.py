@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, codex, copilot, terminal_status
+from sot_tui.agents import catalog, input_boxes, terminal_status
 from sot_tui.agents.report import NO_REPORT
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
@@ -33,7 +33,9 @@ _TERMINAL_REPLY = re.compile(r"(?:\x1b\[[?>]?[\d;]*[cnRuy$]+|\x1b[\]P_][^\x07\x1
 """Matches a terminal's automatic replies, which do not count as the user's keystrokes."""
 
 
-_ANY_AGENT = terminal_status.ANY_AGENT._replace(progress=copilot.TABLE.progress)
+_ANY_AGENT = terminal_status.ANY_AGENT._replace(
+    progress=tuple(pair for table in catalog.BUILT_IN.values() for pair in table.progress)
+)
 """Settings that fit any agent, since a recording does not name its program."""
 
 
@@ -103,7 +105,8 @@ class RecordingPlayer:
         decision = policy.decide_wake(
             observation, AgentStateForWakeDecision(self._table.key), at - self._stillness.since
         )
-        prompt_state = prompt.read_codex_input_box_state(screen) if self._table is codex.TABLE else decision.prompt
+        is_borderless = input_boxes.STYLES[self._table.key].shape == input_boxes.OPEN
+        prompt_state = prompt.read_codex_input_box_state(screen) if is_borderless else decision.prompt
         screen_report = (
             waiting.to_status_report(at) if waiting and at - self._answered_at >= dialog.RECHECK_SECS else NO_REPORT
         )

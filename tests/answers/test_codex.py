@@ -11,7 +11,7 @@ from sot_tui.agents.doors import own_server
 from sot_tui.base import processes
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session import codex_thread
+from sot_tui.session import server_thread
 from sot_tui.wire import client
 from tests.answers.scripted_claude import wait_for_file_text
 from tests.e2e.cli_sandbox import COMMAND
@@ -80,7 +80,7 @@ def test_verb_when_the_rules_let_it_out_of_the_sandbox_then_it_starts_no_ssh(mac
     monkeypatch.setenv("CODEX_THREAD_ID", str(uuid4()))
     monkeypatch.setenv(NO_PROGRAMS_VARIABLE, "")
     home = get_current_comm_home()
-    codex_thread.prepare_subcommand_environment(home, os.environ, verb)
+    server_thread.prepare_subcommand_environment(home, os.environ, verb)
     client.send_request(
         home.clock, "ssh:hub.invalid", client.build_client_identity({}, "box", "", home.path), "ping", {}, 60
     )

@@ -13,10 +13,11 @@ import pytest
 
 from bench.shared import transcripts
 from bench.shared.transcripts import write_transcript
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.transcripts.events import SEARCHABLE_KINDS
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import index
-from sot_tui.history.files import FORMATS, MAX_LINE_BYTES, TranscriptArchive
+from sot_tui.history.files import MAX_LINE_BYTES, TranscriptArchive
 from tests.machine import until
 from tests.process_resources import measure_peak_memory
 
@@ -129,7 +130,7 @@ def _spoiled(value, depth=4):
 
 @both
 def test_records_when_any_field_has_another_type_then_only_texts_come_and_noise_hides_nothing(home, agent):
-    kind = FORMATS[agent]
+    kind = get_adapter(agent).load_transcript_format()
     for line in write_transcript(home, agent, "/p", "x").read_bytes().splitlines():
         assert not (
             re.match(kind.noise, line) and any(what in SEARCHABLE_KINDS for what, _ in kind.events(json.loads(line)))

@@ -83,7 +83,7 @@ def test_codex_thread_is_listed_while_its_process_holds_the_lock(mac, start):
 
 def test_second_codex_on_the_shared_server_gets_its_own_address(any_system, start):
     machine, server = any_system, ScriptedProcess(any_system, "codex")
-    start(*server.command, codex.SERVER, codex.SHARED, cwd=machine.project)
+    start(*server.command, codex.SERVER.command, codex.SERVER.shared, cwd=machine.project)
     for thread in (uuid4(), uuid4()):
         machine.write(f".codex/{codex.LOCKS}/{thread}.lock", "")
         join = server.start("env", f"{codex.TABLE.session_variable}={thread}", machine.commands / "sot-tui", "join")

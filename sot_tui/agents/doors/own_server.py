@@ -72,9 +72,9 @@ def _extract_codex_config_arguments(arguments: tuple[str, ...]) -> list[str]:
     for arg in remaining:
         if arg == "--":
             break
-        if arg in codex.SETTINGS:
+        if arg in codex.SERVER.settings:
             overrides += (arg, next(remaining, ""))
-        elif arg.partition("=")[0] in codex.SETTINGS:
+        elif arg.partition("=")[0] in codex.SERVER.settings:
             overrides.append(arg)
     return overrides
 

@@ -54,8 +54,7 @@ if TYPE_CHECKING:
 FOLDER = "sessions"
 
 _STATES = {"idle": IDLE, "shell": IDLE, "busy": WORKING, "waiting": BLOCKED}
-DIALOGS = {"permission prompt": "permission", "input needed": "question"}
-"""Maps the session file's dialog descriptions to dialog kinds."""
+DIALOGS = dict(claude.TABLE.vague_dialogs)
 _COMMAND_DIALOG = re.compile(
     r"^ Bash command(?: ·(?P<asker> from .*?))? *\n[^╌]*^╌+\n(?P<command>[^╌]*)\n╌+\n[^╌]*\Z", re.MULTILINE
 )

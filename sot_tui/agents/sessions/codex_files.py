@@ -56,11 +56,7 @@ class CodexThreadReader:
         previous_logs, self.logs = self.logs, {}
         headers, self._headers = self._headers, {}
         held = list(self._find_open_threads(codex_pids))
-        names = (
-            self._files.read_and_parse(f"{self._folder}/session_index.jsonl", parse_thread_names, end=True)
-            if held
-            else {}
-        )
+        names = read_thread_names(self._files, self._folder) if held else {}
         for thread, pid, opened in held:
             log = previous_logs.get(thread) or next(
                 iter(conversations.find_transcript_files(codex.TABLE, self._folder, thread)), ""
@@ -110,8 +106,12 @@ class CodexThreadReader:
         return filter(conversations.is_valid_conversation_id, names)
 
 
-def parse_thread_names(data: bytes) -> dict[str, str]:
-    """Parse Codex's session index into each thread's latest name, by thread id."""
+def read_thread_names(files: CachedFileReader, folder: str) -> dict[str, str]:
+    """Return each thread's latest name, by thread id."""
+    return files.read_and_parse(f"{folder}/session_index.jsonl", _parse_thread_names, end=True)
+
+
+def _parse_thread_names(data: bytes) -> dict[str, str]:
     return {
         get_nested_text(entry, "id"): get_nested_text(entry, "thread_name")
         for entry in reversed(list(iter_records_newest_first(data)))

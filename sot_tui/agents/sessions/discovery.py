@@ -253,7 +253,7 @@ class SessionScanner:
         by_pid: dict[int, Session] = {}
         # A client keeps the locks of threads it has left, so use the thread that changed last.
         for session in sorted(by_file.values(), key=lambda session: (session.report.is_blocked, session.report.since)):
-            if codex.SERVER in holders[session.pid] and not codex.socket_path_from_argv(holders[session.pid]):
+            if codex.SERVER.command in holders[session.pid] and not codex.SERVER.find_socket(holders[session.pid]):
                 served.append(session)
             else:
                 by_pid[session.pid] = session
@@ -318,7 +318,7 @@ class SessionScanner:
             if processes.read_cwd(pid) == session.folder
         }
         free = [pid for terminal, pid in clients.items() if terminal not in taken]
-        free = [pid for pid in free if not codex.socket_path_from_argv(processes.read_arguments_or_process_name(pid))]
+        free = [pid for pid in free if not codex.SERVER.find_socket(processes.read_arguments_or_process_name(pid))]
         threads = [other.id for other in served if other.folder == session.folder]
         newest = max(
             (other for other in served if other.folder == session.folder), key=lambda other: other.report.since
@@ -393,7 +393,7 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
     servers: dict[str, int] = {}
     for pid in pids:
         argv = processes.read_arguments_or_process_name(pid)
-        socket = codex.socket_path_from_argv(argv) if codex.SERVER in argv else ""
+        socket = codex.SERVER.find_socket(argv) if codex.SERVER.command in argv else ""
         if socket and (socket not in servers or pid not in processes.iter_ancestors(servers[socket])):
             servers[socket] = pid
     return servers

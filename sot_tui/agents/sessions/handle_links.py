@@ -109,7 +109,7 @@ def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], ha
         return False
     if stored.get("domain") != _format_machine_and_pid_namespace(home) or _has_process_exited(home, stored):
         return False
-    return codex.SHARED not in processes.read_arguments_or_process_name(pid) or _is_codex_thread_open(
+    return codex.SERVER.shared not in processes.read_arguments_or_process_name(pid) or _is_codex_thread_open(
         pid, stored.get("session")
     )
 
@@ -128,7 +128,7 @@ def is_handle_used_by_other_codex_thread(home: CommHome, environ: Mapping[str, s
     """
     pid, variable = find_ancestor_agent(home.procs.pid())
     link = _read_link_file(home, f"{handle_session_links_folder(environ)}/{handle}.json")
-    if not pid or link.get("pid") != pid or codex.SHARED not in processes.read_arguments_or_process_name(pid):
+    if not pid or link.get("pid") != pid or codex.SERVER.shared not in processes.read_arguments_or_process_name(pid):
         return False
     return link.get("session") != environ.get(variable) and _is_codex_thread_open(pid, link.get("session"))
 

@@ -55,6 +55,5 @@ FORMAT = events.TranscriptFormat(
     (b'"task_complete"', b'"changes"'),
     _parse_codex_record_events,
     rb'\A[^\n]*?"source": ?"(exec")?',
-    "session_index.jsonl",
     b'"session_meta"',
 )

@@ -49,8 +49,6 @@ class TranscriptFormat(NamedTuple):
     events: Callable[[dict[str, Any]], Iterator[Event]]
     origin: bytes
     """Matches the field that records how the agent was started. Its group matches for a headless run."""
-    names: str = ""
-    """The file that holds the names of all conversations."""
     header: bytes = b""
     """A substring near the start of a long first line that contains no messages."""
 

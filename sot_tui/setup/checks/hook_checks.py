@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents.catalog import BUILT_IN, PROTOCOL_AGENTS
-from sot_tui.agents.codex import SANDBOX_STEP
+from sot_tui.agents.definition import SANDBOX_STEP
 from sot_tui.base import program
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple

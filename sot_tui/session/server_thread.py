@@ -1,4 +1,4 @@
-"""Adjusts the environment of commands and hooks that Codex runs, and limits what they may start.
+"""Adjusts the environment of commands and hooks that an agent's server runs, and limits what they may start.
 
 Several Codex sessions can share one server process. Their commands and hooks inherit the environment of whichever
 process started that server, so their environment variables may describe another session's terminal. A session on a
@@ -10,8 +10,9 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import catalog, codex, poll_command
+from sot_tui.agents import catalog, poll_command
 from sot_tui.agents.conversations import is_valid_conversation_id
+from sot_tui.agents.definition import SANDBOX_STEP
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -22,6 +23,7 @@ from sot_tui.session import identity, terminal_self_files
 if TYPE_CHECKING:
     from collections.abc import Mapping, MutableMapping
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
 
 UNSANDBOXED_VERBS = frozenset({"join", "send", "poll", "status", "ask", "answer"})
@@ -46,11 +48,11 @@ def nearest_agent_argv(pid: int) -> list[str]:
 def set_thread_identity_in_env(
     home: CommHome, environ: MutableMapping[str, str], thread: str, *, joins: bool = False
 ) -> None:
-    """If this process runs under Codex's shared server, change `environ` to use the identity of the Codex `thread`.
+    """If this process runs under a shared server, change `environ` to use the identity of `thread`.
 
     The variables inherited from the server are removed, since they may belong to another session.
     """
-    if codex.SHARED not in nearest_agent_argv(home.procs.pid()):
+    if not catalog.is_shared_server(nearest_agent_argv(home.procs.pid())):
         return
     for name in (*_INHERITED_VARIABLES, catalog.DEFAULT.session_variable):
         environ.pop(name, None)
@@ -74,36 +76,43 @@ def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bo
 
 
 def prepare_subcommand_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
-    """Adjust `environ` for the sot-tui subcommand `verb` when Codex runs it.
+    """Adjust `environ` for the sot-tui subcommand `verb` when an agent with a server runs it.
 
-    This selects the Codex thread's identity. If the subcommand may run outside the sandbox, it is also barred from
+    This selects the thread's identity. If the subcommand may run outside the sandbox, it is also barred from
     starting programs.
     """
-    set_thread_identity_in_env(
-        home, environ, environ[codex.TABLE.session_variable], joins=verb in {"join", "session-start"}
-    )
-    if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(environ):
+    table = _find_calling_agent(environ)
+    if table is None:
+        return
+    set_thread_identity_in_env(home, environ, environ[table.session_variable], joins=verb in {"join", "session-start"})
+    if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(table, environ):
         environ[NO_PROGRAMS_VARIABLE] = "1"
 
 
-def build_codex_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
-    """Return lines for stderr that say how to run a subcommand (`verb`) outside Codex's sandbox.
+def build_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
+    """Return lines for stderr that say how to run a subcommand (`verb`) outside the agent's sandbox.
 
     The list is empty unless the message folder is read-only and the subcommand is one that may run outside the sandbox.
     """
-    if verb not in UNSANDBOXED_VERBS or os.access(
-        home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK
-    ):
+    table = _find_calling_agent(environ)
+    if table is None or verb not in UNSANDBOXED_VERBS:
+        return []
+    if os.access(home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK):
         return []
     advice = (
         "run the command alone on its line"
-        if _has_sandbox_rules(environ)
-        else f"ask the user to run `{codex.SANDBOX_STEP}`"
+        if _has_sandbox_rules(table, environ)
+        else f"ask the user to run `{SANDBOX_STEP}`"
     )
-    if verb == "poll" and environ.get("SOT_WORKSPACE_ID") and not _has_sandbox_rules(environ):
+    if verb == "poll" and environ.get("SOT_WORKSPACE_ID") and not _has_sandbox_rules(table, environ):
         advice = f"run `{poll_command.build_absolute_poll_command(environ)}` outside it, alone on its line"
-    return [f"sot-tui: {home.path} is read-only here; if the Codex sandbox is the cause, {advice}"]
+    return [f"sot-tui: {home.path} is read-only here; if the {table.name} sandbox is the cause, {advice}"]
 
 
-def _has_sandbox_rules(environ: Mapping[str, str]) -> bool:
-    return os.path.exists(f"{codex.TABLE.config_folder(environ)}/{codex.TABLE.sandbox_rules}")
+def _find_calling_agent(environ: Mapping[str, str]) -> AgentDefinition | None:
+    served = (table for table in catalog.BUILT_IN.values() if table.server_arguments)
+    return next((table for table in served if environ.get(table.session_variable)), None)
+
+
+def _has_sandbox_rules(table: AgentDefinition, environ: Mapping[str, str]) -> bool:
+    return os.path.exists(f"{table.config_folder(environ)}/{table.sandbox_rules}")

@@ -1,0 +1,25 @@
+"""The adapter of Claude Code."""
+
+# ruff: noqa: PLC0415  (hooks load this module, so a capability imports its own code)
+
+from __future__ import annotations
+
+from sot_tui.agents.adapters.interface import AgentAdapter
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from sot_tui.agents.report import StatusReport
+    from sot_tui.agents.sessions.session import CachedFileReader
+    from sot_tui.agents.transcripts.events import TranscriptFormat
+
+
+class ClaudeAdapter(AgentAdapter):
+    def load_transcript_format(self) -> TranscriptFormat:
+        from sot_tui.agents.transcripts.claude_records import FORMAT
+
+        return FORMAT
+
+    def read_status(self, files: CachedFileReader, folder: str, pid: int) -> StatusReport:
+        from sot_tui.agents.sessions import claude_files
+
+        return claude_files.read_session_status(files, folder, pid)
