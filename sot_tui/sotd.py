@@ -216,7 +216,10 @@ def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
 
 
 def _run_stop_restart_or_moved_command(args: list[str]) -> int:
-    from sot_tui.engine.maintenance import moving, restart  # noqa: PLC0415  (slow to import)
+    from sot_tui.engine.upgrade import (
+        moving,  # noqa: PLC0415  (slow to import)
+        restart,  # noqa: PLC0415  (slow to import)
+    )
 
     match args:
         case ["stop"]:
@@ -236,7 +239,7 @@ def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
         raise UsageError("stdio-bridge takes one of --endpoint and --host, or --start")
     path = _resolve_socket_path_for_bridge(values)
     if "--start" in values:
-        from sot_tui.engine.maintenance import restart  # noqa: PLC0415  (slow to import)
+        from sot_tui.engine.upgrade import restart  # noqa: PLC0415  (slow to import)
 
         restart.start_daemon_if_absent(get_current_comm_home(), os.environ)
     from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)

@@ -8,17 +8,17 @@ from sot_tui.agents.doors import file_edits, request_form
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.comm import facts, names, poll_pages, questions, registry
-from sot_tui.engine import event_log, screen_verb, waking, window_state_store
-from sot_tui.engine.answers import hook_requests, requests
+from sot_tui.engine import event_log, on_change, screen_verb, waking, window_state_store
+from sot_tui.engine.answers import hook_requests
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
-from sot_tui.engine.control import connection, replay, server
+from sot_tui.engine.control import connection, hub, replay, server
 from sot_tui.engine.machines import decoding
-from sot_tui.engine.mail import hub, search
-from sot_tui.engine.maintenance import on_change
+from sot_tui.engine.mail import search
 from sot_tui.engine.merges import execution, queue as merge_queue, worker as merge_worker
 from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
 from sot_tui.engine.prompts import queues
+from sot_tui.engine.requests import pending as requests
 from sot_tui.engine.rows import capsule_protocol, capsule_server, emulation, run_folder
 from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet_queue, sender, socket_lines

@@ -26,15 +26,15 @@ from sot_tui.fleet.values import EngineRole
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from sot_tui.engine.answers.requests import PendingRequests
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.git.reviews import ReviewService
     from sot_tui.engine.git.status import GitStatusService
+    from sot_tui.engine.home.registry_observer import RegistryAndLockReader
     from sot_tui.engine.mail.mail_service import MailService
     from sot_tui.engine.prompts.dispatcher import PromptDispatcher
     from sot_tui.engine.pulls.polling import PullRequestPoller
-    from sot_tui.engine.registry_observer import RegistryAndLockReader
+    from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.waking import WakeService

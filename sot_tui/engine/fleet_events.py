@@ -29,7 +29,7 @@ from sot_tui.fleet.values import (
 )
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import EventTopic
+    from sot_tui.engine.command_types.events import EventTopic
 
 
 @frozen

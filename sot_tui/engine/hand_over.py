@@ -14,8 +14,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.engine.maintenance import restart
 from sot_tui.engine.rows.row import TerminalPhase
+from sot_tui.engine.upgrade import restart
 from sot_tui.fleet.merges import count_pending_merges
 from sot_tui.fleet.roster import get_roster
 from sot_tui.setup import services

@@ -15,9 +15,8 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base import about, config, paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
-from sot_tui.engine import event_log, row_commands
+from sot_tui.engine import event_log, mail_commands, row_commands
 from sot_tui.engine.answers import away, commands as door_commands
-from sot_tui.engine.answers.requests import PendingRequests
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, CommandOriginChannel, EventTopic
 from sot_tui.engine.commands import CommandContext, RunningServices
 from sot_tui.engine.core import EngineCore
@@ -26,25 +25,26 @@ from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.history import commands as history_commands
+from sot_tui.engine.home import commands as upkeep_commands
+from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
+from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.home.initializer import MailFolderInitializer
+from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.hosting import HOST_TRY_SECS, EngineWriteLock
 from sot_tui.engine.limits import commands as limit_commands
-from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import MailService
-from sot_tui.engine.maintenance import commands as upkeep_commands, free_memory, machine_setup, stay_awake
-from sot_tui.engine.maintenance.comm_home import MailFolderInitializer
-from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeatSender
-from sot_tui.engine.maintenance.home_scan import MessageFolderScanner
-from sot_tui.engine.maintenance.notifications import NotificationServices
-from sot_tui.engine.maintenance.terminal_services import TerminalServices
 from sot_tui.engine.merges import commands as merge_commands
+from sot_tui.engine.notifications import NotificationServices
 from sot_tui.engine.prompts import commands as prompt_commands
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.refusal_log import RefusalLogRateLimiter
-from sot_tui.engine.registry_observer import RegistryAndLockReader
+from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
-from sot_tui.engine.session_watch import SessionWatcher
+from sot_tui.engine.sessions.session_watch import SessionWatcher
+from sot_tui.engine.system import free_memory, machine_setup, stay_awake
+from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import WindowStateStore
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.merges import count_pending_merges
@@ -58,8 +58,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import TerminalUnavailable, TerminalViewer
+    from sot_tui.engine.control.links import HubLink
     from sot_tui.engine.control.server import ControlServer
-    from sot_tui.engine.mail.links import HubLink
     from sot_tui.engine.prompts.dispatcher import PromptDispatcher
     from sot_tui.engine.rows.row_manager import RowManager
 
@@ -271,7 +271,7 @@ class Engine:
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent terminal (row). It connects to the terminal's process, bypassing the engine."""
-        from sot_tui.engine.rows.open_terminal import open_terminal_viewer  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.engine.open_terminal import open_terminal_viewer  # noqa: PLC0415  (not needed to draw the first list)
 
         return await open_terminal_viewer(self._home.disk, self._environ, row, self._terminals.pool.run)
 
@@ -447,7 +447,7 @@ class Engine:
     async def _notify_agents_of_new_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Announce new mail to the agents that cannot be woken by typing into their terminal."""
         await self._terminals.loaded.wait()
-        from sot_tui.engine.answers.mail_notices import MailNoticeService  # noqa: PLC0415  (as above)
+        from sot_tui.engine.sessions.mail_notices import MailNoticeService  # noqa: PLC0415  (as above)
 
         await MailNoticeService(self.core, self._sessions, self._terminals.wake_pool.run).run(mark_healthy)
 
@@ -493,7 +493,7 @@ class Engine:
         The connection is made only if this machine needs one.
         """
         await self._scanner.wait_briefly_for_first_scan()
-        from sot_tui.engine.mail.links import HubLink  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.engine.control.links import HubLink  # noqa: PLC0415  (not needed to draw the first list)
 
         if self._link is None:
             self._link = HubLink(

@@ -14,8 +14,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import folder_changes, hand_over
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.maintenance import stay_awake
 from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.system import stay_awake
 from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.screens import actions
 from sot_tui.screens.messages import editor

@@ -17,9 +17,8 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import pushing
+from sot_tui.engine import notifications, pushing
 from sot_tui.engine.client import EventTopic, ReadEventLog
-from sot_tui.engine.maintenance import notifications
 from sot_tui.engine.pushing import PushService
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState

@@ -14,9 +14,9 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.open_terminal import open_terminal_viewer
 from sot_tui.engine.rows import last_screen, run_folder
 from sot_tui.engine.rows.capsule_client import PASTE_CHARS, CapsuleClient
-from sot_tui.engine.rows.open_terminal import open_terminal_viewer
 from tests.capsule.process import CapsuleRow, alive, until
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")

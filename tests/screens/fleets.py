@@ -63,7 +63,7 @@ from sot_tui.engine.commands import HANDLERS
 from sot_tui.engine.history import commands as history_commands
 from sot_tui.engine.history.service import HistoryService
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
-from sot_tui.engine.maintenance import machine_setup
+from sot_tui.engine.system import machine_setup
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
 from sot_tui.fleet.registry_entry import parse_agent
 from sot_tui.fleet.values import (

@@ -3,7 +3,7 @@
 A connection from another account is closed unread, and nothing is served before a hello (docs/reference/socket.md).
 Each request runs in its own task, so a slow one delays no other, and its response carries the same op and id. Events go
 to every connection; a slow reader is dropped and does not affect the others. Links from other machines connect here
-too, and messages for those machines go out over them (`engine.mail.hub`). The socket is never taken from a live daemon.
+too, and messages for those machines go out over them (`engine.control.hub`). The socket is never taken from a live daemon.
 At shutdown, running requests get a limited time to finish.
 """
 
@@ -24,14 +24,14 @@ from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import PauseRegistryWrites
 from sot_tui.engine.control import listener as listeners
-from sot_tui.engine.control.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
 from sot_tui.engine.control.connection import ConnectionDropped, PeerConnection
 from sot_tui.engine.control.file_changes import FileChangeBroadcaster
+from sot_tui.engine.control.hub import MailHub
 from sot_tui.engine.control.replay import EventReplayBuffer
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
-from sot_tui.engine.mail.hub import MailHub
 from sot_tui.engine.ops import rows as row_ops, terminal_relay
+from sot_tui.engine.ops.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.ops.table import build_op_table
 from sot_tui.engine.service_supervisor import wait_for_next_poll

@@ -7,7 +7,7 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.engine.control.admission import ClientRole
+from sot_tui.engine.ops.admission import ClientRole
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION

@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import LocalEngine
-    from sot_tui.engine.control.admission import ClientHello
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.mail.filer import InboxDeliverer
+    from sot_tui.engine.ops.admission import ClientHello
     from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
     from sot_tui.engine.rows.terminal_values import TerminalSnapshot
     from sot_tui.fleet.values import Fleet

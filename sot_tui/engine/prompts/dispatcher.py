@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.engine.sessions.session_watch import SessionWatcher
     from sot_tui.engine.window_state_store import WindowStateStore
     from sot_tui.fleet.agent_view import AgentView
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections, PluginRoute
     from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.engine.sessions.session_watch import SessionWatcher
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.queue_file import StoredPrompt
     from sot_tui.fleet.values import RowSnapshot

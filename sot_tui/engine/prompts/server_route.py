@@ -11,10 +11,10 @@ from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.facts import USER
-from sot_tui.engine.answers.mail_notices import queue_message_via_codex_cli
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
+from sot_tui.engine.sessions.mail_notices import queue_message_via_codex_cli
 from sot_tui.hooks.hook_events import classify_prompt_sender
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.codex_server import CodexClient
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.engine.sessions.session_watch import SessionWatcher
     from sot_tui.fleet.queue_file import StoredPrompt
 
 T = TypeVar("T")

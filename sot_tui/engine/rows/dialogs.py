@@ -16,7 +16,8 @@ from weakref import WeakValueDictionary
 
 from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.client import AnswerDialog, CommandOutcome, TerminalDialogContent
+from sot_tui.engine.command_types.command import CommandOutcome
+from sot_tui.engine.command_types.needs import AnswerDialog, TerminalDialogContent
 from sot_tui.engine.rows import capsule_protocol
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.row import TerminalPhase

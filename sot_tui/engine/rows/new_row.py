@@ -20,7 +20,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.comm import names, registry
-from sot_tui.engine.client import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
+from sot_tui.engine.command_types.rows import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.fleet.terminals import describe_how_program_ended

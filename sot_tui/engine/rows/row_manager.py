@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
-from sot_tui.engine.client import ResumeCommandLine
+from sot_tui.engine.command_types.rows import ResumeCommandLine
 from sot_tui.engine.rows import capsule_start, environment_origin, launch, row_handles, start_checks
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, wait_for_stable_screen
 from sot_tui.engine.rows.capsule_manager import CapsuleManager, ManagedTerminal

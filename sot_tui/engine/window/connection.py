@@ -183,7 +183,7 @@ class EngineConnection:
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent terminal (row). It talks to the terminal's own process, not to the engine."""
         await self.wait_ready()
-        from sot_tui.engine.rows.open_terminal import open_terminal_viewer  # noqa: PLC0415  (loaded with the engine)
+        from sot_tui.engine.open_terminal import open_terminal_viewer  # noqa: PLC0415  (loaded with the engine)
 
         return await open_terminal_viewer(self._home.disk, self._environ, row, self._pool.run)
 
@@ -218,7 +218,7 @@ class EngineConnection:
     async def _run_engine(self) -> None:
         try:
             home, environ = self._home, self._environ
-            from sot_tui.engine.maintenance import restart  # noqa: PLC0415  (slow: after the first frame)
+            from sot_tui.engine.upgrade import restart  # noqa: PLC0415  (slow: after the first frame)
             from sot_tui.engine.window.host_or_client import EngineProvider  # noqa: PLC0415  (see above)
 
             if not self._readonly:

@@ -11,9 +11,9 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm import registry
-from sot_tui.engine import liveness
 from sot_tui.engine.client import ClearStaleRegistryLock, MarkTurnSeen
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.home import liveness
 from sot_tui.engine.service import Engine
 from tests.forking import preloaded
 from tests.screens.real_engine import hold_lock, kill, put_entries

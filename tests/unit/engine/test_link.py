@@ -18,8 +18,8 @@ import pytest
 
 from sot_tui.comm import inbox_lock
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
-from sot_tui.engine.mail import links
-from sot_tui.engine.mail.links import HubLink
+from sot_tui.engine.control import links
+from sot_tui.engine.control.links import HubLink
 from sot_tui.wire.links import LinkStatus
 from tests.contract.test_daemon_sentences import boxes, home_at, live
 from tests.control_client import request_like_script

@@ -12,9 +12,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import registry
-from sot_tui.engine import liveness, operator
+from sot_tui.engine import operator
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed
+from sot_tui.engine.home import liveness
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet import from_registry, notice_policy, scan
 from sot_tui.fleet.values import RegistryReadStatus

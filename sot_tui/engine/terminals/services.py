@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
     from sot_tui.base.config import SettingsFile
     from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
+    from sot_tui.engine.home.home_scan import MessageFolderScanner
     from sot_tui.engine.hosting import EngineWriteLock
-    from sot_tui.engine.maintenance.heartbeats import RegistryHeartbeatSender
-    from sot_tui.engine.maintenance.home_scan import MessageFolderScanner
-    from sot_tui.engine.row_evidence import TerminalStateTracker
     from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
     from sot_tui.engine.waking import WakeService
     from sot_tui.fleet.values import RowSnapshot
 
@@ -78,9 +78,9 @@ class TerminalServices:
         if not self._core.fleet.host:
             raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
         await self._scanner.wait_briefly_for_first_scan()
-        from sot_tui.engine.row_evidence import TerminalStateTracker  # noqa: PLC0415  (as below)
         from sot_tui.engine.rows import launch  # noqa: PLC0415  (as below)
         from sot_tui.engine.rows.row_manager import RowManager  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.engine.terminals.row_evidence import TerminalStateTracker  # noqa: PLC0415  (as below)
 
         rows = RowManager(
             self._home,
@@ -151,20 +151,20 @@ class TerminalServices:
     async def record_open_dialogs_in_registry(self, mark_healthy: Callable[[], None]) -> None:
         """Record in the registry when a dialog opens or closes, for agents whose hooks do not report that."""
         await self.loaded.wait()
-        from sot_tui.engine import dialog_facts  # noqa: PLC0415  (as above)
+        from sot_tui.engine.terminals import dialog_facts  # noqa: PLC0415  (as above)
 
         await dialog_facts.record_dialog_changes_forever(self._core, mark_healthy)
 
     async def track_container_conversations(self, mark_healthy: Callable[[], None]) -> None:
         await self.loaded.wait()
-        from sot_tui.engine.maintenance import container_conversations  # noqa: PLC0415  (as above)
+        from sot_tui.engine.terminals import container_conversations  # noqa: PLC0415  (as above)
 
         await container_conversations.record_conversation_switches(self._core, mark_healthy)
 
     async def run_on_change_commands(self, settings: SettingsFile, mark_healthy: Callable[[], None]) -> None:
         """Run the user's configured commands when an agent's state changes."""
         await self.loaded.wait()
-        from sot_tui.engine.maintenance import on_change  # noqa: PLC0415  (as above)
+        from sot_tui.engine import on_change  # noqa: PLC0415  (as above)
 
         await on_change.run_state_change_commands(self._core, settings, mark_healthy)
 

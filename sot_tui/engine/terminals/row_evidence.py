@@ -21,7 +21,7 @@ from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, Termin
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.unfinished_turns import UnfinishedTurnStore
+from sot_tui.engine.terminals.unfinished_turns import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.wake import dialog, prompt
 from sot_tui.wake.dialog import RECHECK_SECS, DialogDebouncer

@@ -14,8 +14,8 @@ from sot_tui.agents import codex
 from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.answers.requests import TOO_LATE, PendingRequest
 from sot_tui.engine.client import AnswerDialog
+from sot_tui.engine.requests.pending import TOO_LATE, PendingRequest
 from sot_tui.fleet import needs
 from sot_tui.fleet.values import KEYS
 from sot_tui.wake.choices import ParsedDialog
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sot_tui.agents.sessions.codex_plans import ProposedPlan
-    from sot_tui.engine.answers.requests import PendingRequests
+    from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Fleet

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent, UnreadCountsUpdated
-from sot_tui.engine.home_watch import MailboxChangeTracker, watch_mail_folder
+from sot_tui.engine.home.home_watch import MailboxChangeTracker, watch_mail_folder
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.home.registry_observer import RegistryAndLockReader
     from sot_tui.engine.mail.mail_service import MailService
-    from sot_tui.engine.registry_observer import RegistryAndLockReader
 
 HELD_TICK_SECS = 0.5
 """The polling interval while the registry lock is held, so that the banner appears promptly."""

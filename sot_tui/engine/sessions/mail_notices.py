@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.session_watch import SessionWatcher
+    from sot_tui.engine.sessions.session_watch import SessionWatcher
 
 PAUSE_SECS, TICK_SECS = 0.1, 1.0
 """The minimum interval between checks, and the maximum while some mail is unread."""

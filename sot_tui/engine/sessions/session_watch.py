@@ -20,13 +20,13 @@ from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import paths, processes
 from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
-from sot_tui.engine.answers.plan_requests import CodexPlanApprovalTracker
-from sot_tui.engine.answers.server_requests import CodexServerRequestTracker
-from sot_tui.engine.answers.subagent_dialogs import SubagentDialogCloser
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
-from sot_tui.engine.maintenance.process_exits import ProcessExitWatcher
-from sot_tui.engine.maintenance.watched_turns import FocusedPaneTurnTracker
+from sot_tui.engine.requests.plan_requests import CodexPlanApprovalTracker
+from sot_tui.engine.requests.server_requests import CodexServerRequestTracker
+from sot_tui.engine.requests.subagent_dialogs import SubagentDialogCloser
 from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
+from sot_tui.engine.sessions.watched_turns import FocusedPaneTurnTracker
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.turns import SESSION_FILES_SERVICE
 from sot_tui.fleet.values import EngineRole
@@ -37,8 +37,8 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.codex_server import CodexClient, CodexRequest
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.answers.requests import PendingRequests
     from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Fleet

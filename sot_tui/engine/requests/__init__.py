@@ -1,0 +1,1 @@
+"""Collects the permissions and questions that await the user's answer."""

@@ -1,0 +1,1 @@
+"""Follows the agents' sessions on this machine, whichever terminal they run in."""

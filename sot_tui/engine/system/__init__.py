@@ -1,0 +1,1 @@
+"""What the engine does to its machine: setting up agents, freeing memory and preventing sleep."""

@@ -1,1 +1,0 @@
-"""Tells the engine's services when agents start and end their turns."""

@@ -1,0 +1,1 @@
+"""Replaces a running daemon, and updates stored paths after a folder has moved."""
