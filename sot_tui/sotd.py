@@ -216,10 +216,7 @@ def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
 
 
 def _run_stop_restart_or_moved_command(args: list[str]) -> int:
-    from sot_tui.engine.upgrade import (
-        moving,  # noqa: PLC0415  (slow to import)
-        restart,  # noqa: PLC0415  (slow to import)
-    )
+    from sot_tui.engine.upgrade import moving, restart  # noqa: PLC0415  (slow to import)
 
     match args:
         case ["stop"]:

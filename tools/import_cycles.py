@@ -1,4 +1,7 @@
-"""Find direct and indirect import cycles in sot_tui. Imports under `TYPE_CHECKING` do not count."""
+"""Find direct and indirect import cycles in sot_tui. Imports under `TYPE_CHECKING` do not count.
+
+The parts of `engine/` (its packages and its own modules) must form no cycle either, even through such imports.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,10 @@ def main() -> int:
     for cycle in cycles.values():
         print(" -> ".join(name.removeprefix("sot_tui.") for name in cycle))
     print(f"{len(graph.modules)} modules, {len(cycles)} import cycles")
-    return bool(cycles)
+    upward = grimp.build_graph("sot_tui", cache_dir=None).nominate_cycle_breakers("sot_tui.engine")
+    for module, imported in sorted(upward):
+        print(f"{module} -> {imported} closes a cycle between the engine's parts")
+    return bool(cycles or upward)
 
 
 if __name__ == "__main__":

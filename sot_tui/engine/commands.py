@@ -1,44 +1,23 @@
 """Runs commands: checks access, calls the registered handler, and logs the result.
 
 Commands are declared in `engine/command_types/`. Each handler is defined in the package of its feature, such as
-`engine/mail/`, and uses `@command_handler`. `engine/service.py` imports those modules.
+`engine/prompts/`, and uses `@command_handler`. `engine/service.py` imports those modules.
 """
 
 from __future__ import annotations
 
-import asyncio
-from copy import copy
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import event_log
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.history.service import HistoryService
-from sot_tui.engine.limits.continuing import UsageLimitHandler
-from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
-from sot_tui.engine.merges.queue import MergeQueue
-from sot_tui.engine.prompts.first_task import FirstTaskSender
-from sot_tui.engine.pulls.jobs import PullRequestJobRunner
-from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.git.reviews import ReviewService
-    from sot_tui.engine.git.status import GitStatusService
-    from sot_tui.engine.home.registry_observer import RegistryAndLockReader
-    from sot_tui.engine.mail.mail_service import MailService
-    from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-    from sot_tui.engine.pulls.polling import PullRequestPoller
-    from sot_tui.engine.requests.pending import PendingRequests
-    from sot_tui.engine.rows.dialogs import TerminalDialogController
-    from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.engine.waking import WakeService
-    from sot_tui.engine.window_state_store import WindowStateStore
 
 T = TypeVar("T")
 C = TypeVar("C", bound=Command[Any])
@@ -80,64 +59,12 @@ class EngineUnavailable(RefusedError):
     """The engine cannot start the command, so nothing was done."""
 
 
-class RunningServices(NamedTuple):
-    """Gives command handlers the parts of the engine that exist only while its background services run."""
-
-    rows: Callable[[], RowManager | None]
-    wakes: Callable[[], WakeService | None]
-    requests: PendingRequests
-    prompts: Callable[[], PromptDispatcher]
-    forget_turn: Callable[[str], None]
-    """Marks a row's turn as over, after the user ended it deliberately."""
-    dialogs: TerminalDialogController
-    git: GitStatusService
-    reviews: ReviewService
-    pull_requests: PullRequestPoller
-
-
 class CommandContext:
-    """The context passed to a command handler: the engine's components, and who sent the command."""
+    """The context passed to a command handler: the engine's core, and who sent the command."""
 
-    def __init__(
-        self,
-        core: EngineCore,
-        observer: RegistryAndLockReader,
-        mailroom: MailService,
-        store: WindowStateStore,
-        running: RunningServices,
-        work: ThreadRunner,
-    ) -> None:
-        self.origin = IN_PROCESS
-        self.core, self.home, self.environ = core, core.home, core.environ
-        self.observer, self.mailroom, self.store, self.running = observer, mailroom, store, running
-        self.in_thread = work
-        self.remote = RemoteScreenClient(core.home, core.environ)
-        self.dialogs = running.dialogs
-        self.limits = UsageLimitHandler(core, running.prompts(), work)
-        self.first_tasks = FirstTaskSender(core, self.run_command, running.prompts())
-        self.merges = MergeQueue(core, self.run_command, work)
-        self.history, self.callers = HistoryService(), CallerEnvironmentResolver(core.home, core.environ, work)
-        self.pull_request_jobs = PullRequestJobRunner(self.merges, self.run_command, work)
-        self.opening_shell = asyncio.Lock()
-
-    def close(self) -> None:
-        """Stop the background work that commands have started."""
-        self.remote.close()
-        self.first_tasks.close()
-        self.history.close()
-        self.pull_request_jobs.close()
-
-    def copy_for_caller(self, origin: CommandOrigin) -> CommandContext:
-        """Return a shallow copy of this context, with `origin` as the sender of the command."""
-        context = copy(self)
-        context.origin = origin
-        return context
-
-    def require_row_supervisor(self) -> RowManager:
-        """Return the supervisor of agent terminals (rows). Raises EngineUnavailable if it is not running."""
-        if (rows := self.running.rows()) is None:
-            raise EngineUnavailable(self.core.fleet.stance_why or "the agents on this machine are not known yet")
-        return rows
+    def __init__(self, core: EngineCore, origin: CommandOrigin = IN_PROCESS) -> None:
+        self.core, self.origin = core, origin
+        self.home, self.environ, self.get, self.in_thread = core.home, core.environ, core.get, core.pool.run
 
     async def run_command(self, command: Command[T]) -> T:
         """Run a command's handler, log the result and return it.

@@ -7,14 +7,18 @@ a copy of its own.
 from __future__ import annotations
 
 import asyncio
+from contextlib import AsyncExitStack
+from functools import cached_property
+from inspect import iscoroutinefunction
 from threading import get_ident
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
+from sot_tui.base.config import SettingsFile
 from sot_tui.comm import registry_lock
 from sot_tui.engine import event_log
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.event_log import EventLogBuffer
-from sot_tui.engine.executors import SingleThreadExecutor
+from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
 from sot_tui.engine.fleet_events import (
     FleetEvent,
     FleetFieldsUpdated,
@@ -35,17 +39,37 @@ T = TypeVar("T")
 
 SHUTDOWN_SECS = 3.0
 """How long a stopping engine waits for a write in progress."""
+TICK_SECS = 2.0
+"""The polling interval when there is no file event. The banner for a held lock is due after two seconds."""
+LAST_SEEN_SECS = 60.0
+"""How often the operator's `last_seen` is updated (as for rows, LIV-04)."""
+_POOL_THREADS = 8
 _EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "desk", "watch", "log", "sessions", "prompts")
+
+
+class EngineOptions(NamedTuple):
+    """How an engine was started."""
+
+    socket_path: str = ""
+    has_window: bool = True
+    """Its own process shows a dashboard."""
+    reads_git: bool = False
+    tick_s: float = TICK_SECS
+    stamp_s: float = LAST_SEEN_SECS
 
 
 class EngineCore:
     """The shared state of one engine. Use it only from the event loop."""
 
-    def __init__(self, home: CommHome, environ: Mapping[str, str], initial_fleet: Fleet) -> None:
-        self.home, self.environ = home, environ
+    def __init__(
+        self, home: CommHome, environ: Mapping[str, str], initial_fleet: Fleet, options: EngineOptions | None = None
+    ) -> None:
+        self.home, self.environ, self.options = home, environ, options or EngineOptions()
         self.fleet = initial_fleet
         """The newest fleet; `update_fleet` and `apply_event` replace it."""
         self.event_buffer, self.log_pending = EventLogBuffer(), asyncio.Event()
+        self.home_ready = asyncio.Event()
+        """Set once the comm home may be read."""
         self.rescan_requested = asyncio.Event()
         """Set to read the comm home now rather than at the next tick."""
         self.may_write = asyncio.Event()
@@ -57,9 +81,33 @@ class EngineCore:
         self.turns = TurnEvents(lambda: self.fleet, home.clock)
         self._listeners: list[Callable[[], None]] = [self.turns.note_fleet_change]
         self._executors = {name: SingleThreadExecutor(name) for name in _EXECUTORS}
+        self.pool = GrowingThreadPool("rows", _POOL_THREADS)
+        """For blocking work that needs no order, so that one job waiting for the registry lock delays no other."""
+        self._components: dict[object, Any] = {}
+
+    def get(self, create: Callable[[EngineCore], T]) -> T:
+        """Return this engine's one instance of a component. `create`, a class or function, makes it on first use.
+
+        If it has a `close` method, that is called when the engine stops, before those of the components that it uses.
+        """
+        if create not in self._components:
+            self._components[create] = create(self)
+        return cast("T", self._components[create])
+
+    @cached_property
+    def settings(self) -> SettingsFile:
+        return SettingsFile(self.environ)
 
     async def close(self) -> None:
-        """Wait for the disk writes that are still running in worker threads."""
+        """Close the components, and wait for the disk writes that are still running in worker threads."""
+        async with AsyncExitStack() as stack:  # last in, first out, and on after a failure
+            stack.push_async_callback(self._close_threads)
+            for component in self._components.values():
+                if close := getattr(component, "close", None):
+                    (stack.push_async_callback if iscoroutinefunction(close) else stack.callback)(close)
+
+    async def _close_threads(self) -> None:
+        self.pool.close()
         await asyncio.gather(*(executor.close(SHUTDOWN_SECS) for executor in self._executors.values()))
 
     # -- fleet changes -------------------------------------------------------------------------------------------------

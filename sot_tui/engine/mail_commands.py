@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.answers import mail_questions
@@ -10,6 +11,9 @@ from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import mail
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail import search
+from sot_tui.engine.mail.mail_service import create_mail_service
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import EngineRole
 from sot_tui.session import announced_mail, scratch
@@ -23,13 +27,15 @@ async def _send_message(context: CommandContext, command: mail.SendMessage) -> C
     await context.core.wait_for_user_registration()
     if answer := mail_questions.parse_quoted_answer(context.core.fleet, command):
         return await context.run_command(answer)
-    return await context.core.run_in_thread("send", lambda: context.mailroom.send(command.to, command.text))
+    return await context.core.run_in_thread(
+        "send", partial(context.get(create_mail_service).send, command.to, command.text)
+    )
 
 
 @command_handler(mail.SendBroadcast, log=EventTopic.MAIL)
 async def _send_broadcast(context: CommandContext, command: mail.SendBroadcast) -> mail.BroadcastResult:
     await context.core.wait_for_user_registration()
-    return await context.core.run_in_thread("send", lambda: context.mailroom.broadcast(command))
+    return await context.core.run_in_thread("send", partial(context.get(create_mail_service).broadcast, command))
 
 
 @command_handler(mail.ReadInbox, rescan=False)
@@ -38,8 +44,8 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
         await context.core.wait_for_user_registration()
     if context.core.fleet.stance is not EngineRole.HOST:  # only the engine that hosts may move a cursor
         command = replace(command, poll=False)
-    page = await context.core.run_in_thread("inbox", lambda: context.mailroom.read_inbox_page(command))
-    if (wakes := context.running.wakes()) is not None:
+    page = await context.core.run_in_thread("inbox", partial(context.get(create_mail_service).read_inbox_page, command))
+    if (wakes := context.get(TerminalServices).wakes) is not None:
         page = replace(
             page, letters=tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
         )
@@ -66,47 +72,55 @@ async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.
 
 @command_handler(mail.ReadMessage, rescan=False)
 async def _read_message(context: CommandContext, command: mail.ReadMessage) -> mail.MessageBody:
-    return await context.core.run_in_thread("inbox", lambda: context.mailroom.read_message_body(command.letter))
+    return await context.core.run_in_thread(
+        "inbox", partial(context.get(create_mail_service).read_message_body, command.letter)
+    )
 
 
 @command_handler(mail.SearchMail, rescan=False)
 async def _search_mail(context: CommandContext, command: mail.SearchMail) -> mail.MailSearchResult:
     return await context.core.run_in_thread(
-        "search", lambda: search.search_next_mail_chunk(context.home, context.store, command)
+        "search", partial(search.search_next_mail_chunk, context.home, context.get(open_window_store), command)
     )
 
 
 @command_handler(mail.MarkMessageBatchRead, log=EventTopic.MAIL)
 async def _advance_inbox_cursor(context: CommandContext, command: mail.MarkMessageBatchRead) -> CommandOutcome:
-    return await context.core.run_in_thread("inbox", lambda: context.mailroom.mark_message_batch_read(command.batch))
+    return await context.core.run_in_thread(
+        "inbox", partial(context.get(create_mail_service).mark_message_batch_read, command.batch)
+    )
 
 
 @command_handler(mail.MarkMessageOpened)
 async def _mark_message_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
-    return await _save_mail_state_in_thread(context, lambda: context.store.mark_message_opened(command.letter))
+    return await _save_mail_state_in_thread(
+        context, partial(context.get(open_window_store).mark_message_opened, command.letter)
+    )
 
 
 @command_handler(mail.LoadDrafts, rescan=False)
 async def _load_drafts(context: CommandContext, _command: mail.LoadDrafts) -> mail.SavedDraftList:
-    return await context.core.run_in_thread("desk", context.store.load_drafts)
+    return await context.core.run_in_thread("desk", context.get(open_window_store).load_drafts)
 
 
 @command_handler(mail.SaveDraft, rescan=False)
 async def _save_draft(context: CommandContext, command: mail.SaveDraft) -> CommandOutcome:
-    return await _save_mail_state_in_thread(context, lambda: context.store.save_draft(command.draft))
+    return await _save_mail_state_in_thread(context, partial(context.get(open_window_store).save_draft, command.draft))
 
 
 @command_handler(mail.DeleteDraft, rescan=False)
 async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> CommandOutcome:
-    return await _save_mail_state_in_thread(context, lambda: context.store.delete_draft(command.slot))
+    return await _save_mail_state_in_thread(context, partial(context.get(open_window_store).delete_draft, command.slot))
 
 
 @command_handler(mail.CreateTempFileForEditor, rescan=False)
 async def _write_editor_file(context: CommandContext, command: mail.CreateTempFileForEditor) -> mail.EditorTempFile:
     if (message := command.letter) is not None:
-        return await context.core.run_in_thread("desk", lambda: context.mailroom.write_editor_file(message))
+        return await context.core.run_in_thread(
+            "desk", partial(context.get(create_mail_service).write_editor_file, message)
+        )
     return await context.core.run_in_thread(
-        "desk", lambda: context.store.create_editor_file(command.text.encode("utf-8", "replace"))
+        "desk", partial(context.get(open_window_store).create_editor_file, command.text.encode("utf-8", "replace"))
     )
 
 
@@ -114,7 +128,9 @@ async def _write_editor_file(context: CommandContext, command: mail.CreateTempFi
 async def _read_and_remove_editor_file(
     context: CommandContext, command: mail.ReadAndDeleteEditorFile
 ) -> mail.MessageBody:
-    return await context.core.run_in_thread("desk", lambda: context.store.read_and_remove_editor_file(command.sheet))
+    return await context.core.run_in_thread(
+        "desk", partial(context.get(open_window_store).read_and_remove_editor_file, command.sheet)
+    )
 
 
 async def _save_mail_state_in_thread(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:

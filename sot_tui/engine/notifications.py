@@ -6,15 +6,18 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import EventTopic
+from sot_tui.engine.client import CommandOrigin, CommandOriginChannel, EventTopic
+from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import SHUTDOWN_SECS
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
+from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.answers.phone import EngineCommandRunner
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.pushing import PushService
 
@@ -27,18 +30,11 @@ DECISIONS_SECS = 2.0
 class NotificationServices:
     """Sends push notifications and receives phone answers. To keep startup fast, it waits until agents are scanned."""
 
-    def __init__(
-        self,
-        core: EngineCore,
-        first_scan_done: asyncio.Event,
-        do: EngineCommandRunner,
-        set_phone_enabled: Callable[[bool], None],
-        *,
-        window: bool,
-    ) -> None:
-        self._do, self._set_phone_enabled = do, set_phone_enabled
+    def __init__(self, core: EngineCore) -> None:
+        self._do = CommandContext(core, CommandOrigin(CommandOriginChannel.PHONE)).run_command
+        self._set_phone_enabled = core.get(RegistryHeartbeatSender).set_phone_answers_enabled
         self._core, self._home, self._environ = core, core.home, core.environ
-        self._first_scan_done, self._window = first_scan_done, window
+        self._first_scan_done, self._window = core.get(MessageFolderScanner).first_scan_done, core.options.has_window
         self._pusher: PushService | None = None
         self._pusher_ready = asyncio.Event()
         self._decided = asyncio.Event()
@@ -132,3 +128,9 @@ class NotificationServices:
             await pusher.send_pushes_for_engine_events(changed, mark_healthy)
         finally:
             stop_listening()
+
+
+add_service("decisions", lambda core, healthy: core.get(NotificationServices).log_push_decisions(healthy), writes=False)
+add_service("notify", lambda core, healthy: core.get(NotificationServices).receive_agent_hook_events(healthy))
+add_service("push", lambda core, healthy: core.get(NotificationServices).send_pushes_for_engine_events(healthy))
+add_service("answers", lambda core, healthy: core.get(NotificationServices).receive_phone_answers(healthy))

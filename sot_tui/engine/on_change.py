@@ -17,10 +17,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.config import ON_CHANGE
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.evidence import SESSION_ENDED
 from sot_tui.fleet.status.display import build_display_status
@@ -31,15 +34,15 @@ from sot_tui.fleet.user_marks import UserPreferencesFile
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.base.config import SettingsFile
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.user_marks import UserMarks
 
 MAX_CONCURRENT, MAX_WAITING, MAX_VALUE_CHARS = 4, 200, 1000
 
 
-async def run_state_change_commands(core: EngineCore, settings: SettingsFile, mark_healthy: Callable[[], None]) -> None:
+async def run_state_change_commands(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     """Run the user's configured command whenever an agent's state changes, until cancelled."""
+    await core.get(TerminalServices).loaded.wait()
     stopping, pool = threading.Event(), GrowingThreadPool("on-change", MAX_CONCURRENT)
     running: set[asyncio.Task[None]] = set()
 
@@ -47,9 +50,9 @@ async def run_state_change_commands(core: EngineCore, settings: SettingsFile, ma
         work = partial(
             _run_command,
             core,
-            settings.config.get_str(key),
+            core.settings.config.get_str(key),
             variables,
-            settings.config.get_seconds("command_secs"),
+            core.settings.config.get_seconds("command_secs"),
             stopping,
         )
         error = await pool.run(work) if has_room else f"was skipped: {MAX_WAITING} commands are waiting"
@@ -62,7 +65,7 @@ async def run_state_change_commands(core: EngineCore, settings: SettingsFile, ma
             while True:
                 mark_healthy()
                 change = await changes.get()
-                if settings.config.values.get(key := f"on_{change.state.value}"):
+                if core.settings.config.values.get(key := f"on_{change.state.value}"):
                     marks = await core.run_in_thread("desk", UserPreferencesFile(core.home, core.environ).read)
                     variables = _build_command_environment(change, marks, core.home.clock.now())
                     job = run_command_and_log_result(key, variables, has_room=len(running) < MAX_WAITING)
@@ -122,3 +125,8 @@ def _run_command(
         os.killpg(process.pid, signal.SIGKILL)
         process.wait(1)
     return "was stopped: the engine is ending" if stopping.is_set() else f"was stopped after {secs:g} s"
+
+
+add_service(
+    "your commands", run_state_change_commands, only_if=lambda core: any(map(core.settings.config.get_str, ON_CHANGE))
+)

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.values import Agent, Fleet
 
 REQUEST_SECS = 5.0
@@ -34,8 +35,8 @@ LINES_LIMIT, LINE_CHARS = 500, 1000
 class RemoteScreenClient:
     """Sends requests about agent terminals (rows) to the daemons on other machines."""
 
-    def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
-        self._home, self._environ = home, environ
+    def __init__(self, core: EngineCore) -> None:
+        self._home, self._environ = core.home, core.environ
         self._work = GrowingThreadPool("far", MAX_CONCURRENT)
 
     def close(self) -> None:

@@ -23,8 +23,11 @@ from sot_tui.engine.client import (
 from sot_tui.engine.command_types import rows as command_types
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
+from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
@@ -38,9 +41,9 @@ if TYPE_CHECKING:
 
 @command_handler(CreateRow, log=EventTopic.ROW)
 async def _create_terminal(context: CommandContext, command: CreateRow) -> StartRowResult:
-    result = await _prepare_and_start_terminal(context, context.require_row_supervisor(), command)
+    result = await _prepare_and_start_terminal(context, context.get(TerminalServices).require_rows(), command)
     if result.good:
-        context.running.forget_turn(result.row)
+        context.get(TerminalServices).forget_interrupted_turn(result.row)
         key = make_terminal_agent_id(result.row)
         if (
             command.instead_of and key in context.core.fleet.queues
@@ -130,8 +133,8 @@ def _log_warnings(context: CommandContext, warnings: Iterable[str]) -> None:
 
 @command_handler(command_types.OpenShell, log=EventTopic.ROW)
 async def _open_shell(context: CommandContext, command: command_types.OpenShell) -> StartRowResult:
-    rows = context.require_row_supervisor()
-    async with context.opening_shell:
+    rows = context.get(TerminalServices).require_rows()
+    async with context.get(TerminalServices).opening_shell:
         if row := rows.find_terminal(command.beside):
             agent = get_roster(context.core.fleet).find_in_terminal(row.id)
             entered = agent.work_folder if agent else ""
@@ -157,21 +160,21 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
 async def _stop_agent_or_remove_terminal(
     context: CommandContext, command: command_types.StopAgentTerminal
 ) -> CommandOutcome:
-    rows = context.require_row_supervisor()
+    rows = context.get(TerminalServices).require_rows()
     row = rows.find_terminal(command.row)
     if row is None:
         return CommandOutcome.failure(f"there is no agent {command.row}; nothing was ended")
     ended = await (rows.stop_and_remove_terminal(row.id) if command.remove else rows.stop_agent(row.id, ENDED_BY_USER))
     if isinstance(ended, TerminalRequestRefused):
         return CommandOutcome.failure(ended.sentence)
-    context.running.forget_turn(command.row)
+    context.get(TerminalServices).forget_interrupted_turn(command.row)
     status = "is removed" if command.remove else "has ended; it stays in the list"
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' {status}")
 
 
 @command_handler(command_types.ResumeRow, log=EventTopic.ROW)
 async def _resume_terminal(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
-    row = await context.require_row_supervisor().restart_agent(command.row, command.asker, command.size)
+    row = await context.get(TerminalServices).require_rows().restart_agent(command.row, command.asker, command.size)
     if isinstance(row, TerminalRequestRefused):
         return CommandOutcome.failure(row.sentence)
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' is running again")
@@ -182,7 +185,7 @@ async def _get_resume_command(
     context: CommandContext, command: command_types.GetResumeCommand
 ) -> command_types.ResumeCommandLine:
     return await context.in_thread(
-        partial(context.require_row_supervisor().build_resume_command, command.row, command.asker)
+        partial(context.get(TerminalServices).require_rows().build_resume_command, command.row, command.asker)
     )
 
 
@@ -190,7 +193,7 @@ async def _get_resume_command(
 async def _read_agent_screen_on_other_machine(
     context: CommandContext, command: command_types.ReadRemoteScreen
 ) -> command_types.RemoteAgentScreen:
-    return await context.remote.fetch_screen(context.core.fleet, command.handle, viewed=command.viewed)
+    return await context.get(RemoteScreenClient).fetch_screen(context.core.fleet, command.handle, viewed=command.viewed)
 
 
 @command_handler(command_types.ListBranches, rescan=False)
@@ -205,7 +208,11 @@ async def _suggest_folders_for_new_agent(
     context: CommandContext, command: command_types.ListFolders
 ) -> command_types.FolderSuggestions:
     home, environ, fleet = context.home, context.environ, context.core.fleet
-    login = await context.callers.get_environment(context.origin, command.asker) if context.origin.machine else None
+    login = (
+        await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+        if context.origin.machine
+        else None
+    )
 
     def build_folder_suggestions() -> command_types.FolderSuggestions:
         # Some agents may be only on the caller's PATH.

@@ -18,7 +18,7 @@ from contextlib import suppress
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base import stored_format
+from sot_tui.base import paths, stored_format
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile, expect_type
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import InboxMessage
+    from sot_tui.engine.core import EngineCore
 
 MARKS_LIMIT = 20_000
 """How many of the newest opened marks are kept; about a mebibyte."""
@@ -392,3 +393,8 @@ def _parse_draft(fields: dict[str, Any]) -> SavedDraft:
     )
     unreached = tuple(map(str, expect_type(list, fields["left"])))
     return SavedDraft(slot, to, text, about, refused, fields.get("to_all") is True, unreached, at)
+
+
+def open_window_store(core: EngineCore) -> WindowStateStore:
+    """Make the engine's store. Use it as `core.get(open_window_store)`."""
+    return WindowStateStore(core.home, paths.tui_state_folder(core.environ))

@@ -10,6 +10,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import LoadDrafts, LoadReview, ReadDiff, ReadFileLinesForDiff, SaveReviewComment
 from sot_tui.engine.ops import json_values
 from sot_tui.engine.service import Engine
+from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.work import diff
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import DiffRange, ReviewComment
@@ -189,7 +190,7 @@ async def test_comments_when_their_draft_cannot_be_saved_then_they_stay(comm_hom
     store = leave_comments(worktree(repo, "a"))
     git(repo, "worktree", "remove", store.folder)
     async with Engine(CommHome(str(comm_home)), {**os.environ, "SOT_SELF_HOST": HOST}) as engine:
-        engine._store.save_draft = lambda _: "No space left on device"
+        engine.core.get(open_window_store).save_draft = lambda _: "No space left on device"
         assert "No space left" in (await engine.run_command(LoadReview(store.folder))).fault
     assert len(store.load_comments().comments) == 2
 

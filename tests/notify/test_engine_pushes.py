@@ -19,6 +19,7 @@ from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import notifications, pushing
 from sot_tui.engine.client import EventTopic, ReadEventLog
+from sot_tui.engine.notifications import NotificationServices
 from sot_tui.engine.pushing import PushService
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState
@@ -179,7 +180,7 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
 
     decided("send", "long ago", "old")
     async with engine(home, None) as one:
-        await until(one.decisions.is_set, "the first look at the log")
+        await until(one.core.get(NotificationServices).following_decisions.is_set, "the first look at the log")
         decided("silent", "continuation")
         decided("send", "root completion", "Api\x1b[2J")
         decided("send", "root completion (send failed)", "Docs")
@@ -482,7 +483,7 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
     """A window that may not write is one that a person reads, too; the log is a file of this box."""
     home, base = put_entries(comm_home), settings.notify_state_dir(os.environ)
     async with Engine(home, environ(None), read_only_reason="it may not", tick_s=0.1) as one:
-        await until(one.decisions.is_set, "the first look at the log")
+        await until(one.core.get(NotificationServices).following_decisions.is_set, "the first look at the log")
         assert one.fleet.stance is not EngineRole.HOST
         notice = PushNotification("T", "b", "info")
         assert decision_log.log_engine_push_result(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from dataclasses import replace
-from types import MappingProxyType, SimpleNamespace
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from sot_tui.base.clock import format_timestamp
@@ -14,7 +14,6 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import ReclaimMarker, RegistryLockReclaimMarkers
 from sot_tui.engine.client import (
-    IN_PROCESS,
     BranchSuggestions,
     BroadcastResult,
     ClearStaleRegistryLock,
@@ -59,10 +58,9 @@ from sot_tui.engine.client import (
     TerminalUnavailable,
     TerminalViewer,
 )
-from sot_tui.engine.commands import HANDLERS
+from sot_tui.engine.commands import HANDLERS, CommandContext
+from sot_tui.engine.core import EngineCore
 from sot_tui.engine.history import commands as history_commands
-from sot_tui.engine.history.service import HistoryService
-from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.system import machine_setup
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
 from sot_tui.fleet.registry_entry import parse_agent
@@ -334,7 +332,7 @@ class FakeClient:
             CreateRow: StartRowResult(good=True, sentence="started agent 'Api' in /home/me/src/Api", row="ws-api-77"),
             SendBroadcast: BroadcastResult(good=True, sentence="Broadcast to 9 agent(s)."),
         }
-        self._history: HistoryService | None = None
+        self._core: EngineCore | None = None
         self.drafts: dict[str, SavedDraft] = {}
         self.viewers: dict[str, TerminalViewer | TerminalUnavailable] = {}
         self.locks = RegistryAndInboxLockStates(shown.lock, MARKERS, INBOXES)
@@ -373,18 +371,11 @@ class FakeClient:
         return cast("T", answer)
 
     async def _run_real_handler(self, command: Command[Any]) -> object:
-        home, threads = get_current_comm_home(), cast("Any", asyncio.to_thread)
-        self._history = self._history or HistoryService()
-        context = SimpleNamespace(
-            home=home,
-            environ=os.environ,
-            in_thread=threads,
-            core=self,
-            origin=IN_PROCESS,
-            history=self._history,
-            callers=CallerEnvironmentResolver(home, os.environ, threads),
-        )
-        return await HANDLERS[type(command)].run(cast("Any", context), command)
+        self._core = self._core or EngineCore(get_current_comm_home(), os.environ, self.fleet)
+        self._core.fleet = self.fleet
+        context = CommandContext(self._core)
+        context.in_thread = asyncio.to_thread
+        return await HANDLERS[type(command)].run(context, command)
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         return self.viewers.get(row) or TerminalUnavailable("it has never run")

@@ -10,6 +10,10 @@ from sot_tui.engine.answers import away, mail_questions, screen_dialogs
 from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import needs
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.mail.mail_service import create_mail_service
+from sot_tui.engine.remote_rows import RemoteScreenClient
+from sot_tui.engine.requests.pending import PendingRequests
+from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze, get_reason_agent_needs_user, is_snoozed
@@ -25,43 +29,47 @@ async def _answer_agent_request(context: CommandContext, command: needs.AnswerAg
 
     The id is looked up among pending requests first, then questions sent by mail, then dialogs on agents' screens.
     """
-    core = context.core
+    core, terminals = context.core, context.get(TerminalServices)
     return (
-        await context.running.requests.answer(command)
-        or await mail_questions.answer_mail_question(core, context.mailroom, command)
+        await context.get(PendingRequests).answer(command)
+        or await mail_questions.answer_mail_question(core, context.get(create_mail_service), command)
         or await screen_dialogs.answer_dialog_by_typing_keys(
-            context.dialogs, context.require_row_supervisor(), core.fleet, core.home.clock.now(), command
+            terminals.dialogs, terminals.require_rows(), core.fleet, core.home.clock.now(), command
         )
     )
 
 
 @command_handler(needs.AnswerDialog, log=EventTopic.ROW)
 async def _answer_dialog(context: CommandContext, command: needs.AnswerDialog) -> CommandOutcome:
-    return await context.dialogs.answer_dialog(context.require_row_supervisor(), command)
+    terminals = context.get(TerminalServices)
+    return await terminals.dialogs.answer_dialog(terminals.require_rows(), command)
 
 
 @command_handler(needs.ReadTerminalDialog, rescan=False)
 async def _read_dialog_on_agent_screen(
     context: CommandContext, command: needs.ReadTerminalDialog
 ) -> needs.TerminalDialogContent:
-    return await context.dialogs.read_dialog(context.require_row_supervisor(), command.row, enlarge=False)
+    terminals = context.get(TerminalServices)
+    return await terminals.dialogs.read_dialog(terminals.require_rows(), command.row, enlarge=False)
 
 
 @command_handler(needs.ReadDialogInEnlargedTerminal)
 async def _enlarge_and_read_dialog(
     context: CommandContext, command: needs.ReadDialogInEnlargedTerminal
 ) -> needs.TerminalDialogContent:
-    return await context.dialogs.read_dialog(context.require_row_supervisor(), command.row, enlarge=True)
+    terminals = context.get(TerminalServices)
+    return await terminals.dialogs.read_dialog(terminals.require_rows(), command.row, enlarge=True)
 
 
 @command_handler(needs.ReadKeyboardOnlyDialogs)
 async def _read_keyboard_only_dialogs(
     context: CommandContext, _command: needs.ReadKeyboardOnlyDialogs
 ) -> needs.KeyboardOnlyDialogs:
-    if (rows := context.running.rows()) is None:
+    terminals = context.get(TerminalServices)
+    if (rows := terminals.rows) is None:
         return needs.KeyboardOnlyDialogs()
     requests = await screen_dialogs.read_screen_dialogs_as_requests(
-        context.dialogs, rows, context.core.fleet, context.home.clock.now()
+        terminals.dialogs, rows, context.core.fleet, context.home.clock.now()
     )
     return needs.KeyboardOnlyDialogs(tuple(requests.items()))
 
@@ -79,10 +87,10 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
     agent's registry entry.
     """
     core, key = context.core, command.handle
-    fleet, rows = core.fleet, context.running.rows()
+    fleet, rows = core.fleet, context.get(TerminalServices).rows
     agent = get_roster(fleet).find(key)
     if agent and agent.entry.done and not agent.is_local:
-        return await context.remote.mark_turn_seen(fleet, agent.address)
+        return await context.get(RemoteScreenClient).mark_turn_seen(fleet, agent.address)
     row, session = (agent.row, agent.session) if agent else (None, None)
     is_in_registry = agent is None or agent.entry.done or not agent.has_unseen_result(core.home.clock.now())
     if session and session.unseen:

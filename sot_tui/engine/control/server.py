@@ -3,8 +3,8 @@
 A connection from another account is closed unread, and nothing is served before a hello (docs/reference/socket.md).
 Each request runs in its own task, so a slow one delays no other, and its response carries the same op and id. Events go
 to every connection; a slow reader is dropped and does not affect the others. Links from other machines connect here
-too, and messages for those machines go out over them (`engine.control.hub`). The socket is never taken from a live daemon.
-At shutdown, running requests get a limited time to finish.
+too, and messages for those machines go out over them (`engine.control.hub`). The socket is never taken from a live
+daemon. At shutdown, running requests get a limited time to finish.
 """
 
 from __future__ import annotations

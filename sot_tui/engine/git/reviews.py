@@ -15,8 +15,11 @@ from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLinesResult, SavedCodeReview, SavedDraft
 from sot_tui.engine.core import SHUTDOWN_SECS
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet.values import EngineRole
 from sot_tui.work import checkout
 from sot_tui.work.review.comments import format_comments
@@ -29,8 +32,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import ReadDiff, ReadFileLinesForDiff
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.git.status import GitStatusService
-    from sot_tui.engine.window_state_store import WindowStateStore
     from sot_tui.work.changes import GitSnapshot
 
 T = TypeVar("T")
@@ -45,8 +46,8 @@ _SLOW_STATUS_SECS = 0.08
 class ReviewService:
     """Reads diffs, and stores review comments and "viewed" marks, on behalf of all connected dashboards."""
 
-    def __init__(self, core: EngineCore, git: GitStatusService, drafts: WindowStateStore) -> None:
-        self._core, self._git, self._drafts = core, git, drafts
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._git, self._drafts = core, core.get(GitStatusService), core.get(open_window_store)
         self._readers = {writes: ReviewDiffReader(core.environ, writes=writes) for writes in (False, True)}
         self._store_thread = GrowingThreadPool("reviews", 1)
         self._ending_lock = asyncio.Lock()
@@ -177,3 +178,10 @@ def _call_with_errors_as_refusals(function: Callable[[], T]) -> T:
         return function()
     except (UnreadableError, OSError) as error:
         raise RefusedError(describe_error(error)) from error
+
+
+add_service(
+    "reviews",
+    lambda core, healthy: core.get(ReviewService).end_reviews_of_removed_worktrees(healthy),
+    only_if=lambda core: core.options.reads_git,
+)

@@ -12,6 +12,8 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.features import add_service
+from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import Turn
@@ -59,6 +61,9 @@ class GitStatusService:
         """By the repository's git folder, and then by the checkout's top folder."""
         self._selection_changed, self._refresh_needed = asyncio.Event(), asyncio.Event()
         self._forecast_needed, self._agents_changed = asyncio.Event(), asyncio.Event()
+
+    def close(self) -> None:
+        self.pool.close()
 
     def subscribe_to_snapshots(self, callback: Callable[[str, GitSnapshot], None]) -> Callable[[], None]:
         """Call `callback(folder, snapshot)` whenever a folder's git status is read.
@@ -247,3 +252,11 @@ class GitStatusService:
 
 def _list_folders_with_outdated_status(snapshots: dict[str, GitSnapshot]) -> list[str]:
     return [folder for folder, snapshot in snapshots.items() if snapshot.is_outdated()]
+
+
+async def _track_git_status(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    await core.get(MessageFolderScanner).first_scan_done.wait()
+    await core.get(GitStatusService).run(mark_healthy)
+
+
+add_service("git", _track_git_status, writes=False, only_if=lambda core: core.options.reads_git)

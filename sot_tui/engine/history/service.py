@@ -26,6 +26,7 @@ from sot_tui.history import finished, merge_status, search
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import ConversationPage, ListFinishedWork, ReadConversationPage, SearchConversations
+    from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.values import Fleet
     from sot_tui.history.files import TranscriptArchive
 
@@ -60,7 +61,7 @@ class _RunningSearch:
 class HistoryService:
     """Reads and searches agents' conversation logs for dashboards, in background threads."""
 
-    def __init__(self) -> None:
+    def __init__(self, _core: EngineCore) -> None:
         self._search_pool = GrowingThreadPool("history", _THREADS)
         self._page_pool = GrowingThreadPool("conversation", _THREADS)
         self._searches: dict[str, _RunningSearch] = {}

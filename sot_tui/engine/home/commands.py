@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
@@ -11,6 +12,8 @@ from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, Read
 from sot_tui.engine.command_types import locks
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import RegistryLockInspected
+from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
@@ -19,7 +22,9 @@ if TYPE_CHECKING:
 
 @command_handler(locks.InspectRegistryLock)
 async def _inspect_registry_lock(context: CommandContext, _command: locks.InspectRegistryLock) -> RegistryLockState:
-    context.core.apply_event(await context.core.run_in_thread("look", context.observer.inspect_registry_lock))
+    context.core.apply_event(
+        await context.core.run_in_thread("look", context.get(MessageFolderScanner).observer.inspect_registry_lock)
+    )
     return context.core.fleet.lock
 
 
@@ -27,7 +32,7 @@ async def _inspect_registry_lock(context: CommandContext, _command: locks.Inspec
 async def _inspect_registry_and_inbox_locks(
     context: CommandContext, _command: locks.InspectAllLocks
 ) -> locks.RegistryAndInboxLockStates:
-    state = await context.core.run_in_thread("look", context.observer.inspect_all_locks)
+    state = await context.core.run_in_thread("look", context.get(MessageFolderScanner).observer.inspect_all_locks)
     context.core.apply_event(RegistryLockInspected(state.registry, context.home.clock.monotonic()))
     return replace(state, registry=context.core.fleet.lock)
 
@@ -43,14 +48,14 @@ async def _recover_registry_lock(
     context: CommandContext, command: locks.ClearStaleRegistryLock
 ) -> locks.LockRecoveryResult:
     return await context.core.run_in_thread(
-        "registry", lambda: context.observer.clear_lock_of_dead_holder(command.record)
+        "registry", partial(context.get(MessageFolderScanner).observer.clear_lock_of_dead_holder, command.record)
     )
 
 
 @command_handler(RemoveStaleAddress, log=EventTopic.REGISTRY)
 async def _remove_stale_registry_entry(context: CommandContext, command: RemoveStaleAddress) -> CommandOutcome:
     await context.core.wait_for_user_registration()
-    if (user := context.mailroom.user) is None:
+    if (user := context.get(create_mail_service).user) is None:
         return CommandOutcome.failure("you are not joined; nothing was removed")
     return await context.core.run_registry_write(
         "our own write (leave)",

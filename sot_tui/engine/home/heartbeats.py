@@ -14,8 +14,10 @@ from typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.engine import operator
 from sot_tui.engine.client import EventTopic
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed
 from sot_tui.engine.home import liveness
+from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet import from_registry, notice_policy, scan
 from sot_tui.fleet.values import RegistryReadStatus
@@ -23,9 +25,7 @@ from sot_tui.fleet.values import RegistryReadStatus
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.base.config import Config
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.mail.mail_service import MailService
     from sot_tui.engine.rows.row_manager import RowManager
 
 DEAD_LOCK_SECS = 300.0
@@ -37,16 +37,10 @@ _READ_SECS = 2.0
 class RegistryHeartbeatSender:
     """Periodically updates `last_seen` in the registry for the user and for running agents, so they count as online."""
 
-    def __init__(
-        self, core: EngineCore, settings: Config, mailroom: MailService, home_initialized: asyncio.Event, stamp_s: float
-    ) -> None:
+    def __init__(self, core: EngineCore) -> None:
         self._core, self._home, self._environ = core, core.home, core.environ
-        self._config, self._mailroom, self._home_initialized, self._interval_s = (
-            settings,
-            mailroom,
-            home_initialized,
-            stamp_s,
-        )
+        self._config, self._mailroom = core.settings.config, core.get(create_mail_service)
+        self._home_initialized, self._interval_s = core.home_ready, core.options.stamp_s
         self._window = self._phone = self._has_just_joined = False
         self._reachable = asyncio.Event()
         self._readable, self._unlisted = asyncio.Event(), asyncio.Event()
@@ -187,3 +181,6 @@ async def _mark_healthy_and_wait_for_event(event: asyncio.Event, mark_healthy: C
     if not event.is_set():
         mark_healthy()
     await event.wait()
+
+
+add_service("operator", lambda core, healthy: core.get(RegistryHeartbeatSender).send_user_heartbeats(healthy))

@@ -12,8 +12,11 @@ from typing import TYPE_CHECKING
 
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent, UnreadCountsUpdated
 from sot_tui.engine.home.home_watch import MailboxChangeTracker, watch_mail_folder
+from sot_tui.engine.home.registry_observer import RegistryAndLockReader
+from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase
 
@@ -21,8 +24,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.home.registry_observer import RegistryAndLockReader
-    from sot_tui.engine.mail.mail_service import MailService
 
 HELD_TICK_SECS = 0.5
 """The polling interval while the registry lock is held, so that the banner appears promptly."""
@@ -33,18 +34,12 @@ HEAD_START_SECS = 0.05
 class MessageFolderScanner:
     """Polls the agent registry, counts unread mail, and watches the mail folder for file changes."""
 
-    def __init__(
-        self,
-        core: EngineCore,
-        observer: RegistryAndLockReader,
-        mailroom: MailService,
-        home_ready: asyncio.Event,
-        tick_s: float,
-        after_scan: Callable[[], Awaitable[None]],
-    ) -> None:
-        """`after_scan` is awaited after each read of the registry."""
-        self._core, self._home, self._observer, self._mailroom = core, core.home, observer, mailroom
-        self._home_ready, self._tick_s, self._after_scan = home_ready, tick_s, after_scan
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._home, self._mailroom = core, core.home, core.get(create_mail_service)
+        self._home_ready, self._tick_s = core.home_ready, core.options.tick_s
+        self.observer = RegistryAndLockReader(core.home)
+        self.after_scan: list[Callable[[], Awaitable[None]]] = []
+        """Each is awaited after every read of the registry."""
         self._mail_hint, self._mailboxes = asyncio.Event(), MailboxChangeTracker()
         self.first_scan_done = asyncio.Event()
         self.mail_changed = asyncio.Event()
@@ -61,13 +56,14 @@ class MessageFolderScanner:
         self._core.update_fleet(live_secs=registry.read_agent_liveness_timeout())
         while True:
             self._core.rescan_requested.clear()
-            self._core.apply_event(await self._core.run_in_thread("look", self._observer.read_registry))
+            self._core.apply_event(await self._core.run_in_thread("look", self.observer.read_registry))
             self._core.log_unreported_stale_lock_removals()
-            self._core.apply_event(await self._core.run_in_thread("look", self._observer.inspect_registry_lock))
+            self._core.apply_event(await self._core.run_in_thread("look", self.observer.inspect_registry_lock))
             if not self.first_scan_done.is_set():
                 await asyncio.sleep(HEAD_START_SECS)
                 self.first_scan_done.set()
-            await self._after_scan()
+            for callback in self.after_scan:
+                await callback()
             self._mail_hint.set()
             mark_healthy()
             free = self._core.fleet.lock.phase is RegistryLockPhase.FREE
@@ -116,3 +112,8 @@ class MessageFolderScanner:
         while not await self._core.run_in_thread("watch", lambda: os.path.isdir(self._home.inbox_folder)):
             mark_healthy()
             await wait_for_next_poll(self._tick_s)
+
+
+add_service("look", lambda core, healthy: core.get(MessageFolderScanner).poll_registry(healthy), writes=False)
+add_service("mail", lambda core, healthy: core.get(MessageFolderScanner).count_unread_mail(healthy), writes=False)
+add_service("watch", lambda core, healthy: core.get(MessageFolderScanner).watch_for_file_changes(healthy), writes=False)

@@ -10,25 +10,25 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm import mounts
 from sot_tui.comm.home import ensure_comm_home
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import FleetFieldsUpdated, ServiceFailed
 from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import former_names, snoozes
 from sot_tui.wire import topology
 
 if TYPE_CHECKING:
-    import asyncio
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.window_state_store import WindowStateStore
 
 
 class MailFolderInitializer:
     """Keeps the mail folder (comm home) set up. Sets `initialized` after the first attempt, even a failed one."""
 
-    def __init__(self, core: EngineCore, store: WindowStateStore, initialized: asyncio.Event, tick_s: float) -> None:
+    def __init__(self, core: EngineCore) -> None:
         self._core, self._home, self._environ = core, core.home, core.environ
-        self._store, self._initialized, self._tick_s = store, initialized, tick_s
+        self._store, self._initialized, self._tick_s = core.get(open_window_store), core.home_ready, core.options.tick_s
 
     def recover_after_folder_move(self) -> list[FleetFieldsUpdated | ServiceFailed]:
         """Move drafts, snoozes and unopened-message flags that were saved under the mail folder's old path.
@@ -99,3 +99,6 @@ class MailFolderInitializer:
             raise UnreadableError(f"the message folder {self._home.path} cannot be used: {error.strerror}") from error
         named_hub = topology.is_hub(self._environ, self._core.fleet.host)
         return mounts.write_lock_manager_file_if_hub(self._home, named_hub=named_hub).error
+
+
+add_service("home", lambda core, healthy: core.get(MailFolderInitializer).keep_mail_folder_initialized(healthy))

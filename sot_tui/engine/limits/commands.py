@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents, EventTopic
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.limits.continuing import UsageLimitHandler
+from sot_tui.engine.terminals.services import TerminalServices
 
 if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
@@ -14,15 +16,15 @@ if TYPE_CHECKING:
 
 @command_handler(ContinueStoppedAgents, log=EventTopic.ROW)
 async def _continue_agents_after_usage_limit(context: CommandContext, command: ContinueStoppedAgents) -> CommandOutcome:
-    return await context.limits.continue_stopped_agents(_require_row_manager(context), command)
+    return await context.get(UsageLimitHandler).continue_stopped_agents(_require_row_manager(context), command)
 
 
 @command_handler(ChangeAccount, log=EventTopic.ROW)
 async def _change_account(context: CommandContext, command: ChangeAccount) -> CommandOutcome:
-    return await context.limits.change_account(_require_row_manager(context), command)
+    return await context.get(UsageLimitHandler).change_account(_require_row_manager(context), command)
 
 
 def _require_row_manager(context: CommandContext) -> RowManager:
-    if (rows := context.running.rows()) is None:
+    if (rows := context.get(TerminalServices).rows) is None:
         raise RefusedError("The agents are not known yet; try again in a moment")
     return rows

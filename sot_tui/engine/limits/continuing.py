@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents, SendPrompt
 from sot_tui.engine.limits import accounts
 from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet import labels
@@ -22,8 +23,6 @@ from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.prompts.dispatcher import PromptDispatcher
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
 
@@ -33,8 +32,8 @@ CONTINUE_PROMPT = "continue"
 class UsageLimitHandler:
     """Handles the user's commands for agents that hit a usage limit: tell them to continue, or switch their account."""
 
-    def __init__(self, core: EngineCore, dispatcher: PromptDispatcher, blocking: ThreadRunner) -> None:
-        self._core, self._prompts, self._blocking = core, dispatcher, blocking
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._prompts, self._blocking = core, core.get(PromptDispatcher), core.pool.run
         self._continued: dict[str, float | None] = {}
         """For each agent that was told to continue, the time at which it had stopped."""
 

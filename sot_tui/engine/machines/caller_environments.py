@@ -14,9 +14,8 @@ from sot_tui.engine.rows import environment_origin
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import CommandOrigin
-    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.core import EngineCore
 
 KEPT_SECS = 60.0
 
@@ -28,8 +27,8 @@ class CallerEnvironmentResolver:
     so the result is cached briefly.
     """
 
-    def __init__(self, home: CommHome, engine_environ: Mapping[str, str], in_thread: ThreadRunner) -> None:
-        self._home, self._engine_environ, self._in_thread = home, engine_environ, in_thread
+    def __init__(self, core: EngineCore) -> None:
+        self._home, self._engine_environ, self._in_thread = core.home, core.environ, core.pool.run
         self._by_pid: dict[int, asyncio.Task[dict[str, str]]] = {}
 
     async def get_environment(self, origin: CommandOrigin, caller_pid: int) -> Mapping[str, str]:

@@ -21,6 +21,7 @@ from sot_tui.engine.client import (
     ReadInbox,
 )
 from sot_tui.engine.mail.messages import extract_message_text, format_for_editor, parse_message
+from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import scan, unopened_mail
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
 from sot_tui.session import identity, routes
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import InboxMessage, SendBroadcast
+    from sot_tui.engine.core import EngineCore
     from sot_tui.engine.window_state_store import WindowStateStore
     from sot_tui.fleet.unopened_mail import UnopenedMessage
     from sot_tui.session.identity import SessionIdentity
@@ -267,3 +269,7 @@ def _find_stale_unopened_flags(
     """Return the saved records of unopened messages whose line in the inbox is now gone or different."""
     marks = {message.line: message.mark for message in messages}
     return [entry for entry in waits if entry.line > total or marks.get(entry.line, entry.mark) != entry.mark]
+
+
+def create_mail_service(core: EngineCore) -> MailService:
+    return MailService(core.home, core.environ, core.get(open_window_store))

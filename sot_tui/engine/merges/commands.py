@@ -27,6 +27,7 @@ from sot_tui.engine.client import (
     UndoMerge,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.merges.worker_process import run_worker
 from sot_tui.engine.ops import json_values
 from sot_tui.fleet import labels
@@ -43,8 +44,8 @@ _FAILED_COMMAND = frozenset({MergeFailureReason.SETUP, MergeFailureReason.CHECK,
 
 async def _run_task_in_worker(context: CommandContext, caller_pid: int, **task: object) -> Any:
     environ, handlers = (
-        await context.merges.resolve_caller_environment(caller_pid),
-        {"occupants": context.merges.list_agents_with_folders},
+        await context.get(MergeQueue).resolve_caller_environment(caller_pid),
+        {"occupants": context.get(MergeQueue).list_agents_with_folders},
     )
     return await run_worker(context.in_thread, environ, {"home": context.home.path, **task}, handlers)
 
@@ -72,7 +73,7 @@ async def _has_edits_since_failed_check(context: CommandContext, preview: MergeP
     """Return whether the last check or set-up failed on the branch's current commit, and files were edited since."""
     if not (current := preview.shown) or not current.uncommitted:
         return False
-    job = context.merges.find_last_job_in_folder(current.folder)
+    job = context.get(MergeQueue).find_last_job_in_folder(current.folder)
     if job is None or job.failure not in _FAILED_COMMAND:
         return False
     earlier = job.request.shown
@@ -100,14 +101,14 @@ async def _queue_merges(context: CommandContext, command: QueueMerges) -> Comman
     if not command.batch or not command.requests:
         raise RefusedError("Name a batch and at least one merge")
     asked_by = f"the user {event_log.describe_command_origin(context.origin)}"
-    await context.merges.enqueue_merges(command.batch, command.requests, asked_by, command.asker)
+    await context.get(MergeQueue).enqueue_merges(command.batch, command.requests, asked_by, command.asker)
     merges = ", ".join(f"{item.shown.branch} at {item.shown.head[:12]}" for item in command.requests)
     return CommandOutcome(good=True, sentence=f"Queued for merging: {merges}")
 
 
 @command_handler(CancelMerges, log=EventTopic.MERGE, rescan=False)
 async def _cancel_merges(context: CommandContext, command: CancelMerges) -> CommandOutcome:
-    if not (cancelled := await context.merges.cancel_merges(command.ids)):
+    if not (cancelled := await context.get(MergeQueue).cancel_merges(command.ids)):
         raise RefusedError("Too late to cancel: that merge has finished")
     verb = "Stopping" if any(merge.state is MergeState.RUNNING for merge in cancelled) else "Cancelled"
     return CommandOutcome(good=True, sentence=f"{verb} the merge of {', '.join(merge.branch for merge in cancelled)}")
@@ -115,13 +116,13 @@ async def _cancel_merges(context: CommandContext, command: CancelMerges) -> Comm
 
 @command_handler(DismissFinishedMerge, rescan=False)
 async def _dismiss_merge(context: CommandContext, command: DismissFinishedMerge) -> CommandOutcome:
-    await context.merges.dismiss_finished_merge(command.id, handed_back=command.handed_back)
+    await context.get(MergeQueue).dismiss_finished_merge(command.id, handed_back=command.handed_back)
     return CommandOutcome(good=True)
 
 
 @command_handler(ReadMergeOutput, rescan=False)
 async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) -> MergeOutputTail:
-    job = context.merges.get_job(command.id)
+    job = context.get(MergeQueue).get_job(command.id)
     return MergeOutputTail(
         job.output,
         job.fix_prompt,
@@ -140,7 +141,7 @@ async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> M
 
 @command_handler(UndoMerge, log=EventTopic.MERGE, rescan=False)
 async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOutcome:
-    queue = context.merges
+    queue = context.get(MergeQueue)
     if queue.has_pending_merge(command.repository):
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
     message = await _run_task_in_worker(context, command.asker, task="undo", command=command)
@@ -149,7 +150,7 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
 
 
 def _refuse_if_being_merged(context: CommandContext, folder: str) -> None:
-    job = context.merges.find_last_job_in_folder(folder)
+    job = context.get(MergeQueue).find_last_job_in_folder(folder)
     if job and job.progress.is_pending:
         raise RefusedError("its merge is queued or running; cancel that first")
 

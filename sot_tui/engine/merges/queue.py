@@ -13,25 +13,28 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.engine.client import EventTopic, MarkTurnSeen, StopAgentTerminal
+from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.merges.worker_process import WorkerDiedError, run_worker
 from sot_tui.engine.ops.json_values import decode_value
 from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels, occupants
-from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState, count_pending_merges
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.work.merge.context import MergeResult
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.engine.client import Command, ConfirmedMergeRequest
+    from sot_tui.engine.client import ConfirmedMergeRequest
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
 
 MAX_FINISHED_MERGES = 50
 """How many finished merges stay listed. Failures that the user has not dealt with are kept in addition."""
@@ -41,10 +44,8 @@ CANCELLED = "Cancelled. Nothing was merged"
 class MergeQueue:
     """The queue of branch merges that the user has confirmed. `run` carries them out in the background."""
 
-    def __init__(
-        self, core: EngineCore, run_command: Callable[[Command[Any]], Awaitable[Any]], in_thread: ThreadRunner
-    ) -> None:
-        self._core, self._run_command, self._in_thread = core, run_command, in_thread
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._run_command, self._in_thread = core, CommandContext(core).run_command, core.pool.run
         self._file = MergeJobFile(core.home.disk, core.environ)
         self._jobs: dict[str, MergeJob] = {}
         self._environments: dict[str, Mapping[str, str]] = {}
@@ -310,3 +311,16 @@ class MergeQueue:
     async def _write_jobs_file(self, jobs: Iterable[MergeJob]) -> None:
         # One thread, which a stopping engine waits for: a late write must not overwrite the next engine's.
         await self._core.run_in_thread("desk", partial(self._file.save, tuple(jobs)))
+
+
+async def _run_merge_queue(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    """Merging starts only after it is known which agents are working, so that it does not disturb them."""
+    queue = core.get(MergeQueue)
+    await queue.load_and_requeue_interrupted()
+    await core.get(TerminalServices).checked.wait()
+    if count_pending_merges(core.fleet.merges):
+        await core.get(create_session_watcher).rescan_and_wait()
+    await queue.run(mark_healthy)
+
+
+add_service("merges", _run_merge_queue)

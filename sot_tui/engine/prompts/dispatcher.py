@@ -22,12 +22,16 @@ from sot_tui.engine.client import (
     SendPrompt,
     SendPromptResult,
 )
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 from sot_tui.engine.prompts.queues import PromptQueueStore
 from sot_tui.engine.prompts.routes import PromptRouter
 from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, PromptQueueWorker
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.queue_file import BY_USER, StoredPrompt, StoredPromptQueue
@@ -38,10 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.engine.sessions.session_watch import SessionWatcher
-    from sot_tui.engine.window_state_store import WindowStateStore
     from sot_tui.fleet.agent_view import AgentView
 
 REPLY_SECS = 3.0
@@ -70,27 +71,10 @@ class _QueueWorkerState:
 class PromptDispatcher:
     """Accepts prompts, queues them per agent, and runs the workers that deliver them."""
 
-    def __init__(
-        self,
-        core: EngineCore,
-        sessions: SessionWatcher,
-        drafts: WindowStateStore,
-        work: ThreadRunner,
-        forget_turn: Callable[[str], None],
-    ) -> None:
-        """Create the dispatcher.
-
-        `forget_turn` is called with a terminal's id when its agent accepts a prompt, so that the agent no longer shows
-        as interrupted.
-        """
-        self._forget_turn = forget_turn
-        self._core, self._clock, self._sessions, self._drafts, self._work = (
-            core,
-            core.home.clock,
-            sessions,
-            drafts,
-            work,
-        )
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._clock, self._work = core, core.home.clock, core.pool.run
+        self._sessions, self._drafts = core.get(create_session_watcher), core.get(open_window_store)
+        self._terminals = core.get(TerminalServices)
         self._queues = PromptQueueStore(core)
         self._changed, self._running = asyncio.Event(), asyncio.Event()
         self.plugins = ClaudePluginConnections(self._changed.set)
@@ -98,8 +82,9 @@ class PromptDispatcher:
         self._rows: RowManager
         self._routes: PromptRouter
 
-    async def run(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Deliver queued prompts until cancelled."""
+        rows = await self._terminals.wait_for_rows()
         await self._queues.load()
         self._rows, self._routes = rows, PromptRouter(self._core, rows, self._sessions, self.plugins, self._work)
         stop_listening = self._core.subscribe_to_changes(self._changed.set)
@@ -240,7 +225,7 @@ class PromptDispatcher:
 
     def _get_or_create_queue_runner(self, key: str) -> _QueueWorkerState:
         if key not in self._runners:
-            delivered = partial(self._forget_turn, parse_terminal_id(key))
+            delivered = partial(self._terminals.forget_interrupted_turn, parse_terminal_id(key))
             self._runners[key] = _QueueWorkerState(
                 PromptQueueWorker(self._core, self._queues, self._routes, key, delivered)
             )
@@ -352,3 +337,6 @@ def validate_prompt_text(text: str) -> str:
     if len(text) > PROMPT_CHARS:
         raise RefusedError(f"a prompt has up to {PROMPT_CHARS:,} characters; name a file in it instead")
     return text.replace("\r\n", "\n").strip("\n").encode("utf-8", "replace").decode()
+
+
+add_service("prompts", lambda core, healthy: core.get(PromptDispatcher).run(healthy))

@@ -21,17 +21,17 @@ from sot_tui.engine.client import (
     SendPrompt,
     SendPromptResult,
 )
+from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
     from typing import Any
 
     from sot_tui.engine.client import Command
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 
 JOIN_SECS, POLL_SECS = 90.0, 0.2
 SESSION_SECS = 5.0
@@ -41,10 +41,8 @@ SESSION_SECS = 5.0
 class FirstTaskSender:
     """Sends new agents their first task. A task that cannot be queued at once is stored as a draft until it is sent."""
 
-    def __init__(
-        self, core: EngineCore, do: Callable[[Command[Any]], Awaitable[Any]], dispatcher: PromptDispatcher
-    ) -> None:
-        self._core, self._do, self._dispatcher = core, do, dispatcher
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._do, self._dispatcher = core, CommandContext(core).run_command, core.get(PromptDispatcher)
         self._waiting: dict[str, asyncio.Task[None]] = {}
 
     def close(self) -> None:
@@ -86,7 +84,8 @@ class FirstTaskSender:
             ):
                 break
             await asyncio.sleep(POLL_SECS)
-        outcome = await self._do(SendMessage(handle, prompt.text) if handle else replace(prompt, first_task=False))
+        command: Command[Any] = SendMessage(handle, prompt.text) if handle else replace(prompt, first_task=False)
+        outcome = await self._do(command)
         if outcome.good:
             await self._do(DeleteDraft(slot))
         else:

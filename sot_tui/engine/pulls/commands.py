@@ -20,6 +20,8 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.pulls.jobs import PullRequestJobRunner
+from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.fleet.roster import get_roster
 from sot_tui.github.cache import PullRequestCache
 
@@ -39,7 +41,7 @@ def _find_agent_folder(context: CommandContext, key: str) -> str:
 
 
 async def _publish_pull_request_statuses(context: CommandContext, _: PullRequestJobProgress | None = None) -> None:
-    await context.running.pull_requests.publish_cached_statuses()
+    await context.get(PullRequestPoller).publish_cached_statuses()
 
 
 @command_handler(PlanNextPullRequestStep, rescan=False)
@@ -55,7 +57,9 @@ async def _start_pull_request_preview_job(
         "into": command.into,
         "session": session,
     }
-    return context.pull_request_jobs.start(command.asker, request, partial(_publish_pull_request_statuses, context))
+    return context.get(PullRequestJobRunner).start(
+        command.asker, request, partial(_publish_pull_request_statuses, context)
+    )
 
 
 @command_handler(RunPlannedPullRequestStep, rescan=False)
@@ -68,7 +72,7 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
         await _publish_pull_request_statuses(context)
 
     request = {"task": "run", "home": context.home.path, "folder": folder, "command": command}
-    return context.pull_request_jobs.start(command.asker, request, log_result, exclusive_folder=folder)
+    return context.get(PullRequestJobRunner).start(command.asker, request, log_result, exclusive_folder=folder)
 
 
 @command_handler(ReadPullRequestFeedback, rescan=False)
@@ -76,17 +80,19 @@ async def _read_pull_request_feedback(
     context: CommandContext, command: ReadPullRequestFeedback
 ) -> PullRequestJobProgress:
     request = {"task": "feedback", "home": context.home.path, "folder": _find_agent_folder(context, command.agent)}
-    return context.pull_request_jobs.start(command.asker, request, partial(_publish_pull_request_statuses, context))
+    return context.get(PullRequestJobRunner).start(
+        command.asker, request, partial(_publish_pull_request_statuses, context)
+    )
 
 
 @command_handler(WaitForPullRequestJob, rescan=False)
 async def _wait_for_pull_request_job(context: CommandContext, command: WaitForPullRequestJob) -> PullRequestJobProgress:
-    return await context.pull_request_jobs.wait_for_change(command.id)
+    return await context.get(PullRequestJobRunner).wait_for_change(command.id)
 
 
 @command_handler(CancelPullRequestJob, rescan=False)
 async def _cancel_pull_request_job(context: CommandContext, command: CancelPullRequestJob) -> CommandOutcome:
-    context.pull_request_jobs.cancel(command.id)
+    context.get(PullRequestJobRunner).cancel(command.id)
     return CommandOutcome(good=True)
 
 

@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import PullRequestJobProgress, StopAgentTerminal
+from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.merges.worker_process import run_worker
 from sot_tui.engine.ops.json_values import decode_value
 from sot_tui.engine.service_supervisor import wait_for_event
@@ -20,9 +22,7 @@ from sot_tui.engine.service_supervisor import wait_for_event
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-    from sot_tui.engine.client import CommandOutcome
-    from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.merges.queue import MergeQueue
+    from sot_tui.engine.core import EngineCore
 
 WAIT_SECS = 5.0
 """The longest that a caller waits for a job's progress to change."""
@@ -33,13 +33,9 @@ _OUTPUT_LINES = 100
 class PullRequestJobRunner:
     """Tracks the running pull request jobs, and keeps the results of the last few finished ones."""
 
-    def __init__(
-        self,
-        merges: MergeQueue,
-        run_command: Callable[[StopAgentTerminal], Awaitable[CommandOutcome]],
-        in_thread: ThreadRunner,
-    ) -> None:
-        self._merges, self._run_command, self._in_thread = merges, run_command, in_thread
+    def __init__(self, core: EngineCore) -> None:
+        self._merges, self._in_thread = core.get(MergeQueue), core.pool.run
+        self._run_command = CommandContext(core).run_command
         self._jobs: dict[str, PullRequestJobProgress] = {}
         self._changed: dict[str, asyncio.Event] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}

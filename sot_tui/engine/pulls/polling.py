@@ -16,6 +16,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.features import add_service
+from sot_tui.engine.git.status import GitStatusService
+from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import EngineRole
@@ -28,7 +31,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.git.status import GitStatusService
     from sot_tui.work.changes import GitSnapshot
     from sot_tui.work.checkout import Checkout
 
@@ -41,8 +43,8 @@ _MENTIONS_PULL_REQUEST = re.compile(r"(?i:pull request)|/pull/\d|\bPR\b")
 class PullRequestPoller:
     """Polls GitHub for the state of the agents' pull requests. In a read-only engine it only reads the cache."""
 
-    def __init__(self, core: EngineCore, git_status: GitStatusService) -> None:
-        self._core, self._git_status = core, git_status
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._git_status = core, core.get(GitStatusService)
         self._tracker = tracking.PullRequestTracker(core.home, core.environ)
         self._pool = GrowingThreadPool("pulls", _THREADS)
         self._wake, self._publishing = asyncio.Event(), asyncio.Lock()
@@ -157,3 +159,11 @@ class PullRequestPoller:
         for folder, checkout in unlinked.items() if was_asked else ():
             self._tracker.link_folder_to_pull_request(folder, checkout)
         return was_asked
+
+
+async def _track_pull_requests(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    await core.get(MessageFolderScanner).first_scan_done.wait()
+    await core.get(PullRequestPoller).run(mark_healthy)
+
+
+add_service("pull requests", _track_pull_requests, writes=False, only_if=lambda core: core.options.reads_git)

@@ -20,13 +20,17 @@ from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import paths, processes
 from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
+from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.requests.plan_requests import CodexPlanApprovalTracker
 from sot_tui.engine.requests.server_requests import CodexServerRequestTracker
 from sot_tui.engine.requests.subagent_dialogs import SubagentDialogCloser
-from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
 from sot_tui.engine.sessions.watched_turns import FocusedPaneTurnTracker
+from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.turns import SESSION_FILES_SERVICE
 from sot_tui.fleet.values import EngineRole
@@ -38,7 +42,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.codex_server import CodexClient, CodexRequest
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Fleet
@@ -307,3 +310,17 @@ async def _cancel_folder_watcher(watcher: asyncio.Task[bool] | None) -> None:
     if watcher is not None:
         watcher.cancel()
         await asyncio.wait({watcher})
+
+
+def create_session_watcher(core: EngineCore) -> SessionWatcher:
+    terminals, folders = core.get(TerminalServices), core.settings.config.get_str("agent_folders")
+    requests = core.get(PendingRequests)
+    return SessionWatcher(core, requests, folders, core.options.tick_s, terminals.dialogs, lambda: terminals.rows)
+
+
+async def _watch_sessions(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    await wait_for_event(core.get(MessageFolderScanner).first_scan_done, core.options.tick_s)
+    await core.get(create_session_watcher).run(mark_healthy)
+
+
+add_service("sessions", _watch_sessions, writes=False)

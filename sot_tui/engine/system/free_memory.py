@@ -7,6 +7,8 @@ import ctypes
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from sot_tui.engine.features import add_service
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -21,3 +23,6 @@ async def trim_heaps_periodically(mark_healthy: Callable[[], None]) -> None:
         with suppress(AttributeError):  # not glibc
             libc.malloc_trim(0)
         mark_healthy()
+
+
+add_service("memory", lambda _, healthy: trim_heaps_periodically(healthy), writes=False)

@@ -17,6 +17,7 @@ from sot_tui.engine.client import (
     PushSetupPreview,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.hooks import disabled_hooks, install_targets
 from sot_tui.notify import settings
 from sot_tui.setup import missing_steps, other_terminals
@@ -43,25 +44,25 @@ _SETTINGS_CHANGED = "The agents' settings have changed since you were asked, so 
 
 @command_handler(PreviewHookSetup, rescan=False)
 async def _handle_preview_hook_setup(context: CommandContext, command: PreviewHookSetup) -> HookSetupPreview:
-    environ = await context.callers.get_environment(context.origin, command.asker)
+    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_preview_hook_setup, context.home, environ))
 
 
 @command_handler(ApplyHookSetup, rescan=False)
 async def _handle_apply_hook_setup_command(context: CommandContext, command: ApplyHookSetup) -> CommandOutcome:
-    environ = await context.callers.get_environment(context.origin, command.asker)
+    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_apply_hook_setup, context.home, environ, command))
 
 
 @command_handler(PreviewPushSetup, rescan=False)
 async def _handle_preview_push_setup(context: CommandContext, command: PreviewPushSetup) -> PushSetupPreview:
-    environ = await context.callers.get_environment(context.origin, command.asker)
+    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_preview_push_setup, context.home, environ))
 
 
 @command_handler(ApplyPushSetup, rescan=False)
 async def _handle_apply_push_setup_command(context: CommandContext, command: ApplyPushSetup) -> CommandOutcome:
-    environ = await context.callers.get_environment(context.origin, command.asker)
+    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
     return await context.in_thread(partial(_save_topic_and_send_test_push, context.home, environ, command))
 
 

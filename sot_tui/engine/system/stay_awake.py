@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import os
 import subprocess
+import sys
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.engine.features import add_service
 from sot_tui.engine.service_supervisor import wait_for_event
 
 if TYPE_CHECKING:
@@ -59,3 +61,6 @@ async def _run_caffeinate_while_away(
         if process.returncode is None:
             process.kill()
         await process.wait()
+
+
+add_service("stay awake", prevent_sleep_while_away, only_if=lambda _: sys.platform == "darwin")

@@ -7,8 +7,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import EventTopic
+from sot_tui.engine.commands import EngineUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
+from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import notice_policy, scan
@@ -17,18 +22,12 @@ from sot_tui.fleet.values import EngineRole
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.base.config import SettingsFile
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
-    from sot_tui.engine.home.home_scan import MessageFolderScanner
-    from sot_tui.engine.hosting import EngineWriteLock
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
     from sot_tui.engine.waking import WakeService
     from sot_tui.fleet.values import RowSnapshot
 
-ROW_THREADS = 8
-"""Threads for the rows' disk work, so that one row waiting for the registry lock delays no other."""
 WAKE_THREADS = 4
 """Threads that count unread mail for the wake, so that a busy inbox delays no other row."""
 
@@ -36,18 +35,13 @@ WAKE_THREADS = 4
 class TerminalServices:
     """Runs the supervisor of this machine's agent terminals, and dependent services such as waking agents for mail."""
 
-    def __init__(
-        self,
-        core: EngineCore,
-        scanner: MessageFolderScanner,
-        stamps: RegistryHeartbeatSender,
-        hosting: EngineWriteLock,
-        on_loaded: Callable[[RowManager], None],
-    ) -> None:
-        """`on_loaded` receives the `RowManager` once the terminals are loaded, and again after each service restart."""
+    def __init__(self, core: EngineCore) -> None:
         self._core, self._home, self._environ = core, core.home, core.environ
-        self._scanner, self._stamps, self._hosting, self._on_loaded = scanner, stamps, hosting, on_loaded
-        self.pool, self.wake_pool = GrowingThreadPool("rows", ROW_THREADS), GrowingThreadPool("wake", WAKE_THREADS)
+        self._scanner, self._stamps = core.get(MessageFolderScanner), core.get(RegistryHeartbeatSender)
+        self.on_loaded: list[Callable[[RowManager], None]] = []
+        """Each is called once the terminals are loaded, and again after each restart of their service."""
+        self.dialogs, self.opening_shell = TerminalDialogController(core.home.clock), asyncio.Lock()
+        self.wake_pool = GrowingThreadPool("wake", WAKE_THREADS)
         self._start_pool = GrowingThreadPool("start", STARTUP_CONCURRENCY)
         self.rows: RowManager | None = None
         """The manager of the terminals, while its service runs."""
@@ -60,7 +54,7 @@ class TerminalServices:
 
     def close(self) -> None:
         """Let the worker threads exit once their current work is done."""
-        for pool in (self._start_pool, self.pool, self.wake_pool):
+        for pool in (self._start_pool, self.wake_pool):
             pool.close()
 
     async def wait_for_rows(self) -> RowManager:
@@ -68,6 +62,12 @@ class TerminalServices:
         await self.loaded.wait()
         if self.rows is None:
             raise UnreadableError("the agents are not known yet")
+        return self.rows
+
+    def require_rows(self) -> RowManager:
+        """Return the manager of the terminals, for a command. Raises EngineUnavailable if it is not running."""
+        if self.rows is None:
+            raise EngineUnavailable(self._core.fleet.stance_why or "the agents on this machine are not known yet")
         return self.rows
 
     async def supervise(self, mark_healthy: Callable[[], None]) -> None:
@@ -85,8 +85,8 @@ class TerminalServices:
         rows = RowManager(
             self._home,
             self._environ,
-            launch.make_engine_paths(self._home.path, self._core.fleet.host, self._hosting.path),
-            blocking=self.pool.run,
+            launch.make_engine_paths(self._home.path, self._core.fleet.host, self._core.options.socket_path),
+            blocking=self._core.pool.run,
             starting=self._start_pool.run,
             log=lambda message, good: self._core.apply_event(LogOnlyEvent(EventTopic.ROW, message, good)),
         )
@@ -99,7 +99,7 @@ class TerminalServices:
 
         rows.subscribe_to_changes(publish_terminal_states)
         evidence = self._evidence = TerminalStateTracker(
-            self._home, self._environ, rows, self.pool.run, publish_terminal_states
+            self._home, self._environ, rows, self._core.pool.run, publish_terminal_states
         )
         try:
             await evidence.turns.load()
@@ -107,7 +107,8 @@ class TerminalServices:
             self.rows = rows
             self._core.turns.take_over_terminals([row.id for row in rows.list_rows()])
             self.loaded.set()
-            self._on_loaded(rows)
+            for callback in self.on_loaded:
+                callback(rows)
             await rows.start_monitoring()
             self._publish_terminal_states(evidence.get_terminal_states())
             self.checked.set()
@@ -117,16 +118,16 @@ class TerminalServices:
             await rows.close()
             await evidence.close()
 
-    async def poll_daemon_terminals(self, tick_s: float, mark_healthy: Callable[[], None]) -> None:
+    async def poll_daemon_terminals(self, mark_healthy: Callable[[], None]) -> None:
         """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
         while not self._is_main_engine():
-            rows = await self.pool.run(
+            rows = await self._core.pool.run(
                 lambda: scan.fetch_terminals_from_daemon(self._home, self._environ, self._core.fleet.host)
             )
             if rows is not None and not self._is_main_engine() and rows != tuple(self._core.fleet.rows.values()):
                 self._publish_terminal_states(rows)
             mark_healthy()
-            await wait_for_next_poll(tick_s)
+            await wait_for_next_poll(self._core.options.tick_s)
         await asyncio.Event().wait()
 
     async def wake_agents_with_mail(self, mark_healthy: Callable[[], None]) -> None:
@@ -161,13 +162,6 @@ class TerminalServices:
 
         await container_conversations.record_conversation_switches(self._core, mark_healthy)
 
-    async def run_on_change_commands(self, settings: SettingsFile, mark_healthy: Callable[[], None]) -> None:
-        """Run the user's configured commands when an agent's state changes."""
-        await self.loaded.wait()
-        from sot_tui.engine import on_change  # noqa: PLC0415  (as above)
-
-        await on_change.run_state_change_commands(self._core, settings, mark_healthy)
-
     def forget_interrupted_turn(self, row: str) -> None:
         if self._evidence is not None:
             self._evidence.turns.forget_interrupted_turn(self.rows.find_terminal(row) if self.rows else None)
@@ -178,3 +172,15 @@ class TerminalServices:
 
     def _is_main_engine(self) -> bool:
         return self._core.fleet.stance is EngineRole.HOST
+
+
+add_service("rows", lambda core, healthy: core.get(TerminalServices).supervise(healthy))
+add_service("wake", lambda core, healthy: core.get(TerminalServices).wake_agents_with_mail(healthy))
+add_service("dialogs", lambda core, healthy: core.get(TerminalServices).record_open_dialogs_in_registry(healthy))
+add_service("containers", lambda core, healthy: core.get(TerminalServices).track_container_conversations(healthy))
+add_service(
+    "rows elsewhere",
+    lambda core, healthy: core.get(TerminalServices).poll_daemon_terminals(healthy),
+    writes=False,
+    only_if=lambda core: core.fleet.stance is not EngineRole.HOST,
+)

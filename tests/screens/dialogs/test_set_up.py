@@ -9,6 +9,7 @@ from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.notifications import NotificationServices
 from sot_tui.notify import running_senders, settings
 from sot_tui.screens.dialogs import set_up
 from sot_tui.setup import other_terminals
@@ -105,7 +106,7 @@ async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_ever
 async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_the_topic(comm_home, topic):
     kept = Path(paths.ntfy_url_file_path(os.environ))
     async with joined_dashboard(comm_home, (50, 20)) as opened:
-        await opened.until(opened.engine.decisions.is_set)
+        await opened.until(opened.engine.core.get(NotificationServices).following_decisions.is_set)
         await answer(opened, "P", "shift+tab", "x", "enter", "enter", "escape")
         assert (kept.exists(), topic.requests) == (False, [])
         await answer(opened, "P", "right", "enter")

@@ -41,7 +41,7 @@ def example(kind):
 
 def test_commands_when_the_engine_is_loaded_then_each_has_a_handler():
     assert set(HANDLERS) == set(COMMANDS.values())
-    assert {handler.run.__module__ for handler in HANDLERS.values()} == {m.__name__ for m in service.HANDLER_MODULES}
+    assert {handler.run.__module__ for handler in HANDLERS.values()} <= {m.__name__ for m in service.FEATURES}
 
 
 @pytest.mark.parametrize("name", COMMANDS)

@@ -1,0 +1,40 @@
+"""Registers the services that talk to agents' hooks and servers. They are imported late, after the first list."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.features import add_service
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.requests.pending import PendingRequests
+from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.services import TerminalServices
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import EngineCore
+
+
+async def _serve_hook_requests(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    terminals = core.get(TerminalServices)
+    await terminals.loaded.wait()
+    from sot_tui.engine.answers.hook_requests import HookRequestHandler  # noqa: PLC0415
+    from sot_tui.engine.answers.hook_socket import HookSocketServer  # noqa: PLC0415
+
+    sessions = core.get(create_session_watcher)
+    requests = HookRequestHandler(core, core.get(PendingRequests), sessions, lambda: terminals.rows)
+    await HookSocketServer(core, requests, core.get(PromptDispatcher).plugins).run(mark_healthy)
+
+
+async def _notify_agents_of_new_mail(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    """Announce new mail to the agents that cannot be woken by typing into their terminal."""
+    terminals = core.get(TerminalServices)
+    await terminals.loaded.wait()
+    from sot_tui.engine.sessions.mail_notices import MailNoticeService  # noqa: PLC0415
+
+    await MailNoticeService(core, core.get(create_session_watcher), terminals.wake_pool.run).run(mark_healthy)
+
+
+add_service("doors", _serve_hook_requests)
+add_service("notices", _notify_agents_of_new_mail)

@@ -1,0 +1,70 @@
+"""Features register their services, and share components through the core."""
+
+import asyncio
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from sot_tui.comm.home import CommHome
+from sot_tui.engine import features
+from sot_tui.engine.core import EngineCore
+from sot_tui.engine.service import Engine
+from sot_tui.fleet.values import Fleet
+
+READING = {"look", "mail", "watch", "sessions", "turns", "decisions", "memory"}
+WRITING = {"home", "log", "rows", "wake", "dialogs", "containers", "doors", "prompts", "merges", "notices", "socket"}
+WRITING |= {"link", "notify", "push", "answers", "operator"} | ({"stay awake"} if sys.platform == "darwin" else set())
+
+
+def test_modules_when_they_register_something_then_the_engine_imports_them():
+    listing = "import sys, sot_tui.engine.service; print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-c", listing], capture_output=True, text=True, check=True).stdout.split()
+    folder = Path(features.__file__).parent
+    for path in folder.rglob("*.py"):
+        if "\nadd_service(" in path.read_text():
+            assert ".".join(path.relative_to(folder.parents[1]).with_suffix("").parts) in loaded
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({}, READING | WRITING),
+        ({"reads_git": True}, READING | WRITING | {"git", "pull requests", "reviews"}),
+        ({"reads_git": True, "read_only_reason": "asked"}, READING | {"git", "pull requests", "rows elsewhere"}),
+    ],
+)
+async def test_services_when_an_engine_starts_then_those_of_its_role_run_once(comm_home, options, expected):
+    before = asyncio.all_tasks()
+    async with Engine(CommHome(str(comm_home)), os.environ, **options) as engine:
+        engine._apply_changed_settings()
+        names = [task.get_name().removeprefix("sot-") for task in asyncio.all_tasks() - before]
+    assert sorted(names) == sorted(expected)
+
+
+async def test_components_when_one_fails_to_close_then_those_that_it_uses_are_still_closed_after_it(comm_home):
+    closed = []
+
+    class Store:
+        def __init__(self, core):
+            self.core = core
+
+        async def close(self):
+            closed.append(await self.core.run_in_thread("desk", lambda: self))
+
+    class Feature:
+        def __init__(self, core):
+            self.store = core.get(Store)
+
+        def close(self):
+            closed.append(self)
+            raise OSError("disk full")
+
+    core = EngineCore(CommHome(str(comm_home)), {}, Fleet())
+    feature = core.get(Feature)
+    assert feature.store is core.get(Store)
+    with pytest.raises(OSError, match="disk full"):
+        await core.close()
+    assert closed == [feature, feature.store]
