@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-_SETUP = "python3 -m venv .venv"
+_SETUPS = {"an empty venv": "python3 -m venv --without-pip .venv", "a venv with pip": "python3 -m venv .venv"}
 _ALLOWANCE_SECS = 0.5
 _numbers = count()
 
@@ -31,8 +31,10 @@ def figures(folder: Path) -> Iterator[Figure]:
     search_path = os.pathsep.join([str(folder / "bin"), os.path.dirname(sys.executable), os.environ["PATH"]])
     with FakeModelApi() as api, private_machine(folder, api, search_path) as machine:
         project = _Project(machine)
-        name = f"Ctrl+S to a ready worktree, less {_ALLOWANCE_SECS} s"
-        yield Figure(name, project.start_from_form, project.start_by_hand, 1, "<= 1.1", rounds=5, peer="by hand")
+        for label, command in _SETUPS.items():
+            project.set_up_with(command)
+            name = f"Ctrl+S to a worktree with {label}, less {_ALLOWANCE_SECS} s"
+            yield Figure(name, project.start_from_form, project.start_by_hand, 1, "<= 1.1", rounds=5, peer="by hand")
 
 
 class _Project:
@@ -44,13 +46,18 @@ class _Project:
         self._run("git add . && git -c user.name=bench -c user.email=bench@example.org commit -qm First")
         # In place of the agent, whose own start the figure "Ctrl+S in the form to the task at the model" covers.
         (agent := machine.folder / "bin/claude").parent.mkdir()
-        agent.write_text(f"#!/bin/sh\ntest -e .env && test -e .venv/bin/pip && touch {self._ready} && exec cat\n")
+        agent.write_text(f"#!/bin/sh\ntest -e .env && test -e .venv/bin/python && touch {self._ready} && exec cat\n")
         agent.chmod(0o755)
         self._dashboard = machine.start_in_tmux("sot-tui")
         self._dashboard.wait_for_text(" You ")
-        root = str(machine.project)
-        machine.run_engine_command("save_project_settings", folder=root, answer={"copy": ".env", "setup": _SETUP})
-        machine.run_engine_command("create_row", label="", root=root, worktree="first")  # the form remembers this
+        self._setup = ""
+
+    def set_up_with(self, command: str) -> None:
+        machine, root, self._setup = self._machine, str(self._machine.project), command
+        self._ready.unlink(missing_ok=True)
+        machine.run_engine_command("save_project_settings", folder=root, answer={"copy": ".env", "setup": command})
+        # After this, the form proposes a worktree.
+        machine.run_engine_command("create_row", label="", root=root, worktree=f"n{next(_numbers)}")
         until(self._ready.exists)
 
     def start_from_form(self) -> float:
@@ -66,7 +73,7 @@ class _Project:
     def start_by_hand(self) -> float:
         time.sleep(SETTLE_SECS)
         began, path = time.time(), f"../by-hand-{next(_numbers)}"
-        self._run(f"git worktree add -q {path} && cp .env {path} && cd {path} && {_SETUP}")
+        self._run(f"git worktree add -q {path} && cp .env {path} && cd {path} && {self._setup}")
         return time.time() - began
 
     def _run(self, command: str) -> None:
