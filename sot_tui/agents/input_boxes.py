@@ -21,6 +21,8 @@ class InputBoxStyle(NamedTuple):
     shape: str
     mark: str = ""
     """Matches the prefix of the first line."""
+    strict: bool = False
+    """A bordered box counts only between plain rules, and while its first line is visible."""
     margin: str = " *"
     """Matches the prefix of the other lines."""
     shell_mark: str = "(?!)"

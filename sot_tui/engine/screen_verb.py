@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.text import sanitize_line
-from sot_tui.wake import asciicast, prompt, replay
+from sot_tui.wake import asciicast, replay
+from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
     from sot_tui.wake.replay import RecordedEvent, ReplaySnapshot
@@ -118,5 +119,5 @@ def _format_as_text(state: ReplaySnapshot) -> str:
         "cursor": f"row {state.screen.cursor_y}, column {state.screen.cursor_x}",
     }
     lines = [f"{name:<7} {sanitize_line(str(value))}" for name, value in rows.items()]
-    shown = [f"{row:>4} │{sanitize_line(line)}" for row, line in enumerate(prompt.read_screen_lines(state.screen))]
+    shown = [f"{row:>4} │{sanitize_line(line)}" for row, line in enumerate(read_screen_lines(state.screen))]
     return "\n".join([*lines, "", *shown]) + "\n"

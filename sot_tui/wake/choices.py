@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents.doors.effects import DENY, classify_dialog_option_effect
 from sot_tui.wake import dialog
 from sot_tui.wake.dialog import OPTION, DialogLines
-from sot_tui.wake.prompt import read_screen_lines
+from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

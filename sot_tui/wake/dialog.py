@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import BLOCKED, SCREEN, StatusReport
-from sot_tui.wake.prompt import is_horizontal_rule, read_screen_lines
+from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

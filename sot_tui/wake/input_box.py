@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import input_boxes
 from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN
 from sot_tui.wake import dialog
-from sot_tui.wake.prompt import read_screen_lines
+from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -156,10 +156,15 @@ def detect_why_turn_stopped(screen: ScreenSnapshot, agent: str) -> str:
 
 def _find_bordered_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
     lines, cursor = read_screen_lines(screen), screen.cursor_y
-    borders = [row for row, line in enumerate(lines) if _is_border(screen, row, line)]
-    top = max((row for row in borders if row < cursor), default=None)
-    bottom = min((row for row in borders if row > cursor), default=None)
-    if top is None or bottom is None or cursor in borders:
+
+    def is_border(row: int) -> bool:
+        if style.strict:
+            return is_horizontal_rule(lines[row], screen.columns)
+        return screen.rows[row][-1].data.strip() != "" and _BORDER.fullmatch(lines[row]) is not None
+
+    top = next(filter(is_border, reversed(range(cursor))), None)
+    bottom = next(filter(is_border, range(cursor + 1, len(lines))), None)
+    if top is None or bottom is None or is_border(cursor):
         return None
     line = lines[top + 1]
     if shell := re.match(style.shell_mark, line):
@@ -170,11 +175,7 @@ def _find_bordered_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox
     is_scrolled = (
         bottom - top > 2 and cursor == bottom - 1 and all(not row[:2].strip() for row in lines[top + 1 : bottom])
     )
-    return InputBox(top + 1, bottom - 1, 0, screen.columns) if is_scrolled else None
-
-
-def _is_border(screen: ScreenSnapshot, row: int, line: str) -> bool:
-    return screen.rows[row][-1].data.strip() != "" and _BORDER.fullmatch(line) is not None
+    return InputBox(top + 1, bottom - 1, 0, screen.columns) if is_scrolled and not style.strict else None
 
 
 def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:

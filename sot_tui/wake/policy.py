@@ -18,11 +18,13 @@ from sot_tui.agents import catalog, terminal_status
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
+from sot_tui.wake.input_box import find_input_box
 from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
+from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
     from sot_tui.agents.report import StatusReport
-    from sot_tui.wake.prompt import InputBoxPosition
+    from sot_tui.wake.input_box import InputBox
     from sot_tui.wake.terminal import ScreenSnapshot
 
 STILL_SECS = 1.5
@@ -135,8 +137,8 @@ def get_screen_region_watched_for_changes(screen: ScreenSnapshot) -> object:
 
     That is the cursor and the rows down to the input box's lower border, or all rows if there is no box.
     """
-    lower = prompt.find_input_box_bottom_border(screen)
-    rows = screen.rows if lower is None else screen.rows[: lower + 1]
+    box = find_input_box(screen, prompt.WAKE_BOX)
+    rows = screen.rows if box is None else screen.rows[: box.last + 2]
     return (screen.columns, screen.cursor_x, screen.cursor_y, rows)
 
 
@@ -178,16 +180,16 @@ def find_sign_of_running_turn(
     return "status report: working" if state is State.WORKING else ""
 
 
-def _find_busy_indicator(screen: ScreenSnapshot, box: InputBoxPosition) -> str:
+def _find_busy_indicator(screen: ScreenSnapshot, box: InputBox) -> str:
     """Return the indicator in or below the input box that shows a running turn, or ""."""
-    glyph = screen.rows[box.upper + 1][box.glyph]
+    glyph = screen.rows[box.first][box.left - 2]
     if glyph.fg != _IDLE_COLOR or glyph.dim:
         return "colour of the prompt"
-    lines = prompt.read_screen_lines(screen)
-    below = [line for line in lines[box.lower + 1 :] if line][:_HINT_ROWS]
+    lines = read_screen_lines(screen)
+    below = [line for line in lines[box.last + 2 :] if line][:_HINT_ROWS]
     if any(_INTERRUPT in line for line in below):
         return "interrupt hint"
-    return "messages are queued" if _QUEUED_HINT in lines[box.upper + 1] else ""
+    return "messages are queued" if _QUEUED_HINT in lines[box.first] else ""
 
 
 def has_background_agents(observation: TerminalObservation, prompt_state: InputBoxState) -> bool:
@@ -197,8 +199,7 @@ def has_background_agents(observation: TerminalObservation, prompt_state: InputB
     if observation.report is not None and any(not part.command for part in observation.report.parts):
         return True
     return any(
-        line.startswith("  ● main")
-        for line in prompt.read_screen_lines(observation.screen)[prompt_state.box.lower + 1 :]
+        line.startswith("  ● main") for line in read_screen_lines(observation.screen)[prompt_state.box.last + 2 :]
     )
 
 

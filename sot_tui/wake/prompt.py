@@ -16,12 +16,15 @@ from enum import Enum
 from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.wake.cells import join_cell_text
+from sot_tui.agents.input_boxes import BORDERED, InputBoxStyle
+from sot_tui.wake.input_box import find_input_box
+from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.wake.cells import Cell
+    from sot_tui.wake.input_box import InputBox
     from sot_tui.wake.terminal import ScreenSnapshot
 
 WAKE_LINE = "[sot-comm] you have mail: run comm-poll.sh"
@@ -34,13 +37,13 @@ CODEX_GLYPH = "›"
 """The symbol that starts Codex's input line, U+203A. A plain space follows it."""
 SHELL_GLYPH = "!"
 """Replaces the glyph while Claude Code is in shell mode."""
+WAKE_BOX = InputBoxStyle(BORDERED, mark=f" *{GLYPH}{NO_BREAK}", strict=True)
+"""The input box as WAK-02 defines it. It stays fixed when an agent's style for prompts changes."""
 MAX_ROWS = 3
 """Maximum rows that the wake line may take. In a narrower box it may scroll, and could not be read back in full."""
 _WRAP_SLACK = 6
 """Columns that word wrapping may leave unused: the margin, the cursor, and a few to spare."""
 
-_RULE = "─"
-_LABEL = re.compile(r"─+ (?P<label>\S(?:.*\S)?) ─+")
 _MORE = re.compile(r"[↑↓] \d+ more")
 _PANEL_MARKS = ("●", "◯")
 _PANEL_MAIN = "  ● main"
@@ -62,23 +65,13 @@ class InputBoxAvailability(Enum):
     REFUSED = "refused"
 
 
-class InputBoxPosition(NamedTuple):
-    """The position of Claude Code's input box on the screen."""
-
-    upper: int
-    """The row of its upper border."""
-    lower: int
-    glyph: int
-    """The column of the glyph."""
-
-
 class InputBoxState(NamedTuple):
     """What one screen shows about an agent's input box, including whether it is free to type into."""
 
     verdict: InputBoxAvailability
     reason: str = ""
     """Why the prompt is not free. Empty if it is."""
-    box: InputBoxPosition | None = None
+    box: InputBox | None = None
     """The main input box, if there is one."""
     vim: bool = False
     """Whether the screen shows a vim mode indicator."""
@@ -100,10 +93,10 @@ NO_GLYPH = "no prompt glyph under the cursor"
 def read_claude_input_box_state(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> InputBoxState:
     """Return the state of the input box on a Claude Code screen."""
     lines = read_screen_lines(screen)
-    box = _find_claude_input_box(screen, lines)
+    box = find_input_box(screen, WAKE_BOX)
     if box is None:
         return InputBoxState(InputBoxAvailability.REFUSED, _explain_missing_input_box(screen, lines))
-    vim = any(_VIM.search(line) for line in lines[box.lower + 1 :])
+    vim = any(_VIM.search(line) for line in lines[box.last + 2 :])
     refused = _find_layout_reason_not_to_type(screen, lines, box) or (VIM_MODE if vim else "")
     if refused:
         return InputBoxState(InputBoxAvailability.REFUSED, refused, box, vim)
@@ -112,14 +105,14 @@ def read_claude_input_box_state(screen: ScreenSnapshot, wake_line: str = WAKE_LI
         if not _is_cursor_at_end(screen, box):
             return InputBoxState(InputBoxAvailability.REFUSED, NOT_AT_THE_END, box)
         return InputBoxState(InputBoxAvailability.HOLDS, f"it holds {wake_line}", box)
-    shown = "".join(cell.data for cell in screen.rows[box.upper + 1])
+    shown = "".join(cell.data for cell in screen.rows[box.first])
     if _PLACEHOLDER.search(shown):
         return InputBoxState(InputBoxAvailability.REFUSED, PASTED, box)
     if _OTHER_AGENT.search(shown):
         return InputBoxState(InputBoxAvailability.REFUSED, ANOTHER_AGENT, box)
     if content:  # a multi-row box never reads as empty, so an empty first row is not a free prompt
         return InputBoxState(InputBoxAvailability.REFUSED, DRAFT, box)
-    if not box.glyph + 1 <= screen.cursor_x <= box.glyph + 2:
+    if not box.left - 1 <= screen.cursor_x <= box.left:
         return InputBoxState(InputBoxAvailability.REFUSED, CURSOR_ELSEWHERE, box)
     return InputBoxState(InputBoxAvailability.FREE, "", box)
 
@@ -142,37 +135,9 @@ def read_codex_input_box_state(screen: ScreenSnapshot) -> InputBoxState:
     return InputBoxState(InputBoxAvailability.FREE)
 
 
-_line_cache: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
-"""The last rows read and their text. One check needs them five times, and the next screen shares most rows."""
-
-
-def read_screen_lines(screen: ScreenSnapshot) -> tuple[str, ...]:
-    """Return the text of each screen row, stripped of trailing spaces but not of no-break spaces."""
-    rows, texts = _line_cache[0]
-    if screen.rows is not rows:
-        by_id = dict(zip(map(id, rows), texts, strict=True))
-        by_id |= {id(row): join_cell_text(row).rstrip(" ") for row in screen.rows if id(row) not in by_id}
-        texts = tuple(by_id[id(row)] for row in screen.rows)
-        _line_cache[0] = (screen.rows, texts)
-    return texts
-
-
 def text_without_dim_chars(cells: Sequence[Cell]) -> str:
     """Return the text of `cells`, with dim characters replaced by spaces."""
     return "".join(" " * len(cell.data) if cell.dim else cell.data for cell in cells)
-
-
-def is_horizontal_rule(line: str, columns: int) -> bool:
-    """Return whether a line is a full-width horizontal rule, either plain or with one space-padded label."""
-    if len(line) != columns or not line.startswith(_RULE) or not line.endswith(_RULE):
-        return False
-    return not line.strip(_RULE) or _LABEL.fullmatch(line) is not None
-
-
-def find_input_box_bottom_border(screen: ScreenSnapshot) -> int | None:
-    """Return the row of the main input box's lower border, or None if the cursor is not in such a box."""
-    box = _find_claude_input_box(screen, read_screen_lines(screen))
-    return None if box is None else box.lower
 
 
 def count_new_mail_notice_rows(width: int) -> int:
@@ -191,25 +156,6 @@ def count_new_mail_notice_rows(width: int) -> int:
     return rows
 
 
-def _find_claude_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> InputBoxPosition | None:
-    """Find the input box around the cursor.
-
-    It lies between the nearest horizontal rules above and below the cursor, and starts with the prompt symbol.
-    """
-    cursor_row = screen.cursor_y
-    upper = next((row for row in range(cursor_row - 1, -1, -1) if is_horizontal_rule(lines[row], screen.columns)), None)
-    lower = next(
-        (row for row in range(cursor_row + 1, len(lines)) if is_horizontal_rule(lines[row], screen.columns)), None
-    )
-    if upper is None or lower is None or is_horizontal_rule(lines[cursor_row], screen.columns):
-        return None
-    first = lines[upper + 1]
-    glyph = len(first) - len(first.lstrip(" "))
-    if not first[glyph:].startswith(GLYPH + NO_BREAK):
-        return None
-    return InputBoxPosition(upper, lower, glyph)
-
-
 def _explain_missing_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> str:
     cursor_row, columns = screen.cursor_y, screen.columns
     if (
@@ -223,31 +169,31 @@ def _explain_missing_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> 
     return NO_BOX
 
 
-def _find_layout_reason_not_to_type(screen: ScreenSnapshot, lines: Sequence[str], box: InputBoxPosition) -> str:
+def _find_layout_reason_not_to_type(screen: ScreenSnapshot, lines: Sequence[str], box: InputBox) -> str:
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
-    if any(_MORE.search(lines[row]) for row in (box.upper, box.lower)):
+    if any(_MORE.search(lines[row]) for row in (box.first - 1, box.last + 1)):
         return SCROLLED
-    if count_new_mail_notice_rows(screen.columns - box.glyph - 4) > MAX_ROWS:
+    if count_new_mail_notice_rows(screen.columns - box.left - 2) > MAX_ROWS:
         return TOO_NARROW
-    marked = [line for line in lines[box.lower + 1 :] if any(mark in line for mark in _PANEL_MARKS)]
+    marked = [line for line in lines[box.last + 2 :] if any(mark in line for mark in _PANEL_MARKS)]
     dotted = [line for line in marked if "●" in line]
     if marked and not (all(line.startswith("  ") for line in marked) and dotted == [_PANEL_MAIN]):
         return ANOTHER_AGENT
     return ""
 
 
-def _read_input_box_text(screen: ScreenSnapshot, box: InputBoxPosition) -> str:
+def _read_input_box_text(screen: ScreenSnapshot, box: InputBox) -> str:
     """Return the text in the input box, with word-wrapped rows joined."""
     parts = []
-    for row in range(box.upper + 1, box.lower):
+    for row in range(box.first, box.last + 1):
         cells = list(screen.rows[row])
-        start = box.glyph + 2
+        start = box.left
         if row == screen.cursor_y:
             cells = _remove_drawn_cursor(cells, screen.cursor_x)
-        if row != box.upper + 1 and text_without_dim_chars(cells[:start]).strip(" "):
+        if row != box.first and text_without_dim_chars(cells[:start]).strip(" "):
             return DRAFT  # a row that is not indented like the first is not a wrapped line
         parts.append(text_without_dim_chars(cells[start:]).rstrip(" "))
-    width = screen.columns - box.glyph - 2 - _WRAP_SLACK
+    width = screen.columns - box.left - _WRAP_SLACK
     for part, following in pairwise(parts):
         if len(part) + 1 + len(following.partition(" ")[0]) <= width:
             return DRAFT  # the next word would have fitted, so the user typed a newline
@@ -266,7 +212,7 @@ def _remove_drawn_cursor(cells: list[Cell], column: int) -> list[Cell]:
     return cells
 
 
-def _is_cursor_at_end(screen: ScreenSnapshot, box: InputBoxPosition) -> bool:
-    row = screen.rows[box.lower - 1]
+def _is_cursor_at_end(screen: ScreenSnapshot, box: InputBox) -> bool:
+    row = screen.rows[box.last]
     last = len("".join(cell.data for cell in row).rstrip(" "))
-    return screen.cursor_y == box.lower - 1 and screen.cursor_x == last
+    return screen.cursor_y == box.last and screen.cursor_x == last

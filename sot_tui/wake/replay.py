@@ -16,6 +16,7 @@ from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
 from sot_tui.wake.policy import AgentStateForWakeDecision, ScreenStillnessTracker, TerminalObservation
 from sot_tui.wake.prompt import InputBoxAvailability
+from sot_tui.wake.screen_lines import read_screen_lines
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:
@@ -148,7 +149,7 @@ def snapshot_as_json(snapshot: ReplaySnapshot) -> dict[str, object]:
         "dialog_line": None if waiting is None else waiting.line,
         "wake": snapshot.decision.action.value,
         "cursor": {"row": screen.cursor_y, "col": screen.cursor_x, "visible": screen.cursor_visible},
-        "lines": list(prompt.read_screen_lines(screen)),
+        "lines": list(read_screen_lines(screen)),
         "dim": _find_dim_column_ranges(screen),
         "alternate_screen": screen.alternate,
     }

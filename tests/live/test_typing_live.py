@@ -13,7 +13,7 @@ from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
 from sot_tui.wake import dialog, input_box
-from sot_tui.wake.prompt import read_screen_lines
+from sot_tui.wake.screen_lines import read_screen_lines
 from tests.live.fake_api import FAILING_PROMPT, REPLY, SLOW_PROMPT
 from tests.live.received_prompts import prompts_received
 from tests.machine import until

@@ -7,6 +7,7 @@ from hypothesis import given, strategies as st
 from sot_tui.wake import choices, dialog, policy, prompt
 from sot_tui.wake.policy import AgentStateForWakeDecision, TerminalObservation, WakeAction
 from sot_tui.wake.prompt import InputBoxAvailability
+from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 from sot_tui.wake.terminal import TerminalEmulator
 
 COLUMNS, LINES = 40, 8
@@ -70,9 +71,9 @@ def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(
     screen = terminal.snapshot(0.0)
     seen = prompt.read_claude_input_box_state(screen)
     if seen.verdict is InputBoxAvailability.FREE:
-        rows = prompt.read_screen_lines(screen)
+        rows = read_screen_lines(screen)
         row = screen.rows[screen.cursor_y]
-        assert all(prompt.is_horizontal_rule(rows[at], COLUMNS) for at in (screen.cursor_y - 1, screen.cursor_y + 1))
+        assert all(is_horizontal_rule(rows[at], COLUMNS) for at in (screen.cursor_y - 1, screen.cursor_y + 1))
         start = "".join(cell.data for cell in row).index("❯\u00a0")
         assert start + 1 <= screen.cursor_x <= start + 2
         undimmed = [cell for cell in row[start + 2 :] if not cell.dim and cell.data != " "]

@@ -25,7 +25,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.rows import capsule_start, environment_origin, last_screen, launch, orphans, run_folder
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused, generate_run_id
-from sot_tui.wake.prompt import read_screen_lines
+from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

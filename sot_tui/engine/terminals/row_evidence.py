@@ -23,8 +23,9 @@ from sot_tui.engine.rows.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.terminals.unfinished_turns import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
-from sot_tui.wake import dialog, prompt
+from sot_tui.wake import dialog
 from sot_tui.wake.dialog import RECHECK_SECS, DialogDebouncer
+from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -185,9 +186,7 @@ class TerminalStateTracker:
             )
             if run.dialog_reads.last == run.dialog_reads.settled:
                 hints = (
-                    terminal_status.infer_agent_status_from_screen(
-                        prompt.read_screen_lines(snapshot.screen), run.table, now
-                    )
+                    terminal_status.infer_agent_status_from_screen(read_screen_lines(snapshot.screen), run.table, now)
                     if run.table.screen
                     else NO_REPORT
                 )

@@ -9,6 +9,7 @@ from rich.cells import cell_len
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import TerminalDialogContent
 from sot_tui.screens.requests import questions
+from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -33,7 +34,7 @@ class DetectedTerminalDialog(NamedTuple):
 
 def detect_dialog_on_screen(screen: ScreenSnapshot) -> DetectedTerminalDialog | None:
     """Return the dialog on a terminal's screen. It uses the same detection as the engine does to check an answer."""
-    from sot_tui.wake import choices, prompt  # noqa: PLC0415  (not in the first frame)
+    from sot_tui.wake import choices  # noqa: PLC0415  (not in the first frame)
 
     offer = choices.parse_dialog(screen)
     if offer is None:
@@ -47,7 +48,7 @@ def detect_dialog_on_screen(screen: ScreenSnapshot) -> DetectedTerminalDialog | 
         offer.option_effects,
     )
     unfinished = frozenset(key for key in offer.option_number_keys if offer.does_option_keep_dialog_open(int(key) - 1))
-    texts = prompt.read_screen_lines(screen)
+    texts = read_screen_lines(screen)
     row_of_line = _map_lines_to_screen_rows(offer.lines, texts)
     if row_of_line:
         rows = range(min(row_of_line.values()), max(row_of_line.values()) + 1)

@@ -14,7 +14,7 @@ from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
-from sot_tui.wake.prompt import read_screen_lines
+from sot_tui.wake.screen_lines import read_screen_lines
 from tests.forking.preloaded import forked_subprocesses
 from tests.rows.real_rows import DEADLINE_S, install_scripted_agents, start_row_manager, until
 

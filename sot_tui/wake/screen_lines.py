@@ -1,0 +1,38 @@
+"""Reads a screen as lines of text."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from sot_tui.wake.cells import join_cell_text
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.wake.cells import Cell
+    from sot_tui.wake.terminal import ScreenSnapshot
+
+_RULE = "─"
+_LABEL = re.compile(r"─+ (?P<label>\S(?:.*\S)?) ─+")
+
+_line_cache: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
+"""The last rows read and their text. One check needs them five times, and the next screen shares most rows."""
+
+
+def read_screen_lines(screen: ScreenSnapshot) -> tuple[str, ...]:
+    """Return the text of each screen row, stripped of trailing spaces but not of no-break spaces."""
+    rows, texts = _line_cache[0]
+    if screen.rows is not rows:
+        by_id = dict(zip(map(id, rows), texts, strict=True))
+        by_id |= {id(row): join_cell_text(row).rstrip(" ") for row in screen.rows if id(row) not in by_id}
+        texts = tuple(by_id[id(row)] for row in screen.rows)
+        _line_cache[0] = (screen.rows, texts)
+    return texts
+
+
+def is_horizontal_rule(line: str, columns: int) -> bool:
+    """Return whether a line is a full-width horizontal rule, either plain or with one space-padded label."""
+    if len(line) != columns or not line.startswith(_RULE) or not line.endswith(_RULE):
+        return False
+    return not line.strip(_RULE) or _LABEL.fullmatch(line) is not None
