@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from bench.shared.measure import BARE_PYTHON, Figure
 from bench.verbs import COMMAND, create_private_home, run_verb
-from sot_tui.agents.sessions.claude_files import usage_data_folder
+from sot_tui.base import paths
 from sot_tui.hooks import status_line
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ def _status_line_figure(folder: Path) -> Figure:
             subprocess.run(["/bin/sh", "-c", command], input=stdin, stdout=subprocess.PIPE, check=True)
 
     environ, session = {"XDG_STATE_HOME": str(folder)}, str(uuid.uuid4())
-    Path(usage_data_folder(environ)).mkdir(parents=True)
+    Path(paths.usage_data_folder(environ)).mkdir(parents=True)
     fields = {"session_id": session, "context_window": {"used_percentage": 42}}
     stdin = json.dumps(fields).ljust(_STATUS_LINE_BYTES).encode() + b"\n"
     ours = partial(

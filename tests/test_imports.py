@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 from typing import NamedTuple
 
@@ -16,6 +17,7 @@ import pytest
 
 import sot_tui
 from sot_tui import cli
+from sot_tui.agents import catalog
 
 PACKAGE = Path(sot_tui.__file__).parent
 
@@ -128,3 +130,14 @@ def test_package_files_when_read_then_they_hold_a_docstring_and_nothing_else() -
         assert len(body) == 1, path
         assert isinstance(body[0], ast.Expr), path
         assert isinstance(body[0].value, ast.Constant), path
+
+
+def test_import_contract_when_a_module_is_named_after_an_agent_then_it_is_protected():
+    root = Path(__file__).parent.parent
+    contracts = tomllib.loads((root / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["importlinter"][
+        "contracts"
+    ]
+    protected = {module for contract in contracts for module in contract.get("protected_modules", ())}
+    files = [path for path in (root / "sot_tui/agents").rglob("*.py") if path.stem.split("_")[0] in catalog.BUILT_IN]
+    assert files
+    assert {".".join(path.relative_to(root).with_suffix("").parts) for path in files} <= protected

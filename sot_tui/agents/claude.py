@@ -100,6 +100,7 @@ TABLE = AgentDefinition(
     ),
     hooks_off=(("disableAllHooks", True), ("env.SOT_COMM_HOOKS", "off")),
     managed_hooks_off=(("allowManagedHooksOnly", True),),
+    managed_rules_only="allowManagedPermissionRulesOnly",
     hooks_file="settings.json",
     hooks=(
         HookSpec("SessionStart", "session-start", timeout_s=30),

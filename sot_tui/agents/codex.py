@@ -7,9 +7,6 @@ SERVER = ServerArguments("app-server", "--managed-daemon", ("-c", "--config", "-
 LOCKS = "thread-writer-locks"
 """The subfolder that holds one lock file per open thread."""
 
-PLAN_QUESTION = "Implement this plan?"
-"""The heading of the menu shown after a plan. The menu exists only in the terminal, not on the server."""
-
 TABLE = AgentDefinition(
     key="codex",
     name="Codex",
@@ -84,8 +81,3 @@ TABLE = AgentDefinition(
     restart_advice="Codex needs no restart to be answered or prompted.",
     after_install="When Codex asks to review the new hooks, trust them.",
 )
-
-
-def has_folder_option(arguments: list[str] | tuple[str, ...]) -> bool:
-    """Return whether the user's arguments name the folder that Codex works in."""
-    return any(argument.startswith(("-C", "--cd")) for argument in arguments)

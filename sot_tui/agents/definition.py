@@ -192,6 +192,8 @@ class AgentDefinition(NamedTuple):
     """Dotted keys, each with the value that switches hooks off."""
     managed_hooks_off: tuple[tuple[str, object], ...] = ()
     """Like `hooks_off`, but only effective in managed settings."""
+    managed_rules_only: str = ""
+    """The managed setting that forbids the user's own permission rules."""
     restart_advice: str = ""
     """What works without a restart in a session that ran before the setup. Empty if nothing does."""
     untrusted_exit_text: str = ""

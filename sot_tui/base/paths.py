@@ -124,6 +124,11 @@ def row_config_folder(environ: Mapping[str, str], host: str) -> str:
     return f"{config_folder(environ)}/workspaces-{host}"
 
 
+def usage_data_folder(environ: Mapping[str, str]) -> str:
+    """Return the folder where our status line command stores agents' usage data, one file per session."""
+    return f"{tui_state_folder(environ)}/usage"
+
+
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
     """Return the state folder of one agent terminal (row). Its contents are kept when the terminal restarts."""
     return f"{daemon_state_folder(environ)}/workspaces/{row_id}"

@@ -18,7 +18,6 @@ from itertools import pairwise
 
 from sot_tui.agents import poll_command, start_options
 from sot_tui.agents.definition import HookSpec
-from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.base import paths, program
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import hook_entries, installed_hooks, plugin, settings, skills, status_line
@@ -89,7 +88,7 @@ def write_agent_launch_files(home: CommHome, table: AgentDefinition, environ: Ma
             paths.make_folder(home.disk, os.path.dirname(path))
             home.disk.replace(f"{path}.{home.procs.pid()}.{home.procs.next_temp_file_number()}.tmp", path, data)
     if table.status_line:
-        paths.make_folder(home.disk, usage_data_folder(environ))
+        paths.make_folder(home.disk, paths.usage_data_folder(environ))
 
 
 def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, bytes]:

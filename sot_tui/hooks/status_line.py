@@ -12,7 +12,7 @@ import os
 import shlex
 from contextlib import suppress
 
-from sot_tui.agents.sessions.claude_files import usage_data_folder
+from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.hooks import settings
@@ -55,7 +55,7 @@ def with_status_line_installed(
     """
     current = with_status_line_uninstalled(current)
     script = _SAVE_INPUT_SCRIPT if KEY in current else _FAST_SAVE_SCRIPT % session + _SAVE_INPUT_SCRIPT
-    command = _COMMAND_PREFIX + script.replace("FOLDER", shlex.quote(usage_data_folder(environ)))
+    command = _COMMAND_PREFIX + script.replace("FOLDER", shlex.quote(paths.usage_data_folder(environ)))
     if KEY not in current:
         return {**current, KEY: {"type": "command", "command": command + _END_WITHOUT_USER_COMMAND}}
     user_line = current[KEY]

@@ -10,7 +10,6 @@ import os
 from contextlib import suppress
 from enum import Enum
 
-from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.base import about, paths, program
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_file import JsonFile, expect_type
@@ -244,7 +243,7 @@ def _install_into_account(home: CommHome, change: AccountSetupChange, *, notify:
         )
 
     if SetupComponent.STATUS_LINE in parts:
-        paths.make_folder(home.disk, usage_data_folder(target.environ))
+        paths.make_folder(home.disk, paths.usage_data_folder(target.environ))
     if not os.path.lexists(target.hook_settings_path):
         _update_paths_created_by_setup(home, target.environ, target.hook_settings_path, created=True)
     outcome = settings.edit_settings(home, target.hook_settings_path, add_hooks_and_status_line)

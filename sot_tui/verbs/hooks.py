@@ -11,7 +11,6 @@ from functools import partial
 
 from sot_tui.agents.catalog import WITH_HOOKS
 from sot_tui.agents.definition import HOOK, SANDBOX_STEP
-from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -137,10 +136,10 @@ def _install_hooks(
     )
     if usage and target.table.status_line:
         try:
-            paths.make_folder(home.disk, usage_data_folder(os.environ))
+            paths.make_folder(home.disk, paths.usage_data_folder(os.environ))
         except OSError as error:
             return report_failure(
-                f"{target.agent_and_account_title}: {usage_data_folder(os.environ)} could not be created: "
+                f"{target.agent_and_account_title}: {paths.usage_data_folder(os.environ)} could not be created: "
                 f"{error.strerror}"
             )
     outcome = hook_settings.edit_settings(

@@ -2,22 +2,22 @@
 
 import os
 
+from sot_tui.agents.adapters.server import ServerRequest
 from sot_tui.agents.doors import server_forms
-from sot_tui.agents.sessions.codex_server import CodexRequest
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.requests.pending import PendingRequests
-from sot_tui.engine.requests.server_requests import CodexServerRequestTracker
+from sot_tui.engine.requests.server_requests import ServerRequestTracker
 from sot_tui.fleet.values import Fleet
 
 
 def test_request_is_listed_once_and_removed_when_it_is_settled(comm_home):
     core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(home=str(comm_home), host="box"))
     door, form = (
-        CodexServerRequestTracker(PendingRequests(core), None, None),
+        ServerRequestTracker(PendingRequests(core), None, None),
         server_forms.form_from_codex_request(server_forms.COMMAND, {"command": "ls"}),
     )
-    found = [(object(), CodexRequest(1, "thread", "turn", "item", 1.0, form, "thread", ""))]
+    found = [(object(), ServerRequest(1, "thread", "turn", "item", 1.0, form, "thread", ""))]
     door.sync_with_open_requests(found)
     door.sync_with_open_requests(found)
     assert [request.title for request in core.fleet.requests.values()] == ["approve: ls"]

@@ -10,6 +10,7 @@ import pytest
 from sot_tui.agents import claude
 from sot_tui.agents.sessions import claude_files
 from sot_tui.agents.transcripts.summaries import codex_log, follower
+from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import status_line
 from tests.answers.conftest import claude as session, machine
@@ -33,7 +34,7 @@ def run(settings, given, shell="/bin/sh"):
 def test_own_line_when_wrapped_then_same_bytes_in_and_out(tmp_path, shell, has_folder):
     environ, own = {"XDG_STATE_HOME": f"{tmp_path}/it's $here"}, {"statusLine": OWN}
     if has_folder:
-        Path(claude_files.usage_data_folder(environ)).mkdir(parents=True)
+        Path(paths.usage_data_folder(environ)).mkdir(parents=True)
     for given in (b"", b'{"session_id":"../up"}', ' {\n "session_id": "a", "x": "é \\n %s $(id) *"}\n\n'.encode()):
         assert run(status_line.with_status_line_installed(own, environ), given, shell) == run(own, given)
         for known in ("", "a"):

@@ -8,6 +8,9 @@ from sot_tui.agents.adapters.interface import AgentAdapter
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from typing import Any
+
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.events import TranscriptFormat
@@ -23,3 +26,13 @@ class ClaudeAdapter(AgentAdapter):
         from sot_tui.agents.sessions import claude_files
 
         return claude_files.read_session_status(files, folder, pid)
+
+    def has_subagent_call_finished(self, files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
+        from sot_tui.agents.sessions import claude_subagents
+
+        return claude_subagents.has_requested_tool_call_finished(files, event, since)
+
+    def is_dialog_complete(self, labels: Sequence[str]) -> bool:
+        from sot_tui.agents.doors import claude_choices
+
+        return claude_choices.is_last_option_refusal(labels)

@@ -4,12 +4,20 @@
 
 from __future__ import annotations
 
+import os
+
+from sot_tui.agents import codex
 from sot_tui.agents.adapters.interface import AgentAdapter
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sot_tui.agents.sessions.session import CachedFileReader
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.agents.adapters.interface import ProposedPlan
+    from sot_tui.agents.sessions.session import CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
+
+QUEUE_SECS = 20.0
 
 
 class CodexAdapter(AgentAdapter):
@@ -22,3 +30,24 @@ class CodexAdapter(AgentAdapter):
         from sot_tui.agents.sessions import codex_files
 
         return codex_files.read_thread_names(files, folder)
+
+    def find_pending_plan(
+        self, files: CachedFileReader, session: Session, environ: Mapping[str, str]
+    ) -> ProposedPlan | None:
+        from sot_tui.agents.sessions import codex_plans
+
+        return codex_plans.find_pending_plan(files, session, environ)
+
+    def queue_message(self, session: Session, message: str) -> bool:
+        """Run `codex queue` with the session's own executable and config folder."""
+        from sot_tui.base import processes, runner
+
+        program = processes.read_executable(session.pid)
+        environ = processes.read_selected_env_vars(session.pid, ("HOME", codex.TABLE.folder_variable))
+        if not program or os.path.basename(program) != codex.TABLE.program or environ is processes.UNKNOWN:
+            return False
+        argv = [program, "queue", "--thread", session.id, "--message", message]
+        return runner.run_program(argv, QUEUE_SECS, env=environ, cwd="/").code == 0
+
+    def has_folder_option(self, arguments: Sequence[str]) -> bool:
+        return any(argument.startswith(("-C", "--cd")) for argument in arguments)

@@ -5,12 +5,25 @@
 from __future__ import annotations
 
 from sot_tui.agents.report import NO_REPORT
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from typing import Any
+
     from sot_tui.agents.report import StatusReport
-    from sot_tui.agents.sessions.session import CachedFileReader
+    from sot_tui.agents.sessions.session import CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
+
+
+class ProposedPlan(NamedTuple):
+    """A plan that an agent proposed at the end of a session's last turn."""
+
+    session: str
+    row: str
+    since: float
+    question: str
+    markdown: str
 
 
 class AgentAdapter:
@@ -30,3 +43,25 @@ class AgentAdapter:
     def read_status(self, files: CachedFileReader, folder: str, pid: int) -> StatusReport:
         """Read what one process is doing now, without a scan of all sessions."""
         return NO_REPORT
+
+    def has_subagent_call_finished(self, files: CachedFileReader, event: Mapping[str, Any], since: float) -> bool:
+        """Return whether the tool call in a sub-agent's hook event is known to have finished after `since`."""
+        return False
+
+    def is_dialog_complete(self, labels: Sequence[str]) -> bool:
+        """Return whether a permission dialog with these options is known to be fully drawn."""
+        return False
+
+    def find_pending_plan(
+        self, files: CachedFileReader, session: Session, environ: Mapping[str, str]
+    ) -> ProposedPlan | None:
+        """Return a plan that may await approval in a menu. In our own terminals, the caller checks the screen."""
+        return None
+
+    def queue_message(self, session: Session, message: str) -> bool:
+        """Put text in the agent's own queue by running its program, and return whether it was accepted."""
+        return False
+
+    def has_folder_option(self, arguments: Sequence[str]) -> bool:
+        """Return whether the user's arguments name the folder that the agent works in."""
+        return False

@@ -11,7 +11,7 @@ import os
 import re
 
 from sot_tui.agents.doors.effects import ALLOW_LASTING, ALLOW_ONCE, CHANGE_MODE, DENY, classify_option_effect_by_label
-from sot_tui.agents.doors.request_form import NO, YES, list_or_empty, string_or_empty
+from sot_tui.agents.doors.request_form import NO, YES, PermissionDialogContext, list_or_empty, string_or_empty
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -51,17 +51,6 @@ class PermissionChoice(NamedTuple):
     label: str
     effect: str
     decision: Mapping[str, object]
-
-
-class PermissionDialogContext(NamedTuple):
-    """Information about a permission dialog that is not in the hook's input."""
-
-    labels: tuple[str, ...] = ()
-    """The dialog's numbered options; empty if the screen could not be read."""
-    config_folder: str = ""
-    """Claude Code's config folder, usually `~/.claude`."""
-    rules_are_managed: bool = False
-    """Only administrator-managed rules are allowed, so the dialog may lack "don't ask again"."""
 
 
 def build_deny_decision(event: Mapping[str, Any]) -> dict[str, object]:

@@ -12,7 +12,6 @@ from sot_tui.agents.doors.claude_choices import (
     PLAN_TOOL,
     REFUSED,
     PermissionChoice,
-    PermissionDialogContext,
 )
 from sot_tui.agents.doors.effects import ALLOW_ONCE, DENY
 from sot_tui.agents.doors.request_form import (
@@ -20,6 +19,7 @@ from sot_tui.agents.doors.request_form import (
     QUESTION,
     STOP,
     YES,
+    PermissionDialogContext,
     ReplyToAgentRequest,
     RequestForm,
     format_name_value_lines,

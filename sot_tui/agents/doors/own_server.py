@@ -17,6 +17,7 @@ import sys
 import time
 
 from sot_tui.agents import catalog, codex
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import server_companion
 
 START_SECS, SHUTDOWN_SECS = 10.0, 3.0
@@ -55,7 +56,7 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
         os.set_inheritable(write_end, True)
         server_companion.start_codex_server_helper(path, write_end)
     client_args = [arg.format(socket=path, root=os.getcwd()) for arg in (table.client if is_up else table.serverless)]
-    if is_up and codex.has_folder_option(arguments):  # Codex rejects a second -C
+    if is_up and get_adapter(agent).has_folder_option(arguments):  # Codex rejects a second -C
         del client_args[client_args.index("-C") :]
     for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(ignored_by_python, signal.SIG_DFL)

@@ -34,6 +34,17 @@ class ReplyToAgentRequest(NamedTuple):
     """The user's free text, if `data` has no field for it."""
 
 
+class PermissionDialogContext(NamedTuple):
+    """Information about a permission dialog that is not in the hook's input."""
+
+    labels: tuple[str, ...] = ()
+    """The dialog's numbered options; empty if the screen could not be read."""
+    config_folder: str = ""
+    """The agent's config folder."""
+    rules_are_managed: bool = False
+    """Only administrator-managed rules are allowed, so the dialog may lack "don't ask again"."""
+
+
 class RequestForm(NamedTuple):
     """A permission request or question to show to the user, with its possible answers."""
 

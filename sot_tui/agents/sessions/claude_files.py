@@ -38,12 +38,11 @@ from sot_tui.agents.sessions.usage import (
     compute_capped_percent,
 )
 from sot_tui.agents.transcripts.summaries import wording
-from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator
     from typing import Any
 
     from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
@@ -68,11 +67,6 @@ class _ParsedClaudeSessionFile(NamedTuple):
     pid_domain: str
     process_start: str
     began: float
-
-
-def usage_data_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder where sot-tui's status line command stores Claude Code's usage data, one file per session."""
-    return f"{paths.tui_state_folder(environ)}/usage"
 
 
 def read_sessions(

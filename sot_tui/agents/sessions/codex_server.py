@@ -1,7 +1,7 @@
 """Connects to a Codex server as an extra client, to list its threads (conversations) and their pending requests.
 
 A server is either shared by all Codex sessions or private to one terminal. Any client can make it run arbitrary
-commands, so sot-tui limits itself to the calls in this module and in `codex_turns`. They list and read threads, answer
+commands, so sot-tui limits itself to the calls in this module. They list and read threads, answer
 an open request, queue a notification, and start a turn with the user's prompt.
 
 This client subscribes to a thread only while the thread waits for the user, because Codex never closes a thread that
@@ -13,14 +13,15 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import codex
+from sot_tui.agents.adapters.server import ServerRequest, ServerTurn, parse_slash_command
 from sot_tui.agents.doors import file_edits, server_forms
-from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm, list_or_empty
+from sot_tui.agents.doors.request_form import ReplyToAgentRequest, list_or_empty
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, SERVER, WORKING, StatusReport
 from sot_tui.agents.sessions.session import BY_SERVER, Session, get_nested_text, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from typing import Any
@@ -30,31 +31,18 @@ if TYPE_CHECKING:
 VERB_TIMEOUT_SECS, ENGINE_TIMEOUT_SECS = 1.0, 4.0
 """The total server timeout per scan, for a verb and for the engine, which loses its pending requests on a timeout."""
 
+_SEARCHED_TURNS = 10
 _STATES = {"idle": IDLE, "active": WORKING, "systemError": ERROR}
 _WAITS = {"waitingOnApproval": "permission", "waitingOnUserInput": "question"}
 
 
-class CodexRequest(NamedTuple):
-    """A request from a Codex server that awaits the user's answer."""
-
-    number: int | str
-    thread: str
-    turn: str
-    item: str
-    since: float
-    form: RequestForm
-    session: str
-    """The main thread, of which `thread` may be a sub-agent."""
-    asker: str
-
-
 class CodexClient:
-    """A persistent connection to a Codex server. Methods raise OSError if it is gone or violates the protocol."""
+    """A persistent connection to a Codex server. It implements `AgentServer`."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock, self._websocket = clock, WebSocket(clock)
         self.socket = self._websocket.socket
-        self.requests: dict[int | str, CodexRequest] = {}
+        self.requests: dict[int | str, ServerRequest] = {}
         self._new_requests: dict[int | str, dict[str, Any]] = {}
         self._seen_requests: dict[int | str, str] = {}
         """The thread of each request received so far, to skip the duplicates that a resume sends."""
@@ -97,8 +85,7 @@ class CodexClient:
                 self._update_thread_subscription(thread_id, thread)
         return list(self._threads.values())
 
-    def answer_request(self, request: CodexRequest, reply: ReplyToAgentRequest) -> bool:
-        """Send the reply to a request, and return whether the request was still open."""
+    def answer_request(self, request: ServerRequest, reply: ReplyToAgentRequest) -> bool:
         self._receive_all_pending_messages(ENGINE_TIMEOUT_SECS)
         if self.requests.get(request.number) is not request:
             return False
@@ -110,16 +97,54 @@ class CodexClient:
         return self.requests.pop(request.number, None) is not None
 
     def queue_message(self, thread: str, notice: str) -> bool:
-        """Queue a message for a thread, and return whether the server accepted it.
-
-        The message never interrupts a turn, and stays queued after the user presses Esc.
-        """
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
         message = {"input": _build_text_input(notice), "clientUserMessageId": os.urandom(16).hex()}
         return self._call_method_ignoring_error("thread/queue/add", threadId=thread, **message) is not None
 
     def has_thread(self, thread: str) -> bool:
         return thread in self._threads
+
+    def fetch_latest_turns(self, thread: str) -> list[ServerTurn] | None:
+        state = get_nested_value(self.call_method("thread/read", threadId=thread), "thread")
+        turns = [] if _is_thread_active(state) else self._fetch_turns(state)
+        return None if _is_thread_active(state) or (turns and turns[0].status == "inProgress") else turns
+
+    def start_turn_if_idle(self, thread: str, text: str, message_id: str) -> bool:
+        if _is_thread_active(get_nested_value(self.call_method("thread/read", threadId=thread), "thread")):
+            return False
+        match parse_slash_command(text):
+            case None:
+                content = _build_text_input(text)
+                self.call_method("turn/start", threadId=thread, input=content, clientUserMessageId=message_id)
+            case ("compact", ""):
+                self.call_method("thread/compact/start", threadId=thread)
+            case ("rename", name) if name:
+                self.call_method("thread/name/set", threadId=thread, name=name)
+            case ("review", instructions):
+                target = (
+                    {"type": "custom", "instructions": instructions} if instructions else {"type": "uncommittedChanges"}
+                )
+                self.call_method("review/start", threadId=thread, target=target)
+            case (name, _):
+                raise RefusedError(f"Codex takes /{name} only in its own terminal")
+        return True
+
+    def was_message_delivered(self, thread: str, message_id: str) -> bool | None:
+        state = get_nested_value(self.call_method("thread/read", threadId=thread), "thread")
+        if any(turn.message_id == message_id for turn in self._fetch_turns(state)):
+            return True
+        return None if _is_thread_active(state) else False
+
+    def _fetch_turns(self, state: Any) -> list[ServerTurn]:
+        try:
+            page = self.call_method(
+                "thread/turns/list", threadId=get_nested_text(state, "id"), limit=_SEARCHED_TURNS, itemsView="summary"
+            )
+        except RefusedError:
+            if get_nested_text(state, "preview"):
+                raise
+            return []  # an empty thread has no log to list
+        return list(map(_parse_turn, list_or_empty(get_nested_value(page, "data"))))
 
     def _update_thread_subscription(self, name: str, thread: Any) -> None:
         if _get_blocking_request_kind(thread) and name not in self._subscribed:
@@ -164,7 +189,7 @@ class CodexClient:
             main = next(filter(self.has_thread, (name, parent, get_nested_text(thread, "sessionId"))), name)
             asker = (get_nested_text(thread, "agentNickname") or name) if parent else ""
             since = parse_timestamp(params.get("startedAtMs"), 1000) or self._clock.now()
-            self.requests[number] = CodexRequest(
+            self.requests[number] = ServerRequest(
                 number, name, get_nested_text(params, "turnId"), item, since, form, main, asker
             )
 
@@ -264,4 +289,29 @@ def _thread_to_session(thread: Any) -> Session | None:
         get_nested_text(thread, "name"),
         report,
         door=BY_SERVER,
+    )
+
+
+def _is_thread_active(state: Any) -> bool:
+    return get_nested_text(state, "status", "type") == "active"
+
+
+def _parse_turn(turn: Any) -> ServerTurn:
+    items = list_or_empty(get_nested_value(turn, "items"))
+    message = next((item for item in items if get_nested_value(item, "type") == "userMessage"), None)
+    answer = next(
+        (
+            str(get_nested_value(item, "text"))
+            for item in reversed(items)
+            if get_nested_value(item, "type") == "agentMessage"
+        ),
+        "",
+    )
+    prompt = get_nested_text(next(iter(list_or_empty(get_nested_value(message, "content"))), None), "text")
+    return ServerTurn(
+        get_nested_text(turn, "id"),
+        get_nested_text(turn, "status"),
+        prompt,
+        get_nested_text(message, "clientId"),
+        answer,
     )

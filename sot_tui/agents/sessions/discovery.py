@@ -89,7 +89,7 @@ class SessionScanner:
         """The last scan's read error, if any."""
 
     @property
-    def codex_socket_descriptors(self) -> list[int]:
+    def server_descriptors(self) -> list[int]:
         """The file descriptors that become readable when a Codex server sends a message."""
         return [server.socket.fileno() for server in self.servers.values()]
 
@@ -211,7 +211,7 @@ class SessionScanner:
 
     def _read_claude_sessions(self, folder: str) -> Iterable[Session]:
         self.watched_folders.add(f"{folder}/{claude_files.FOLDER}")
-        figures = claude_files.usage_data_folder(self._environ)
+        figures = paths.usage_data_folder(self._environ)
         for session in claude_files.read_sessions(
             self._files, self._claude_transcripts, self._home.procs, folder, figures
         ):

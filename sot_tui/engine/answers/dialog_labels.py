@@ -1,4 +1,4 @@
-"""Reads the numbered options of a Claude Code dialog from a sot-tui terminal or a tmux pane, without typing."""
+"""Reads the numbered options of a permission dialog from a sot-tui terminal or a tmux pane, without typing."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors import claude_choices
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import tmux_panes
 from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
 from sot_tui.fleet.needs import dialog_contains_text
@@ -45,7 +45,7 @@ class DialogLabelReader:
             if offer and dialog_contains_text(offer.body, subject):
                 if not offer.numbered:
                     break
-                if claude_choices.is_last_option_refusal(offer.labels):
+                if get_adapter(session.agent).is_dialog_complete(offer.labels):
                     return offer.labels
             await asyncio.sleep(PAUSE_SECS)
         return ()

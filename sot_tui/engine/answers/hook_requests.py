@@ -16,10 +16,10 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, claude
-from sot_tui.agents.doors import claude_choices, file_edits, hook_forms, mail_signals
-from sot_tui.agents.doors.request_form import PERMISSION
-from sot_tui.agents.sessions import claude_files, claude_subagents
+from sot_tui.agents import catalog
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.doors import file_edits, hook_forms, mail_signals
+from sot_tui.agents.doors.request_form import PERMISSION, PermissionDialogContext
 from sot_tui.agents.sessions.session import CachedFileReader, get_nested_text, parse_timestamp
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
@@ -83,10 +83,11 @@ class HookRequestHandler:
 
         `pid` is the hook process that sent the request.
         """
-        agent, event = catalog.get_agent_definition(message.get_str("agent")).key, message.get_object_field("event")
+        table = catalog.get_agent_definition(message.get_str("agent"))
+        agent, event = table.key, message.get_object_field("event")
         form = hook_forms.form_from_hook_request(agent, event.fields)
-        is_claude, is_hidden = agent == claude.TABLE.key, message.is_field_true("hidden")
-        if form is None or (is_hidden and not is_claude and not self._core.fleet.away):
+        shows_dialog, is_hidden = table.is_answered_by_hook, message.is_field_true("hidden")
+        if form is None or (is_hidden and not shows_dialog and not self._core.fleet.away):
             return
         session = await self._find_session_that_ran_hook(pid, agent, event.session_id)
         if session is None or self._open_counts[session.pid] >= MAX_REQUESTS_PER_AGENT:
@@ -94,8 +95,8 @@ class HookRequestHandler:
         is_on_screen = not is_hidden and not self._open_counts[session.pid]
         self._open_counts += Counter([session.pid])
         try:
-            dialog = claude_choices.PermissionDialogContext()
-            if is_claude and form.kind == PERMISSION:
+            dialog = PermissionDialogContext()
+            if shows_dialog and form.kind == PERMISSION:
                 subject = needs.get_request_command_or_file(form.command, form.paths)
                 labels = await self._labels.read_option_labels(session, subject) if is_on_screen else ()
                 dialog = await self._pool.run(partial(self._build_permission_dialog_context, session, labels))
@@ -107,21 +108,18 @@ class HookRequestHandler:
                 )  # our terminal's dialog can be answered by keys
                 return
             was_settled = await request.wait_for_answer(reader, writer)
-            if is_claude and not was_settled and (is_hidden or (request.asker and not is_on_screen)):
+            if shows_dialog and not was_settled and (is_hidden or (request.asker and not is_on_screen)):
                 await request.show_read_only_until_dialog_closes(writer)
         finally:
             self._open_counts -= Counter([session.pid])
 
-    def _build_permission_dialog_context(
-        self, session: Session, labels: tuple[str, ...]
-    ) -> claude_choices.PermissionDialogContext:
+    def _build_permission_dialog_context(self, session: Session, labels: tuple[str, ...]) -> PermissionDialogContext:
         home, environ = self._core.home, self._core.environ
-        folder = session.account or claude.TABLE.config_folder(environ)
-        environ = {**environ, claude.TABLE.folder_variable: folder}
-        managed_in, _ = plugin.find_admin_managed_setting(
-            home, claude.TABLE, environ, "allowManagedPermissionRulesOnly"
-        )
-        return claude_choices.PermissionDialogContext(labels, folder, bool(managed_in))
+        table = catalog.get_agent_definition(session.agent)
+        folder = session.account or table.config_folder(environ)
+        environ = {**environ, table.folder_variable: folder}
+        managed_in, _ = plugin.find_admin_managed_setting(home, table, environ, table.managed_rules_only)
+        return PermissionDialogContext(labels, folder, bool(managed_in))
 
     async def _find_session_that_ran_hook(self, pid: int, agent: str, session_id: str) -> Session | None:
         """Return the session with this id if the hook process `pid` descends from that session's agent, else None.
@@ -172,9 +170,7 @@ class _HookRequest:
     def has_answer_options(self) -> bool:
         return self._pending.form_to_display.is_answerable
 
-    async def prepare_form_and_pending_request(
-        self, hook_pid: int, dialog: claude_choices.PermissionDialogContext
-    ) -> None:
+    async def prepare_form_and_pending_request(self, hook_pid: int, dialog: PermissionDialogContext) -> None:
         self._hook_pid, self._dialog = hook_pid, dialog
         self._file = await self._in_thread(self._read_file_to_edit) if self._path else None
         request_id, form = await self._in_thread(partial(self._build_request_form, self._file))
@@ -306,10 +302,10 @@ class _HookRequest:
 
     def _has_subagent_tool_call_finished(self) -> bool:
         self._files.evict_files_unused_in_last_scan()
-        return claude_subagents.has_requested_tool_call_finished(self._files, self._event, self._since)
+        return get_adapter(self._session.agent).has_subagent_call_finished(self._files, self._event, self._since)
 
     def _read_session_state(self) -> StatusReport | None:
-        """Return the status that Claude Code reports for the session.
+        """Return the status that the agent reports for the session.
 
         Return None once the agent has exited or the tool call that needed permission has ended.
         """
@@ -324,9 +320,8 @@ class _HookRequest:
             or (self.asker and self._has_subagent_tool_call_finished())
         ):
             return None
-        return claude_files.read_session_status(
-            CachedFileReader(home.disk), session.account or claude.TABLE.config_folder(environ), session.pid
-        )
+        folder = session.account or catalog.get_agent_definition(session.agent).config_folder(environ)
+        return get_adapter(session.agent).read_status(CachedFileReader(home.disk), folder, session.pid)
 
 
 async def _refuse_answer_outside_terminal(_reply: ReplyToAgentRequest) -> str:

@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, claude, codex
+from sot_tui.agents import catalog
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.adapters.server import parse_slash_command
 from sot_tui.agents.input_boxes import CODEX_LIST
 from sot_tui.agents.report import NO_REPORT, WORKING, StatusReport
-from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
 from sot_tui.base import paths
 from sot_tui.engine.prompts import keyboard, plugin_route, route, server_route
@@ -145,7 +146,7 @@ class PromptRouter:
             where = paths.abbreviate_home(folder, fleet.user_home)
             obstacle = f"its conversation is in another folder, {where}. End it and run it again"
             return UnavailableRoute(obstacle, needs_user=True)
-        if session and channel == SERVER and (direct := self._choose_codex_route(session, row, prompt)):
+        if session and channel == SERVER and (direct := self._choose_server_route(session, row, prompt)):
             return direct
         report = agent.evidence.best_status_report
         is_expected = channel == PLUGIN or (channel == SERVER and session is None)
@@ -157,18 +158,20 @@ class PromptRouter:
         ):
             return UnavailableRoute(obstacle="it is not ready yet")
         if row is None:
-            folder = (session.account if session else "") or claude.TABLE.config_folder(self._core.environ)
+            folder = (session.account if session else "") or catalog.get_agent_definition(key).config_folder(
+                self._core.environ
+            )
             return MissingPluginRoute(folder, self._work)
         return TypingRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
 
     def _find_unexpected_conversation_folder(self, agent: AgentView) -> str:
         """Return the folder of an agent's conversation if it is not the one that the user chose, or else ""."""
         row = self._rows.find_terminal(agent.workspace_id)
-        if row and codex.has_folder_option(row.arguments):
+        if row and agent.session and get_adapter(agent.session.agent).has_folder_option(row.arguments):
             return ""
         return agent.stray_folder
 
-    def _choose_codex_route(
+    def _choose_server_route(
         self, session: Session, row: RowSnapshot | None, prompt: StoredPrompt
     ) -> PromptRoute | None:
         """Return a way to send the prompt directly to Codex, or None if it should be typed into the terminal.
@@ -176,13 +179,13 @@ class PromptRouter:
         Typing is sometimes better, because it supports every slash command and always reaches the conversation on
         screen.
         """
-        if row and (session.door != BY_SERVER or session.maybe_left or codex_turns.parse_slash_command(prompt.text)):
+        if row and (session.door != BY_SERVER or session.maybe_left or parse_slash_command(prompt.text)):
             return None
         if session.maybe_left and not session.pid:
             return UnavailableRoute(obstacle="its terminal may have closed, or left this conversation")
         if session.door == BY_SERVER:
-            return server_route.CodexServerRoute(self._sessions, session.id)
-        return server_route.CodexQueueRoute(session, self._work)
+            return server_route.ServerRoute(self._sessions, session.id)
+        return server_route.QueueCommandRoute(session, self._work)
 
     async def recover_interrupted_delivery(
         self, agent: AgentView, prompt: StoredPrompt, waited: float
@@ -195,7 +198,7 @@ class PromptRouter:
         )
         if prompt.attempt.startswith(server_route.ATTEMPT_PREFIX):
             thread = prompt.attempt.removeprefix(server_route.ATTEMPT_PREFIX)
-            result = await server_route.CodexServerRoute(self._sessions, thread).recover_delivery_result(prompt)
+            result = await server_route.ServerRoute(self._sessions, thread).recover_delivery_result(prompt)
         elif plugin := session and self._plugins.get_route_for_pid(session.pid):
             result, may_reconnect = (
                 await plugin.recover_delivery_result(prompt) if plugin.route_id == prompt.attempt else None,

@@ -6,21 +6,21 @@ import subprocess
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.adapters.server import parse_slash_command
 from sot_tui.agents.report import ERROR, IDLE
-from sot_tui.agents.sessions import codex_turns
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.facts import USER
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.route import PromptReadiness
-from sot_tui.engine.sessions.mail_notices import queue_message_via_codex_cli
 from sot_tui.hooks.hook_events import classify_prompt_sender
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.sessions.codex_server import CodexClient
+    from sot_tui.agents.adapters.server import AgentServer
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.sessions.session_watch import SessionWatcher
@@ -34,7 +34,7 @@ _STOPS = {"interrupted": route.ESC, "failed": route.ERROR}
 _NO_SERVER = "its server does not answer"
 
 
-class CodexServerRoute:
+class ServerRoute:
     """Delivers prompts to one Codex conversation (thread) through the Codex server."""
 
     def __init__(self, sessions: SessionWatcher, thread: str) -> None:
@@ -44,7 +44,7 @@ class CodexServerRoute:
     async def check_readiness(self) -> PromptReadiness:
         """Ask the Codex server whether it can accept a prompt. It is more up to date than the engine's own state."""
         try:
-            turns = await self._call_codex_server(codex_turns.fetch_latest_turns)
+            turns = await self._call_server(lambda server: server.fetch_latest_turns(self._thread))
         except OSError:
             return PromptReadiness(obstacle=_NO_SERVER)
         except RefusedError as refused:
@@ -59,8 +59,8 @@ class CodexServerRoute:
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Start a turn with the prompt."""
         try:
-            started = await self._call_codex_server(
-                partial(codex_turns.start_turn_if_idle, text=prompt.text, message_id=prompt.id)
+            started = await self._call_server(
+                lambda server: server.start_turn_if_idle(self._thread, prompt.text, prompt.id)
             )
         except RefusedError as refused:
             return DeliveryResult(DeliveryStatus.FAILED, refused.message)
@@ -73,12 +73,10 @@ class CodexServerRoute:
 
         Return None if the Codex server cannot tell yet.
         """
-        if codex_turns.parse_slash_command(prompt.text):
+        if parse_slash_command(prompt.text):
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         try:
-            has_message = await self._call_codex_server(
-                partial(codex_turns.was_message_delivered, message_id=prompt.id)
-            )
+            has_message = await self._call_server(lambda server: server.was_message_delivered(self._thread, prompt.id))
         except (OSError, RefusedError):
             return None
         return (
@@ -87,19 +85,17 @@ class CodexServerRoute:
             else DeliveryResult(DeliveryStatus.DELIVERED if has_message else DeliveryStatus.NOT_NOW)
         )
 
-    async def _call_codex_server(self, function: Callable[[CodexClient, str], T]) -> T:
+    async def _call_server(self, function: Callable[[AgentServer], T]) -> T:
         def call_with_owning_server() -> T:
-            server = next(
-                (server for server in self._sessions.list_codex_servers() if server.has_thread(self._thread)), None
-            )
+            server = next((server for server in self._sessions.list_servers() if server.has_thread(self._thread)), None)
             if server is None:
                 raise RefusedError(_NO_SERVER)
-            return function(server, self._thread)
+            return function(server)
 
-        return await self._sessions.run_in_codex_server_thread(call_with_owning_server)
+        return await self._sessions.run_in_server_thread(call_with_owning_server)
 
 
-class CodexQueueRoute:
+class QueueCommandRoute:
     """Delivers prompts by running `codex queue`.
 
     Used for a Codex session that has no server (`--no-daemon`) and runs in a terminal outside sot-tui.
@@ -121,10 +117,12 @@ class CodexQueueRoute:
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Put a prompt into Codex's own queue, from which an idle session takes it within seconds."""
-        if command := codex_turns.parse_slash_command(prompt.text):
+        if command := parse_slash_command(prompt.text):
             return DeliveryResult(DeliveryStatus.FAILED, f"Codex takes /{command[0]} only in its own terminal")
         try:
-            taken = await self._blocking(partial(queue_message_via_codex_cli, self._session, prompt.text))
+            taken = await self._blocking(
+                partial(get_adapter(self._session.agent).queue_message, self._session, prompt.text)
+            )
         except subprocess.TimeoutExpired:
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         except (OSError, ValueError):

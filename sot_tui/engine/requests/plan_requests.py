@@ -10,7 +10,6 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import codex
 from sot_tui.agents.doors.effects import NO_NUMBER
 from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
 from sot_tui.base.errors import RefusedError
@@ -24,14 +23,14 @@ from sot_tui.wake.dialog import DialogKind
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sot_tui.agents.sessions.codex_plans import ProposedPlan
+    from sot_tui.agents.adapters.interface import ProposedPlan
     from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.values import Fleet
 
 
-class CodexPlanApprovalTracker:
+class PlanApprovalTracker:
     """Keeps one pending request for each Codex plan that awaits approval."""
 
     def __init__(
@@ -95,10 +94,10 @@ def _list_labels_without_descriptions(menu: ParsedDialog) -> list[str]:
 
 
 def _build_plan_form(plan: ProposedPlan, menu: ParsedDialog | None) -> RequestForm:
-    lines = (codex.PLAN_QUESTION, *plan.markdown.strip("\n").split("\n"))
+    lines = (plan.question, *plan.markdown.strip("\n").split("\n"))
     return RequestForm(
         DialogKind.PLAN.value,
-        codex.PLAN_QUESTION,
+        plan.question,
         lines,
         tuple(re.sub(" {2,}", ": ", label) for label in menu.labels) if menu else (),
         "",

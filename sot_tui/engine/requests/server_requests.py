@@ -12,14 +12,14 @@ from sot_tui.fleet.values import SERVER
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.agents.adapters.server import AgentServer, ServerRequest
     from sot_tui.agents.doors.request_form import ReplyToAgentRequest
-    from sot_tui.agents.sessions.codex_server import CodexClient, CodexRequest
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.requests.subagent_dialogs import SubagentDialogCloser
 
 
-class CodexServerRequestTracker:
+class ServerRequestTracker:
     """Lists the pending requests of Codex's servers, and sends the user's answers back.
 
     The server connections may be used only from the worker thread that scans sessions. The constructor argument
@@ -31,9 +31,9 @@ class CodexServerRequestTracker:
     ) -> None:
         self._requests, self._in_scan_thread, self._subagent_dialogs = requests, in_scan_thread, subagent_dialogs
         self._pending: dict[int, PendingRequest] = {}
-        """Keyed by `id()` of the unhashable `CodexRequest`. Each entry's `send` keeps that object alive."""
+        """Keyed by `id()` of the unhashable `ServerRequest`. Each entry's `send` keeps that object alive."""
 
-    def sync_with_open_requests(self, open_requests: Sequence[tuple[CodexClient, CodexRequest]]) -> None:
+    def sync_with_open_requests(self, open_requests: Sequence[tuple[AgentServer, ServerRequest]]) -> None:
         """Update the dashboard's list of pending requests to match the requests that Codex servers are waiting on."""
         for settled in self._pending.keys() - {id(server_request) for _, server_request in open_requests}:
             self._requests.remove(self._pending.pop(settled))
@@ -55,7 +55,7 @@ class CodexServerRequestTracker:
                 self._pending[id(server_request)] = request
                 self._requests.add(request)
 
-    async def _send_reply(self, server: CodexClient, server_request: CodexRequest, reply: ReplyToAgentRequest) -> str:
+    async def _send_reply(self, server: AgentServer, server_request: ServerRequest, reply: ReplyToAgentRequest) -> str:
         leftover = (
             await self._subagent_dialogs.find_keypress_to_close_dialog(server_request.session, server_request.asker)
             if server_request.asker

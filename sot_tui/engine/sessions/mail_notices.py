@@ -11,17 +11,15 @@ the notice itself. It undoes the claim if Codex does not accept the notice.
 from __future__ import annotations
 
 import asyncio
-import os
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import codex
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.definition import DAY_S
 from sot_tui.agents.doors import mail_signals
-from sot_tui.agents.sessions.claude_files import usage_data_folder
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE
-from sot_tui.base import processes, runner
+from sot_tui.base import paths
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
@@ -41,7 +39,6 @@ if TYPE_CHECKING:
 PAUSE_SECS, TICK_SECS = 0.1, 1.0
 """The minimum interval between checks, and the maximum while some mail is unread."""
 FIRST_RETRY_SECS, MAX_RETRY_SECS = 3.0, 300.0
-QUEUE_SECS = 20.0
 
 
 @dataclass(slots=True)
@@ -75,7 +72,10 @@ class MailNoticeService:
             while True:
                 if self._home.clock.now() >= sweep_at:
                     sweep_at, known = self._home.clock.now() + DAY_S, {item.id for item in core.fleet.sessions.values()}
-                    for folder in (mail_signals.mail_signal_folder(core.environ), usage_data_folder(core.environ)):
+                    for folder in (
+                        mail_signals.mail_signal_folder(core.environ),
+                        paths.usage_data_folder(core.environ),
+                    ):
                         await self._blocking(
                             partial(mail_signals.remove_ended_session_files, self._home, core.environ, known, folder)
                         )
@@ -163,14 +163,14 @@ class MailNoticeService:
             return "told it through its hook"
         by_server = session.door == BY_SERVER
 
-        def queue_notice_in_codex() -> str:
+        def queue_notice() -> str:
             if not announced_mail.try_claim_unread_mail_notice(self._home, session.id, count):
                 return ""
             try:
                 if not (
-                    self._queue_via_codex_server(session)
+                    self._queue_via_server(session)
                     if by_server
-                    else queue_message_via_codex_cli(session, announced_mail.NOTICE)
+                    else get_adapter(session.agent).queue_message(session, announced_mail.NOTICE)
                 ):
                     raise ConnectionError("Codex did not take the notice")
             except TimeoutError:
@@ -180,24 +180,11 @@ class MailNoticeService:
                 raise
             return "told it by its server" if by_server else "told it by codex queue"
 
-        return await (self._sessions.run_in_codex_server_thread if by_server else self._blocking)(queue_notice_in_codex)
+        return await (self._sessions.run_in_server_thread if by_server else self._blocking)(queue_notice)
 
-    def _queue_via_codex_server(self, session: Session) -> bool:
-        servers = self._sessions.list_codex_servers()
+    def _queue_via_server(self, session: Session) -> bool:
+        servers = self._sessions.list_servers()
         return any(
             server.has_thread(session.id) and server.queue_message(session.id, announced_mail.NOTICE)
             for server in servers
         )
-
-
-def queue_message_via_codex_cli(session: Session, message: str) -> bool:
-    """Queue a message with `codex queue`, using the session's own executable and config folder.
-
-    Return whether it succeeded.
-    """
-    program = processes.read_executable(session.pid)
-    environ = processes.read_selected_env_vars(session.pid, ("HOME", codex.TABLE.folder_variable))
-    if not program or os.path.basename(program) != codex.TABLE.program or environ is processes.UNKNOWN:
-        return False
-    argv = [program, "queue", "--thread", session.id, "--message", message]
-    return runner.run_program(argv, QUEUE_SECS, env=environ, cwd="/").code == 0

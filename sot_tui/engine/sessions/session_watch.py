@@ -13,10 +13,11 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents import catalog, conversations
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.report import IDLE
 from sot_tui.agents.sessions import handle_links, inferred_sessions
-from sot_tui.agents.sessions.codex_plans import CodexPendingPlanFinder
 from sot_tui.agents.sessions.discovery import SessionScanner
+from sot_tui.agents.sessions.session import CachedFileReader
 from sot_tui.base import paths, processes
 from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
@@ -24,8 +25,8 @@ from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.requests.pending import PendingRequests
-from sot_tui.engine.requests.plan_requests import CodexPlanApprovalTracker
-from sot_tui.engine.requests.server_requests import CodexServerRequestTracker
+from sot_tui.engine.requests.plan_requests import PlanApprovalTracker
+from sot_tui.engine.requests.server_requests import ServerRequestTracker
 from sot_tui.engine.requests.subagent_dialogs import SubagentDialogCloser
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
@@ -39,7 +40,8 @@ from sot_tui.setup import missing_steps
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.sessions.codex_server import CodexClient, CodexRequest
+    from sot_tui.agents.adapters.interface import ProposedPlan
+    from sot_tui.agents.adapters.server import AgentServer, ServerRequest
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.dialogs import TerminalDialogController
@@ -85,12 +87,12 @@ class SessionWatcher:
         self._turns = FocusedPaneTurnTracker(core.home, core.environ)
         self._watched: list[Session] = []
         """The sessions whose turn, according to the last scan, ended while the user was watching."""
-        self._server_channel = CodexServerRequestTracker(
-            requests, self.run_in_codex_server_thread, SubagentDialogCloser(core, dialogs, rows)
+        self._server_channel = ServerRequestTracker(
+            requests, self.run_in_server_thread, SubagentDialogCloser(core, dialogs, rows)
         )
-        self._plan_channel, self._plan_finder = (
-            CodexPlanApprovalTracker(requests, dialogs, rows),
-            CodexPendingPlanFinder(core.home.disk, core.environ),
+        self._plan_channel, self._plan_files = (
+            PlanApprovalTracker(requests, dialogs, rows),
+            CachedFileReader(core.home.disk),
         )
         self._next_scan = asyncio.Event()
 
@@ -100,8 +102,8 @@ class SessionWatcher:
         self._hint.set()
         await self._next_scan.wait()
 
-    async def run_in_codex_server_thread(self, function: Callable[[], T]) -> T:
-        """Run a function in the thread that owns the Codex server connections.
+    async def run_in_server_thread(self, function: Callable[[], T]) -> T:
+        """Run a function in the thread that owns the connections to agents' servers.
 
         Sessions are rescanned afterwards, since the function may have consumed server events.
         """
@@ -110,8 +112,8 @@ class SessionWatcher:
         finally:
             self._hint.set()
 
-    def list_codex_servers(self) -> list[CodexClient]:
-        """Return the connected Codex servers.
+    def list_servers(self) -> list[AgentServer]:
+        """Return the connected servers of agents.
 
         Use them only through the thread that scans for sessions, which owns them.
         """
@@ -137,7 +139,7 @@ class SessionWatcher:
                 if has_changed or linked != core.fleet.links:
                     core.update_fleet(sessions=by_line, links=linked)
                 self._server_channel.sync_with_open_requests(requests)
-                await self._sync_codex_plans_awaiting_approval(sessions)
+                await self._sync_plans(sessions)
                 if self._machine.error:
                     core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._machine.error, core.home.clock.now()))
                 elif core.fleet.faults:
@@ -157,15 +159,17 @@ class SessionWatcher:
             await _cancel_folder_watcher(watcher)
             self._machine.close()
 
-    async def _sync_codex_plans_awaiting_approval(self, sessions: list[Session]) -> None:
+    async def _sync_plans(self, sessions: list[Session]) -> None:
         core = self._core
         may_have_one = core.fleet.stance is EngineRole.HOST and any(session.finished for session in sessions)
-        plans = (
-            await core.run_in_thread("sessions", partial(self._plan_finder.find_plans_awaiting_approval, sessions))
-            if may_have_one
-            else []
-        )
+        plans = await core.run_in_thread("sessions", partial(self._find_plans, sessions)) if may_have_one else []
         await self._plan_channel.sync_with_proposed_plans(plans, core.fleet)
+
+    def _find_plans(self, sessions: list[Session]) -> list[ProposedPlan]:
+        files, environ = self._plan_files, self._core.environ
+        files.evict_files_unused_in_last_scan()
+        plans = (get_adapter(session.agent).find_pending_plan(files, session, environ) for session in sessions)
+        return [plan for plan in plans if plan]
 
     async def _mark_turns_seen_if_user_watched(self) -> None:
         """Clear the registry's `done` flag for turns that ended while the user was watching."""
@@ -186,7 +190,7 @@ class SessionWatcher:
 
     def _scan_sessions(
         self, fleet: Fleet
-    ) -> tuple[list[Session], dict[str, handle_links.HandleSessionLink], list[tuple[CodexClient, CodexRequest]]]:
+    ) -> tuple[list[Session], dict[str, handle_links.HandleSessionLink], list[tuple[AgentServer, ServerRequest]]]:
         home, environ = self._core.home, self._core.environ
         self._machine.track_requests = fleet.stance is EngineRole.HOST
         sessions = [
@@ -210,7 +214,7 @@ class SessionWatcher:
                         home, paths.row_folder(environ, row), agent, item.id, _get_conversation_folder(item)
                     )
             self._row_conversations = {row: (item.pid, item.id) for row, item in by_row.items()}
-        requests = [(server, item) for server in self.list_codex_servers() for item in server.requests.values()]
+        requests = [(server, item) for server in self.list_servers() for item in server.requests.values()]
         links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
         # One missing folder would make the watch of all of them fail.
         if links and os.path.isdir(links_folder := handle_links.handle_session_links_folder(environ)):
@@ -267,7 +271,7 @@ class SessionWatcher:
                 return
 
     async def _wait_for_change(self, secs: float) -> None:
-        loop, servers = asyncio.get_running_loop(), self._machine.codex_socket_descriptors
+        loop, servers = asyncio.get_running_loop(), self._machine.server_descriptors
         began = loop.time()
         for descriptor in servers:
             loop.add_reader(descriptor, self._hint.set)

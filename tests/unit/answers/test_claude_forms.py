@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from sot_tui.agents.doors import diffs, file_edits, hook_forms, request_form
-from sot_tui.agents.doors.claude_choices import PermissionDialogContext
+from sot_tui.agents.doors.request_form import PermissionDialogContext
 from sot_tui.base.disk import Disk
 
 RULE = {"type": "addRules", "behavior": "allow", "destination": "localSettings", "rules": [{"toolName": "Bash"}]}

@@ -1,0 +1,69 @@
+"""What sot-tui asks of an agent that runs its conversations (threads) in a server."""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
+
+if TYPE_CHECKING:
+    from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
+
+
+class ServerRequest(NamedTuple):
+    """A request from an agent's server that awaits the user's answer."""
+
+    number: int | str
+    thread: str
+    turn: str
+    item: str
+    since: float
+    form: RequestForm
+    session: str
+    """The main thread, of which `thread` may be a sub-agent."""
+    asker: str
+
+
+class ServerTurn(NamedTuple):
+    id: str
+    status: str
+    """`completed`, `interrupted`, `failed` or `inProgress`."""
+    prompt: str
+    message_id: str
+    answer: str
+
+
+class AgentServer(Protocol):
+    """A connection to an agent's server, which `SessionScanner` opens and closes.
+
+    Methods block. They raise OSError if the server is gone or violates its protocol, and RefusedError with the
+    server's message if it rejects a call.
+    """
+
+    requests: dict[int | str, ServerRequest]
+
+    def has_thread(self, thread: str) -> bool: ...
+
+    def answer_request(self, request: ServerRequest, reply: ReplyToAgentRequest) -> bool:
+        """Send the reply to a request, and return whether the request was still open."""
+
+    def queue_message(self, thread: str, notice: str) -> bool:
+        """Queue a message for a thread, and return whether the server accepted it.
+
+        The message never interrupts a turn, and stays queued after the user presses Esc.
+        """
+
+    def fetch_latest_turns(self, thread: str) -> list[ServerTurn] | None:
+        """Return a thread's latest turns, newest first, or None while a turn is running."""
+
+    def start_turn_if_idle(self, thread: str, text: str, message_id: str) -> bool:
+        """Send a prompt or slash command. If a turn is running, send nothing and return False."""
+
+    def was_message_delivered(self, thread: str, message_id: str) -> bool | None:
+        """Return whether the message started a recent turn; None if a running turn may still be followed by it."""
+
+
+def parse_slash_command(text: str) -> tuple[str, str] | None:
+    """Split a slash command into its name and arguments. Returns None for other text, such as the path `/etc/hosts`."""
+    match = re.fullmatch(r"/([\w:-]+)(?:\s+(.*))?", text.strip(), re.DOTALL)
+    return (match[1], match[2] or "") if match else None
