@@ -160,6 +160,9 @@ STYLES = {
     ),
 }
 
+OTHER_SCREENS = frozenset(reason for style in STYLES.values() for reason, _ in style.other_screens)
+"""The reasons not to type that last until the user leaves that screen."""
+
 
 def get_input_box_style(agent: str, program: str = "") -> InputBoxStyle | None:
     """Return an agent's input box style. A custom agent gets the style of the built-in program that it runs, if any."""

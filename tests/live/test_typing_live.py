@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from sot_tui.engine.prompts import keyboard
-from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
 from sot_tui.wake import dialog, input_box
 from sot_tui.wake.screen_lines import read_screen_lines

@@ -6,8 +6,7 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.engine.prompts import route
-from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
-from sot_tui.engine.prompts.route import PromptReadiness
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.prompts.routes import UnavailableRoute
 from sot_tui.engine.prompts.worker import PromptQueueWorker
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue

@@ -8,12 +8,15 @@ pressed a key since. Nothing is ever deleted from an input box: text that could 
 from __future__ import annotations
 
 import asyncio
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 from weakref import WeakSet
 
 from sot_tui.agents import catalog, input_boxes, terminal_status
 from sot_tui.agents.report import BLOCKED, WORKING
-from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.engine.prompts import route
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
@@ -27,10 +30,14 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
     from sot_tui.agents.input_boxes import InputBoxStyle
+    from sot_tui.agents.report import StatusReport
+    from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+    from sot_tui.fleet.queue_file import StoredPrompt
     from sot_tui.wake.terminal import ScreenSnapshot
 
+BY_KEYS = "keys"
 POLL_SECS = 0.05
 SETTLE_SECS = 0.2
 """How long the input box must look right before we type. Some agents treat an earlier Enter as part of the paste."""
@@ -58,6 +65,44 @@ _LEFT_IN_BOX = "the prompt was pasted but not sent: check its input box"
 _ENTER, _ESC = b"\r", b"\x1b"
 _started: WeakSet[CapsuleClient] = WeakSet()
 """The terminals whose agent has finished starting, and whose last prompt was no slash command."""
+
+
+@dataclass(frozen=True, slots=True)
+class TypingRoute:
+    """Delivers prompts by typing them into the agent's terminal."""
+
+    rows: RowManager
+    row: str
+    agent: str
+    report: StatusReport
+    """The agent's reported state, from the best available source."""
+    plugin: PromptRoute | None = None
+    """If present, a more reliable source for the session's state than the screen."""
+    route_id: str = BY_KEYS
+
+    async def check_readiness(self) -> PromptReadiness:
+        """Return whether the agent can accept a prompt, judging by its reported state and its screen."""
+        if self.report.state == WORKING:
+            return PromptReadiness(busy=True)
+        obstacle = await explain_why_prompt_must_wait(self.rows, self.row, self.agent)
+        if self.plugin:
+            return replace(await self.plugin.check_readiness(), obstacle=obstacle)
+        snapshot = await self.rows.read_screen(self.row)
+        stop = (
+            ""
+            if isinstance(snapshot, TerminalRequestRefused)
+            else input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
+        )
+        stop = stop or "esc" * (self.report.kind == INTERRUPTED)
+        return PromptReadiness(
+            obstacle=obstacle,
+            stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""),
+            needs_user=obstacle in input_boxes.OTHER_SCREENS,
+        )
+
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
+        """Paste the text into the empty input box, and press Enter."""
+        return await type_prompt(self.rows, self.row, self.agent, prompt.text)
 
 
 class _TypingAborted(Exception):

@@ -10,18 +10,19 @@ from __future__ import annotations
 import asyncio
 import json
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.engine.prompts import route
-from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
-from sot_tui.engine.prompts.route import PromptReadiness
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
+from sot_tui.hooks.plugin import is_plugin_installed
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.engine.executors import ThreadRunner
     from sot_tui.fleet.queue_file import StoredPrompt
 
 ATTEMPT_PREFIX = "plugin:"
@@ -30,6 +31,8 @@ RESULT_SECS = 60.0
 
 _STOPS = {"aborted": route.ESC, "error": route.ERROR, "refusal": route.ERROR}
 _AFTER_ESC = "after Esc, Claude Code takes the next prompt only in its own terminal"
+_NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setup, then restart it"
+_PLUGIN_NOT_LOADED = "this Claude Code has not loaded the installed sot-tui plugin: restart it"
 _STATUSES = {status.name.lower(): status for status in DeliveryStatus}
 
 
@@ -116,6 +119,25 @@ class PluginRoute:
     def _set_delivery_result(self, prompt_id: str, delivery: DeliveryResult) -> None:
         if (result := self._results.get(prompt_id)) and not result.done():
             result.set_result(delivery)
+
+
+@dataclass(frozen=True, slots=True)
+class MissingPluginRoute:
+    """The prompt delivery method for a Claude Code session that runs outside sot-tui and has no plugin.
+
+    Every delivery fails, with a message that says whether the plugin is not installed or just not loaded.
+    """
+
+    config_folder: str
+    work: ThreadRunner
+    route_id: str = "none"
+
+    async def check_readiness(self) -> PromptReadiness:
+        return PromptReadiness()
+
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:  # noqa: ARG002
+        is_set_up = await self.work(lambda: is_plugin_installed(self.config_folder))
+        return DeliveryResult(DeliveryStatus.FAILED, _PLUGIN_NOT_LOADED if is_set_up else _NO_PLUGIN)
 
 
 def _strip_plugin_error_prefix(message: str) -> str:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from enum import Enum
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.engine.prompts.delivery import DeliveryResult
     from sot_tui.fleet.queue_file import StoredPrompt
 
 ESC = "you stopped its turn"
@@ -32,6 +32,22 @@ class PromptReadiness:
     """An id for that turn; empty if the route has none."""
     needs_user: bool = False
     """The obstacle will not pass unless the user acts."""
+
+
+class DeliveryStatus(Enum):
+    """The outcome of an attempt to deliver a prompt. It decides whether the queue moves on, retries or pauses."""
+
+    DELIVERED = "the agent has taken it"
+    NOT_NOW = "nothing was sent, and a later attempt may work"
+    FAILED = "nothing was submitted, and the user has to act"
+    UNKNOWN = "it may have been submitted, so it must not be sent again unasked"
+
+
+@dataclass(frozen=True, slots=True)
+class DeliveryResult:
+    status: DeliveryStatus
+    reason: str = ""
+    """A clause that completes a message to the user, such as "there is a draft in its input box"."""
 
 
 class PromptRoute(Protocol):

@@ -2,30 +2,26 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
-from sot_tui.agents.input_boxes import CODEX_LIST
-from sot_tui.agents.report import NO_REPORT, WORKING, StatusReport
-from sot_tui.agents.sessions.session import BY_SERVER, INTERRUPTED
+from sot_tui.agents.report import NO_REPORT
+from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base import paths
-from sot_tui.engine.prompts import keyboard, plugin_route, route, server_route
-from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
-from sot_tui.engine.prompts.route import PromptReadiness
-from sot_tui.engine.rows.row import TerminalRequestRefused
+from sot_tui.engine.prompts import plugin_route, server_route
+from sot_tui.engine.prompts.keyboard import BY_KEYS, TypingRoute
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.fleet.agent_keys import PLUGIN, SERVER
 from sot_tui.fleet.terminals import agent_kind_in_terminal
-from sot_tui.hooks.plugin import is_plugin_installed
-from sot_tui.wake import input_box
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections, PluginRoute
+    from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
     from sot_tui.engine.prompts.route import PromptRoute
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.sessions.session_watch import SessionWatcher
@@ -37,50 +33,8 @@ CONNECT_SECS = 4.0
 """How long to wait for a plugin or server to connect, after the engine's start or the agent's last state change."""
 RECOVER_SECS = 30.0
 """How long to wait for an interrupted delivery's route to reconnect, before its result counts as unknown."""
-BY_KEYS = "keys"
 SETTLE_SECS = {BY_KEYS: 2.0, "command": 8.0, "server": 0.3}
 """How long an agent may still appear idle after a delivery, by the prefix of `PromptRoute.route_id`."""
-
-_NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setup, then restart it"
-_PLUGIN_NOT_LOADED = "this Claude Code has not loaded the installed sot-tui plugin: restart it"
-
-
-@dataclass(frozen=True, slots=True)
-class TypingRoute:
-    """Delivers prompts by typing them into the agent's terminal."""
-
-    rows: RowManager
-    row: str
-    agent: str
-    report: StatusReport
-    """The agent's reported state, from the best available source."""
-    plugin: PluginRoute | None = None
-    """If present, a more reliable source for the session's state than the screen."""
-    route_id: str = BY_KEYS
-
-    async def check_readiness(self) -> PromptReadiness:
-        """Return whether the agent can accept a prompt, judging by its reported state and its screen."""
-        if self.report.state == WORKING:
-            return PromptReadiness(busy=True)
-        obstacle = await keyboard.explain_why_prompt_must_wait(self.rows, self.row, self.agent)
-        if self.plugin:
-            return replace(await self.plugin.check_readiness(), obstacle=obstacle)
-        snapshot = await self.rows.read_screen(self.row)
-        stop = (
-            ""
-            if isinstance(snapshot, TerminalRequestRefused)
-            else input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
-        )
-        stop = stop or "esc" * (self.report.kind == INTERRUPTED)
-        return PromptReadiness(
-            obstacle=obstacle,
-            stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""),
-            needs_user=obstacle == CODEX_LIST,
-        )
-
-    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
-        """Paste the text into the empty input box, and press Enter."""
-        return await keyboard.type_prompt(self.rows, self.row, self.agent, prompt.text)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,25 +50,6 @@ class UnavailableRoute:
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:  # noqa: ARG002
         return DeliveryResult(DeliveryStatus.FAILED, self.obstacle)
-
-
-@dataclass(frozen=True, slots=True)
-class MissingPluginRoute:
-    """The prompt delivery method for a Claude Code session that runs outside sot-tui and has no plugin.
-
-    Every delivery fails, with a message that says whether the plugin is not installed or just not loaded.
-    """
-
-    config_folder: str
-    work: ThreadRunner
-    route_id: str = "none"
-
-    async def check_readiness(self) -> PromptReadiness:
-        return PromptReadiness()
-
-    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:  # noqa: ARG002
-        is_set_up = await self.work(lambda: is_plugin_installed(self.config_folder))
-        return DeliveryResult(DeliveryStatus.FAILED, _PLUGIN_NOT_LOADED if is_set_up else _NO_PLUGIN)
 
 
 class PromptRouter:
@@ -161,7 +96,7 @@ class PromptRouter:
             folder = (session.account if session else "") or catalog.get_agent_definition(key).config_folder(
                 self._core.environ
             )
-            return MissingPluginRoute(folder, self._work)
+            return plugin_route.MissingPluginRoute(folder, self._work)
         return TypingRoute(self._rows, row.id, key, report._replace(kind=session.report.kind) if session else report)
 
     def _find_unexpected_conversation_folder(self, agent: AgentView) -> str:

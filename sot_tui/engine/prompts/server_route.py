@@ -13,8 +13,7 @@ from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.facts import USER
 from sot_tui.engine.prompts import route
-from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
-from sot_tui.engine.prompts.route import PromptReadiness
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.hooks.hook_events import classify_prompt_sender
 
 if TYPE_CHECKING:

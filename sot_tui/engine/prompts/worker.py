@@ -9,10 +9,9 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import route
-from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
-from sot_tui.engine.prompts.keyboard import NOT_RUNNING
-from sot_tui.engine.prompts.route import PromptReadiness
-from sot_tui.engine.prompts.routes import BY_KEYS, SETTLE_SECS
+from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
+from sot_tui.engine.prompts.routes import SETTLE_SECS
 from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import TURN_END_SECS

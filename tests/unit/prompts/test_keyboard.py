@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.engine.prompts import keyboard
-from sot_tui.engine.prompts.delivery import DeliveryResult, DeliveryStatus
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
 from sot_tui.wake.screen_lines import read_screen_lines
