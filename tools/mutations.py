@@ -273,7 +273,7 @@ MUTATIONS = (
             "session/user_check", "if _is_orphaned_process(pid) else", "if False else",
           "no_persons"),
     _answer("an agent may type into another's dialog", "engine/ops/rows",
-          "fleet_row.report.is_blocked or fleet_row.screen.is_blocked or prompts.agent_kind_in_terminal(fleet_row)",
+          "fleet_row.report.is_blocked or fleet_row.screen.is_blocked or agent_kind_in_terminal(fleet_row)",
           "False", "has_no_door"),
     _answer("any lock holder counts as the engine", "base/process_backends/procfs",
           'entry.kind == "FLOCK" and entry.exclusive', "True", "false_engine"),
