@@ -13,9 +13,10 @@ from sot_tui.engine.answers import hook_requests
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, hub, replay, server
+from sot_tui.engine.jobs import worker_main
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import search
-from sot_tui.engine.merges import execution, queue as merge_queue, worker as merge_worker
+from sot_tui.engine.merges import execution, queue as merge_queue
 from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
 from sot_tui.engine.prompts import queues
 from sot_tui.engine.requests import pending as requests
@@ -79,7 +80,7 @@ LIMITS = {
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
-    "Output of a merge in the dashboard": [merge_worker.OUTPUT_LINES, merge_worker._OUTPUT_BYTES],
+    "Output of a merge in the dashboard": [worker_main.OUTPUT_LINES, worker_main._OUTPUT_BYTES],
     "Teardown of a worktree": [teardown.TIMEOUT_S],
     "Finished merges in the queue": [merge_queue.MAX_FINISHED_MERGES],
     "Builds of a queued merge whose target keeps moving": [execution.MAX_ATTEMPTS],

@@ -40,12 +40,8 @@ TURN_DETECTORS = {
     "watched turns": r"class FocusedPaneTurnTracker\b",
     "wait": r"def check_whether_turn_has_ended\b",
 }
-JOB_RUNNERS = {
-    "merges": r"class MergeQueue\b",
-    "pull requests": r"class PullRequestJobRunner\b",
-    "on_… commands": r"def run_command_and_log_result\b",
-    "shared": r"class JobRunner\b",
-}
+JOB_FILES = r"engine/(jobs/|merges/|pulls/(?!polling)|(maintenance/)?on_change)"
+"""Each of these files that starts tasks of its own is a job runner."""
 PROMPT_CARRIERS = r"\b(SendPrompt|StoredPrompt|QueuedPrompt|DeliveryResult|PromptSender|send_prompt\w*)\b"
 
 
@@ -84,7 +80,7 @@ def measure(checkout: Path) -> dict[str, list[str]]:
         "forms of key outside the edges": find_signs(KEY_FORMS, KEY_EDGES),
         "files outside the edges with another key than the id": find_files(other_keys, KEY_EDGES),
         "detectors of a turn's end or a need": find_signs(TURN_DETECTORS),
-        "job runners": find_signs(JOB_RUNNERS),
+        "job runners": [name for name in find_files(r"create_task\(") if re.match(JOB_FILES, name)],
         "upward imports in engine/ (those to cut so that its parts form no cycle, types included)": sorted(
             map(" -> ".join, graph.nominate_cycle_breakers("sot_tui.engine"))
         ),

@@ -6,7 +6,6 @@ retried, and are killed at their timeout or when the engine stops.
 
 from __future__ import annotations
 
-import asyncio
 import os
 import signal
 import subprocess
@@ -23,6 +22,7 @@ from sot_tui.engine.client import EventTopic
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.evidence import SESSION_ENDED
@@ -44,9 +44,14 @@ async def run_state_change_commands(core: EngineCore, mark_healthy: Callable[[],
     """Run the user's configured command whenever an agent's state changes, until cancelled."""
     await core.get(TerminalServices).loaded.wait()
     stopping, pool = threading.Event(), GrowingThreadPool("on-change", MAX_CONCURRENT)
-    running: set[asyncio.Task[None]] = set()
+    runner = JobRunner(MAX_CONCURRENT)
 
-    async def run_command_and_log_result(key: str, variables: dict[str, str], *, has_room: bool) -> None:
+    def log_result(key: str, variables: dict[str, str], error: str) -> None:
+        core.apply_event(
+            LogOnlyEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error)
+        )
+
+    async def run_command(key: str, variables: dict[str, str]) -> None:
         work = partial(
             _run_command,
             core,
@@ -55,10 +60,7 @@ async def run_state_change_commands(core: EngineCore, mark_healthy: Callable[[],
             core.settings.config.get_seconds("command_secs"),
             stopping,
         )
-        error = await pool.run(work) if has_room else f"was skipped: {MAX_WAITING} commands are waiting"
-        core.apply_event(
-            LogOnlyEvent(EventTopic.DUTY, f"{key} for {variables['SOT_NAME']} {error or 'ran'}", not error)
-        )
+        log_result(key, variables, await pool.run(work))
 
     try:
         with core.turns.listen(Turn.CHANGED) as changes:
@@ -68,12 +70,13 @@ async def run_state_change_commands(core: EngineCore, mark_healthy: Callable[[],
                 if core.settings.config.values.get(key := f"on_{change.state.value}"):
                     marks = await core.run_in_thread("desk", UserPreferencesFile(core.home, core.environ).read)
                     variables = _build_command_environment(change, marks, core.home.clock.now())
-                    job = run_command_and_log_result(key, variables, has_room=len(running) < MAX_WAITING)
-                    running.add(task := asyncio.create_task(job))
-                    task.add_done_callback(running.discard)
+                    if runner.count() < MAX_WAITING:
+                        runner.submit(os.urandom(8).hex(), partial(run_command, key, variables))
+                    else:
+                        log_result(key, variables, f"was skipped: {MAX_WAITING} commands are waiting")
     finally:
         stopping.set()
-        await asyncio.gather(*running, return_exceptions=True)
+        await runner.wait_for_all()
         pool.close()
 
 

@@ -99,7 +99,7 @@ def forked_subprocesses(monkeypatch):
     """Fork the workers and terminal hosts that the test process starts, itself or through an engine running in it."""
     replacement = SimpleNamespace(**{**vars(subprocess), "Popen": popen, "run": run})
     for module in (
-        "sot_tui.engine.merges.worker_process",
+        "sot_tui.engine.jobs.worker_process",
         "sot_tui.engine.rows.capsule_start",
         "tests.capsule.process",
     ):

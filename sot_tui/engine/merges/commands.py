@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine import event_log
@@ -28,8 +28,6 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.merges.queue import MergeQueue
-from sot_tui.engine.merges.worker_process import run_worker
-from sot_tui.engine.ops import json_values
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.roster import get_roster
@@ -39,15 +37,14 @@ from sot_tui.work.merge.context import MergeFailureReason
 if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
+T = TypeVar("T")
+
 _FAILED_COMMAND = frozenset({MergeFailureReason.SETUP, MergeFailureReason.CHECK, MergeFailureReason.PROJECT})
 
 
-async def _run_task_in_worker(context: CommandContext, caller_pid: int, **task: object) -> Any:
-    environ, handlers = (
-        await context.get(MergeQueue).resolve_caller_environment(caller_pid),
-        {"occupants": context.get(MergeQueue).list_agents_with_folders},
-    )
-    return await run_worker(context.in_thread, environ, {"home": context.home.path, **task}, handlers)
+async def _run_task_in_worker(context: CommandContext, result_type: type[T], caller_pid: int, **task: object) -> T:
+    workers = context.get(MergeQueue).workers
+    return await workers.run(result_type, await workers.read_environment(caller_pid), task)
 
 
 @command_handler(PreviewMerges, rescan=False)
@@ -55,6 +52,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
     agents = [_describe_agent_for_worker(context.core.fleet, key) for key in command.agents]
     previews = await _run_task_in_worker(
         context,
+        tuple[MergePreview, ...],
         command.asker,
         task="plan",
         agents=agents,
@@ -64,7 +62,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
     )
     annotated = [
         replace(preview, has_edits_since_failed_check=await _has_edits_since_failed_check(context, preview))
-        for preview in json_values.decode_value(tuple[MergePreview, ...], previews)
+        for preview in previews
     ]
     return MergePreviews(tuple(annotated))
 
@@ -133,10 +131,7 @@ async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) 
 
 @command_handler(PlanMergeUndo, rescan=False)
 async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> MergeUndoPreview:
-    preview: MergeUndoPreview = json_values.decode_value(
-        MergeUndoPreview, await _run_task_in_worker(context, command.asker, task="plan undo", folder=command.folder)
-    )
-    return preview
+    return await _run_task_in_worker(context, MergeUndoPreview, command.asker, task="plan undo", folder=command.folder)
 
 
 @command_handler(UndoMerge, log=EventTopic.MERGE, rescan=False)
@@ -144,7 +139,7 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
     queue = context.get(MergeQueue)
     if queue.has_pending_merge(command.repository):
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
-    message = await _run_task_in_worker(context, command.asker, task="undo", command=command)
+    message = await _run_task_in_worker(context, str, command.asker, task="undo", command=command)
     await queue.mark_merge_undone(command.commit, message)
     return CommandOutcome(good=True, sentence=message)
 
@@ -169,6 +164,6 @@ async def _plan_discard(context: CommandContext, command: PlanDiscard) -> Discar
 async def _discard_worktree(context: CommandContext, command: DiscardWorktree) -> CommandOutcome:
     _refuse_if_being_merged(context, command.folder)
     message = await _run_task_in_worker(
-        context, command.asker, task="discard", folder=command.folder, ignored=command.ignored
+        context, str, command.asker, task="discard", folder=command.folder, ignored=command.ignored
     )
     return CommandOutcome(good=True, sentence=message)

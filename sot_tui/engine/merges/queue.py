@@ -12,27 +12,23 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.engine.client import EventTopic, MarkTurnSeen, StopAgentTerminal
+from sot_tui.engine.client import EventTopic, MarkTurnSeen
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.jobs.runner import JobRunner
+from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
-from sot_tui.engine.merges.worker_process import WorkerDiedError, run_worker
-from sot_tui.engine.ops.json_values import decode_value
-from sot_tui.engine.rows import environment_origin
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState, count_pending_merges
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.work.merge.context import MergeResult
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
-    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.engine.client import ConfirmedMergeRequest
     from sot_tui.engine.core import EngineCore
 
@@ -46,6 +42,7 @@ class MergeQueue:
 
     def __init__(self, core: EngineCore) -> None:
         self._core, self._run_command, self._in_thread = core, CommandContext(core).run_command, core.pool.run
+        self.workers = WorkerLauncher(core, "sot_tui.engine.merges.worker")
         self._file = MergeJobFile(core.home.disk, core.environ)
         self._jobs: dict[str, MergeJob] = {}
         self._environments: dict[str, Mapping[str, str]] = {}
@@ -60,7 +57,7 @@ class MergeQueue:
     ) -> None:
         """Store merges at the end of the queue, all or none. Raises SotError."""
         await self._load_jobs_once()
-        environ, now = await self.resolve_caller_environment(caller_pid), self._core.home.clock.now()
+        environ, now = await self.workers.read_environment(caller_pid), self._core.home.clock.now()
         async with self._saving:
             if any(job.progress.batch == batch for job in self._jobs.values()):
                 return
@@ -158,23 +155,7 @@ class MergeQueue:
         return next((job for job in reversed(self._jobs.values()) if job.request.shown.folder == folder), None)
 
     def has_pending_merge(self, repository: str) -> bool:
-        return self._find_next_pending_job(repository) is not None
-
-    async def resolve_caller_environment(self, caller_pid: int) -> Mapping[str, str]:
-        """Return the environment for git and the project's commands, taken from the requesting dashboard."""
-        core = self._core
-        return await self._in_thread(
-            partial(environment_origin.resolve_agent_environment, core.home, core.environ, caller_pid)
-        )
-
-    async def list_agents_with_folders(self, _: object = None) -> list[AgentOrShellInFolder]:
-        """Return the agents and the folders they work in. Raises RefusedError if the registry is unreadable."""
-        fleet = self._core.fleet
-        if fleet.registry.reading is not RegistryReadStatus.PRESENT:
-            raise RefusedError("The address book could not be read, so it is not known who is working")
-        return occupants.list_agent_folders_and_activity(
-            fleet, self._core.home.clock.now(), labels.get_display_names_by_key(fleet)
-        )
+        return any(job.progress.is_pending and job.progress.repository == repository for job in self._jobs.values())
 
     # -- the service ---------------------------------------------------------------------------------------------------
 
@@ -187,24 +168,25 @@ class MergeQueue:
         self._publish_progress()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        """Run the queued merges until cancelled. Each repository that has queued merges gets its own asyncio task."""
-        tasks: dict[str, asyncio.Task[None]] = {}
+        """Submit the queued merges until cancelled, with a lane for each repository."""
+        runner = JobRunner()
+        submitted: dict[str, asyncio.Task[None]] = {}
         try:
             while True:
                 self._has_work.clear()
-                for repository in [name for name, task in tasks.items() if task.done()]:
-                    tasks.pop(repository).result()
+                for job_id in [key for key in submitted if key not in runner]:
+                    submitted.pop(job_id).result()  # a queue that cannot be saved fails the service
                 for job in self._jobs.values():
-                    if job.progress.is_pending and (repository := job.progress.repository) not in tasks:
-                        tasks[repository] = asyncio.create_task(self._run_queued_merges_for_repository(repository))
-                        tasks[repository].add_done_callback(lambda _: self._has_work.set())
+                    if job.progress.is_pending and job.id not in runner:
+                        submitted[job.id] = runner.submit(job.id, partial(self._merge, job.id), job.progress.repository)
+                        submitted[job.id].add_done_callback(lambda _: self._has_work.set())
                 mark_healthy()
                 await self._has_work.wait()
         finally:
-            await cancel_and_wait(*tasks.values())
+            await cancel_and_wait(*submitted.values())
 
-    async def _run_queued_merges_for_repository(self, repository: str) -> None:
-        while job := self._find_next_pending_job(repository):
+    async def _merge(self, job_id: str) -> None:
+        if (job := self._jobs.get(job_id)) and job.progress.is_pending:  # it may have been cancelled while it waited
             self._set_job_state(job.id, MergeState.RUNNING, "Starting")
             try:
                 try:
@@ -217,10 +199,6 @@ class MergeQueue:
         pending = {job.progress.batch for job in self._jobs.values() if job.progress.is_pending}
         self._environments = {batch: environ for batch, environ in self._environments.items() if batch in pending}
 
-    def _find_next_pending_job(self, repository: str) -> MergeJob | None:
-        pending = (job for job in self._jobs.values() if job.progress.is_pending)
-        return next((job for job in pending if job.progress.repository == repository), None)
-
     async def _run_job_in_worker(self, job_id: str) -> MergeResult:
         async def show_progress(report: Mapping[str, Any]) -> None:
             if report["output"] is not None:
@@ -230,10 +208,6 @@ class MergeQueue:
             if self._jobs[job_id].cancel_requested:
                 raise RefusedError(CANCELLED)
 
-        async def stop_and_remove_agent(row: str) -> None:
-            if not (outcome := await self._run_command(StopAgentTerminal(row, remove=True))).good:
-                raise RefusedError(outcome.sentence)
-
         async def save_uncommitted_tree_hash(tree: str) -> None:
             self._update_job(job_id, leftovers_tree=tree)
             await self._save_jobs()
@@ -241,19 +215,11 @@ class MergeQueue:
         job = self._jobs[job_id]
         self._update_job(job_id, has_started=True)
         await self._save_jobs()
-        data = await run_worker(
-            self._in_thread,
-            self._environments.get(job.progress.batch) or await self.resolve_caller_environment(0),
-            {"task": "merge", "home": self._core.home.path, "job": job, "whole_result": True},
-            {
-                "progress": show_progress,
-                "leftovers": save_uncommitted_tree_hash,
-                "end": stop_and_remove_agent,
-                "occupants": self.list_agents_with_folders,
-            },
+        environ = self._environments.get(job.progress.batch) or await self.workers.read_environment(0)
+        task = {"task": "merge", "job": job, "whole_result": True}
+        return await self.workers.run(
+            MergeResult, environ, task, progress=show_progress, leftovers=save_uncommitted_tree_hash
         )
-        result: MergeResult = decode_value(MergeResult, data, lenient=True)
-        return result
 
     async def _record_merge_result(self, job: MergeJob, result: MergeResult) -> None:
         ok, message, commit = result.ok, result.message, result.commit

@@ -20,7 +20,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.pulls.jobs import PullRequestJobRunner
+from sot_tui.engine.pulls.jobs import PullRequestJobs
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.fleet.roster import get_roster
 from sot_tui.github.cache import PullRequestCache
@@ -52,14 +52,11 @@ async def _start_pull_request_preview_job(
     session = agent.session
     request = {
         "task": "plan",
-        "home": context.home.path,
         "folder": _find_agent_folder(context, command.agent),
         "into": command.into,
         "session": session,
     }
-    return context.get(PullRequestJobRunner).start(
-        command.asker, request, partial(_publish_pull_request_statuses, context)
-    )
+    return context.get(PullRequestJobs).start(command.asker, request, partial(_publish_pull_request_statuses, context))
 
 
 @command_handler(RunPlannedPullRequestStep, rescan=False)
@@ -71,28 +68,26 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
         context.core.apply_event(LogOnlyEvent(EventTopic.MERGE, line, job.good))
         await _publish_pull_request_statuses(context)
 
-    request = {"task": "run", "home": context.home.path, "folder": folder, "command": command}
-    return context.get(PullRequestJobRunner).start(command.asker, request, log_result, exclusive_folder=folder)
+    request = {"task": "run", "folder": folder, "command": command}
+    return context.get(PullRequestJobs).start(command.asker, request, log_result, exclusive_folder=folder)
 
 
 @command_handler(ReadPullRequestFeedback, rescan=False)
 async def _read_pull_request_feedback(
     context: CommandContext, command: ReadPullRequestFeedback
 ) -> PullRequestJobProgress:
-    request = {"task": "feedback", "home": context.home.path, "folder": _find_agent_folder(context, command.agent)}
-    return context.get(PullRequestJobRunner).start(
-        command.asker, request, partial(_publish_pull_request_statuses, context)
-    )
+    request = {"task": "feedback", "folder": _find_agent_folder(context, command.agent)}
+    return context.get(PullRequestJobs).start(command.asker, request, partial(_publish_pull_request_statuses, context))
 
 
 @command_handler(WaitForPullRequestJob, rescan=False)
 async def _wait_for_pull_request_job(context: CommandContext, command: WaitForPullRequestJob) -> PullRequestJobProgress:
-    return await context.get(PullRequestJobRunner).wait_for_change(command.id)
+    return await context.get(PullRequestJobs).wait_for_change(command.id)
 
 
 @command_handler(CancelPullRequestJob, rescan=False)
 async def _cancel_pull_request_job(context: CommandContext, command: CancelPullRequestJob) -> CommandOutcome:
-    context.get(PullRequestJobRunner).cancel(command.id)
+    context.get(PullRequestJobs).cancel(command.id)
     return CommandOutcome(good=True)
 
 

@@ -21,7 +21,7 @@ from sot_tui.engine.command_types.pulls import (
     PullRequestPreview,
     RunPlannedPullRequestStep,
 )
-from sot_tui.engine.merges.worker import ProgressReporter, receive_and_run_one_task
+from sot_tui.engine.jobs.worker_main import ProgressReporter, receive_and_run_one_task
 from sot_tui.engine.ops.json_values import decode_value
 from sot_tui.work import checkout
 from sot_tui.work.merge.context import MergeContext
@@ -30,7 +30,7 @@ from sot_tui.work.pulls.plan import PullRequestStep, plan_pull_request
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
-    from sot_tui.engine.merges.worker import MergeWorkerConnection
+    from sot_tui.engine.jobs.worker_main import WorkerConnection
     from sot_tui.work.pulls.plan import PullRequestPlan
 
 _MAX_SUBJECT_CHARS = 200
@@ -66,7 +66,7 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
 
 
 def _run_confirmed_pull_request_step(
-    engine: MergeWorkerConnection, home: CommHome, folder: str, command: RunPlannedPullRequestStep
+    engine: WorkerConnection, home: CommHome, folder: str, command: RunPlannedPullRequestStep
 ) -> PullRequestJobProgress:
     plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), command.into)
     if steps.compute_plan_fingerprint(plan) != command.fingerprint:
@@ -87,7 +87,7 @@ def _run_confirmed_pull_request_step(
     )
 
 
-def _run_pull_request_task(engine: MergeWorkerConnection, task: dict[str, Any]) -> PullRequestJobProgress:
+def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> PullRequestJobProgress:
     home, folder = CommHome(task["home"]), task["folder"]
     if task["task"] == "run":
         return _run_confirmed_pull_request_step(

@@ -1,0 +1,103 @@
+"""What runs in every worker process: its end of the socket to the engine, and its progress reports."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import socket
+import time
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.agents.occupant import AgentOrShellInFolder
+from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.engine.ops.json_values import decode_value, encode_value
+from sot_tui.work import project
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.work.merge.context import MergeStage
+
+OUTPUT_LINES, _OUTPUT_BYTES = 500, 1 << 16
+"""How much of the end of a merge's output is kept."""
+_REPORT_SECS = 0.1
+
+
+class WorkerConnection:
+    """The worker's end of its socket to the engine. Every call waits for the engine's reply."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._connection, self._replies = connection, connection.makefile("rb")
+
+    def send(self, message: dict[str, object]) -> None:
+        with suppress(OSError):  # the next read finds out that the engine is gone
+            self._connection.sendall(f"{json.dumps(encode_value(message))}\n".encode())
+
+    def receive(self) -> Any:
+        """Return the engine's next message. Raises RefusedError if the engine is gone."""
+        try:
+            return json.loads(self._replies.readline())
+        except (OSError, ValueError) as error:
+            raise RefusedError("the engine has stopped") from error
+
+    def call_engine_function(self, name: str, value: object = None) -> Any:
+        self.send({"call": name, "value": value})
+        reply = self.receive()
+        if "error" in reply:
+            raise RefusedError(reply["error"])
+        return reply["value"]
+
+    def list_agents_with_folders(self) -> tuple[AgentOrShellInFolder, ...]:
+        return tuple(
+            decode_value(AgentOrShellInFolder, item, lenient=True) for item in self.call_engine_function("occupants")
+        )
+
+    def disconnect(self, *_: object) -> None:
+        """Disconnect from the engine. That stops the merge, unless it is already updating its target branch."""
+        with suppress(OSError):
+            self._connection.shutdown(socket.SHUT_RDWR)
+
+
+class ProgressReporter:
+    """Reports a merge's current step and output to the engine, and learns from the reply if it was cancelled."""
+
+    def __init__(self, engine: WorkerConnection) -> None:
+        self._engine = engine
+        self._step, self._output = "Starting", b""
+        self._is_output_new = self._is_cancelled = False
+        self._reported_at = float("-inf")
+
+    def add_output(self, data: bytes) -> None:
+        if data:
+            self._output, self._is_output_new = (self._output + data)[-_OUTPUT_BYTES:], True
+
+    def set_stage(self, stage: MergeStage) -> None:
+        self._step = stage.value.capitalize()
+        self.send_progress_to_engine()
+
+    def is_cancelled(self) -> bool:
+        if time.monotonic() - self._reported_at >= _REPORT_SECS:
+            self.send_progress_to_engine()
+        return self._is_cancelled
+
+    def send_progress_to_engine(self) -> None:
+        lines = project.split_output_into_lines(self._output)[-OUTPUT_LINES:] if self._is_output_new else None
+        self._is_output_new, self._reported_at = False, time.monotonic()
+        try:
+            self._engine.call_engine_function("progress", {"step": self._step, "output": lines})
+        except RefusedError:
+            self._is_cancelled = True
+
+
+def receive_and_run_one_task(run_task: Callable[[WorkerConnection, dict[str, Any]], object]) -> None:
+    """Receive a task from the engine on standard input, run it, and send back its result or error."""
+    engine = WorkerConnection(socket.socket(fileno=os.dup(0)))
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # git and the check must not inherit the socket
+    # A service manager stops the check together with us, and that must not be reported as the branch's failure.
+    signal.signal(signal.SIGTERM, engine.disconnect)
+    try:
+        engine.send({"value": run_task(engine, engine.receive())})
+    except Exception as error:  # noqa: BLE001  (any error is shown to the user)
+        engine.send({"error": describe_error(error)})

@@ -1,0 +1,128 @@
+"""Starts a worker process and answers the requests that it sends back to the engine.
+
+Git and the project's commands run in a separate process for two reasons. They get the environment of the dashboard that
+requested the job, and stopping or killing the engine never interrupts them halfway. The engine and the worker
+exchange JSON lines over a socket pair. The engine never signals a worker; it only closes that socket.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import socket
+import subprocess
+import sys
+import threading
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.engine.client import StopAgentTerminal
+from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.ops.json_values import decode_value, encode_value
+from sot_tui.engine.rows import environment_origin
+from sot_tui.fleet import labels, occupants
+from sot_tui.fleet.values import RegistryReadStatus
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping
+
+    from sot_tui.agents.occupant import AgentOrShellInFolder
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.executors import ThreadRunner
+
+T = TypeVar("T")
+
+_MAX_LINE_BYTES = 1 << 26
+
+
+class WorkerDiedError(RefusedError):
+    """The worker exited without a result."""
+
+
+class WorkerLauncher:
+    """Runs tasks in new processes of one module, whose `python -m` path never changes after a release."""
+
+    def __init__(self, core: EngineCore, module: str) -> None:
+        self._core, self._module = core, module
+
+    async def read_environment(self, caller_pid: int) -> Mapping[str, str]:
+        """Return the environment for git and the project's commands, taken from the requesting dashboard."""
+        core = self._core
+        return await core.pool.run(
+            partial(environment_origin.resolve_agent_environment, core.home, core.environ, caller_pid)
+        )
+
+    async def run(
+        self,
+        result_type: type[T],
+        environ: Mapping[str, str],
+        task: Mapping[str, object],
+        **handlers: Callable[[Any], Awaitable[object]],
+    ) -> T:
+        """Run one task and return its result. Raises RefusedError.
+
+        `handlers` are the further calls that the worker can make. If one raises SotError, the error is raised again in
+        the worker.
+        """
+        handlers |= {"occupants": self._list_occupants, "end": self._remove_agent}
+        request = {"home": self._core.home.path, **task}
+        data = await _talk_to_worker(self._core.pool.run, environ, request, handlers, self._module)
+        result: T = decode_value(result_type, data, lenient=True)
+        return result
+
+    async def _list_occupants(self, _: object) -> list[AgentOrShellInFolder]:
+        fleet = self._core.fleet
+        if fleet.registry.reading is not RegistryReadStatus.PRESENT:
+            raise RefusedError("The address book could not be read, so it is not known who is working")
+        return occupants.list_agent_folders_and_activity(
+            fleet, self._core.home.clock.now(), labels.get_display_names_by_key(fleet)
+        )
+
+    async def _remove_agent(self, row: str) -> None:
+        if not (outcome := await CommandContext(self._core).run_command(StopAgentTerminal(row, remove=True))).good:
+            raise RefusedError(outcome.sentence)
+
+
+async def _talk_to_worker(
+    in_thread: ThreadRunner,
+    environ: Mapping[str, str],
+    request: Mapping[str, object],
+    handlers: Mapping[str, Callable[[Any], Awaitable[object]]],
+    module: str,
+) -> Any:
+    ours, theirs = socket.socketpair()
+    with ours:
+        with theirs:
+            await in_thread(lambda: _start_worker_process(theirs, environ, module))
+        reader, writer = await asyncio.open_unix_connection(sock=ours, limit=_MAX_LINE_BYTES)
+        try:
+            reply: Mapping[str, object] = request
+            while True:
+                writer.write(f"{json.dumps(encode_value(reply))}\n".encode())
+                message = json.loads(await reader.readuntil())
+                if "error" in message:
+                    raise RefusedError(message["error"])
+                if "call" not in message:
+                    return message["value"]
+                try:
+                    reply = {"value": await handlers[message["call"]](message["value"])}
+                except SotError as error:
+                    reply = {"error": error.message}
+        except (asyncio.IncompleteReadError, ConnectionError) as error:
+            raise WorkerDiedError("The process that runs git was killed") from error
+        finally:
+            writer.transport.abort()
+
+
+def _start_worker_process(connection: socket.socket, environ: Mapping[str, str], module: str) -> None:
+    # -E and -P keep the user's environment and folder from influencing what the worker imports.
+    command = [sys.executable, "-E", "-P", "-m", module]
+    try:
+        process = subprocess.Popen(
+            command, cwd="/", env=dict(environ), start_new_session=True,
+            stdin=connection.fileno(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+        )  # fmt: skip
+    except OSError as error:
+        raise RefusedError(f"The process that runs git could not be started: {describe_error(error)}") from error
+    threading.Thread(target=process.wait, name="sot-merge-reaper", daemon=True).start()
