@@ -476,7 +476,11 @@ _ACTIONS = (
     UserAction(KeyContext.NEW_AGENT, "help", ("f1",), "help", _KEYS_HELP),
     UserAction(KeyContext.PROJECT, "confirm", ("ctrl+s", "y"), "accept", "Save this, and approve the commands."),
     UserAction(
-        KeyContext.PROJECT, "confirm_alternative", ("A",), "", "Decline: go on without it, and do not ask again."
+        KeyContext.PROJECT,
+        "confirm_alternative",
+        ("A",),
+        "go on without it",
+        "Decline: go on without it, and do not ask again.",
     ),
     UserAction(KeyContext.PROJECT, "down", ("down",), "edit", "Go to the next field."),
     UserAction(KeyContext.PROJECT, "up", ("up",), "", "Go to the previous field."),

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.work import git, ignored_files, project, worktree_hooks, worktree_journal, worktrees
+from sot_tui.work import git, ignored_files, worktree_hooks, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, refs, start_point
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.working_copy import setup_command
@@ -49,7 +49,6 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "", *, ti
             raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
         if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
             raise RefusedError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
-        settings = project.read_project_settings(top)
         start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)
         fallbacks = (
             base_branch.BaseBranchFinder(GitReader(top), common).list_base_branch_chain(start.base)
@@ -64,11 +63,10 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "", *, ti
         journal.begin_operation(worktree_journal.WorktreeJournalEntry(worktree_journal.CREATION, branch, head))
         warnings = [*start.warnings, *_add_worktree(top, path, branch, head, journal)]
         git_folder = worktrees.read_gitdir_from_dot_git_file(path)
-        if settings.setup or not settings.was_asked:  # a later answer applies to this worktree too
-            try:
-                open(f"{git_folder}/{setup_command.PENDING_FILE}", "wb").close()
-            except OSError:
-                warnings.append("its set-up will not run by itself")
+        try:  # even without a set-up, because one that is added later applies to this worktree too
+            open(f"{git_folder}/{setup_command.PENDING_FILE}", "wb").close()
+        except OSError:
+            warnings.append("its set-up will not run by itself")
         source = ignored_files.find_source_checkout(folder)
         warnings += ignored_files.copy_project_files(source, path)
         warnings += worktree_hooks.copy_ignored_git_hooks_to_worktree(source, path)

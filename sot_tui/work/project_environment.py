@@ -11,6 +11,7 @@ import json
 import os
 import zlib
 
+from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
 
@@ -64,10 +65,11 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
 def _is_project_python_env(python: str, root: str, cwd: str) -> bool:
     """Return whether the Python environment at the path `python` belongs to the project at `root`.
 
-    Normally it must be inside `root`. An environment in a shared folder, such as conda's `envs`, counts as the
-    project's if `cwd` is inside `root`.
+    Normally it must be inside `root`. An environment in a shared folder, such as conda's `envs`, or outside
+    every checkout, counts as the project's if `cwd` is inside `root`.
     """
     is_central = os.path.dirname(python).endswith("envs") and "/.pixi/" not in python
+    is_central |= os.path.isdir(python) and not find_checkout_above(python)
     return _is_inside_folder(cwd if is_central and not _is_inside_folder(python, root) else python, root)
 
 
@@ -100,3 +102,17 @@ def _revert_direnv(environ: Mapping[str, str]) -> dict[str, str] | None:
 
 def _is_inside_folder(path: str, folder: str) -> bool:
     return path.startswith("/") and f"{os.path.realpath(path)}/".startswith(f"{os.path.realpath(folder).rstrip('/')}/")
+
+
+def holds_home(folder: str) -> bool:
+    """A repository of dotfiles contains all the user's tools, which are not its source code."""
+    return folder == "/" or _is_inside_folder(paths.home_folder(os.environ), folder)
+
+
+def find_checkout_above(path: str) -> str:
+    path = os.path.realpath(path)
+    while not holds_home(path):
+        if os.path.lexists(f"{path}/.git"):
+            return "" if os.path.basename(path) == ".pyenv" else path
+        path = os.path.dirname(path)
+    return ""

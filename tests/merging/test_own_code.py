@@ -9,6 +9,7 @@ import zipfile
 
 import pytest
 
+from sot_tui.work.project_environment import strip_other_project_variables
 from tests.machine import AgentInRow
 
 pytestmark = pytest.mark.e2e
@@ -142,3 +143,9 @@ def test_environment_when_set_up_agent_and_shell_run_then_they_share_code_and_po
     first, *others = (tree.parent / "seen").read_text().splitlines()
     assert first.startswith(f"{tree}/src/shop/__init__.py 2")
     assert others == [first, first]
+
+
+def test_outside_venv_when_it_was_activated_in_the_project_then_only_that_projects_agents_keep_it(shop, tmp_path):
+    active = install(shop, tmp_path / "venv")
+    assert strip_other_project_variables(active, str(shop.work))["VIRTUAL_ENV"] == active["VIRTUAL_ENV"]
+    assert "VIRTUAL_ENV" not in strip_other_project_variables(active, str(tmp_path / "other"))

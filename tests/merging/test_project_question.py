@@ -6,7 +6,8 @@ import shlex
 import pytest
 
 from sot_tui.base.task_text import make_commit_subject, make_worktree_name
-from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy import question, setup_command
+from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.machine import AgentInRow
 from tests.screens.real_engine import joined_dashboard
 
@@ -138,3 +139,10 @@ async def test_dialog_when_a_teardown_cannot_be_shown_whole_then_it_is_neither_a
 )
 def test_task_when_it_has_filler_words_then_name_and_subject_leave_them_out(task, name, subject):
     assert (make_worktree_name(task), make_commit_subject(task)) == (name, subject)
+
+
+def test_answer_when_it_follows_a_declined_question_then_existing_worktrees_are_set_up_later(shop):
+    question.save_answer(str(shop.work), None)
+    tree = shop.agent("a")
+    assert "run it again" in "".join(question.save_answer(str(shop.work), ProjectRecipe(setup="true")))
+    assert setup_command.read_pending_command(str(tree)) == "true"

@@ -1,9 +1,11 @@
 """A worktree's ignored files, ports, teardown and clean-up, and the cause of a failed check."""
 
 import socket
+from pathlib import Path
 
 import pytest
 
+from sot_tui.base import paths
 from sot_tui.work.working_copy import ports
 from tests.merging.project import LONG_AGO
 
@@ -22,6 +24,8 @@ def test_failure_when_the_base_fails_too_then_the_missing_file_is_named_and_nobo
     assert "--ask-agent" not in said
     project.git("config", "sot-tui.copy", ".env")
     assert "Merged" in project.merge("a")
+    (scratch,) = Path(paths.tui_state_folder(project.box.env)).glob("scratch/*/work")
+    assert not list(scratch.rglob(".env"))
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be", "cp1252"])

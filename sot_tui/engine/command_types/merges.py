@@ -42,6 +42,8 @@ class UncommittedFile:
     is_chosen: bool
     is_earlier: bool
     """It had changes before the agent started."""
+    is_shared: bool = False
+    """It has changed since then too."""
 
 
 @frozen

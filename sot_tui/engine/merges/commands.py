@@ -166,4 +166,7 @@ async def _discard_worktree(context: CommandContext, command: DiscardWorktree) -
     message = await _run_task_in_worker(
         context, str, command.asker, task="discard", folder=command.folder, ignored=command.ignored
     )
+    job = context.get(MergeQueue).find_last_job_in_folder(command.folder)
+    if job and job.progress.state in {MergeState.FAILED, MergeState.HANDED_BACK}:
+        await context.get(MergeQueue).dismiss_finished_merge(job.id, handed_back=False)
     return CommandOutcome(good=True, sentence=message)

@@ -212,7 +212,10 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
 def _list_files_to_choose_from(plan: MergePlan) -> tuple[UncommittedFile, ...]:
     chosen, earlier = set(plan.uncommitted_files), {*plan.earlier.untouched, *plan.earlier.edited_since}
     names = chosen.union(plan.unchosen_files) if plan.is_main_checkout else ()
-    files = (UncommittedFile(name, name in chosen, name in earlier) for name in sorted(names))
+    files = (
+        UncommittedFile(name, name in chosen, name in earlier, name in plan.earlier.edited_since)
+        for name in sorted(names)
+    )
     return tuple(sorted(files, key=lambda file: file.is_earlier))
 
 

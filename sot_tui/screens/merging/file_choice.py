@@ -39,7 +39,8 @@ class FileChoice(OptionList):
 
     def _format_file(self, file: UncommittedFile) -> Content:
         name = show.make_sanitized_content(f"[{'x' if file.name in self._ticked else ' '}] {file.name}")
-        return name + show.make_sanitized_content("  changed before the agent started" * file.is_earlier, "$second")
+        note = "  also has earlier edits" if file.is_shared else "  changed before the agent started"
+        return name + show.make_sanitized_content(note * file.is_earlier, "$second")
 
     def on_key(self, event: Key) -> None:
         if event.key == "space":

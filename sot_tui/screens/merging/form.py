@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 _METHODS = [RadioOption(method, VERBS[method].lower()) for method in (MERGE, SQUASH, REBASE, PULL_REQUEST)]
 _LEFTOVERS = (RadioOption("leave", "leave out"), RadioOption("commit", "commit first"))
 _CLEAN_UP = (RadioOption("clean", "clean up"), RadioOption("keep", "keep working"))
-_IGNORED = (RadioOption("keep", "keep the worktree"), RadioOption("delete", "delete them"))
+_IGNORED = (RadioOption("keep", "keep worktree"), RadioOption("delete", "delete its ignored files"))
 _MAX_MESSAGE_ROWS = 3
 """Must match the style sheet."""
 
@@ -68,7 +68,7 @@ class MergeForm(Vertical):
                 ("Message", self._message),
                 ("Into", self._target),
                 ("Then", self._clean_up),
-                ("Ignored", self._ignored),
+                ("Clean-up", self._ignored),
                 ("Uncommitted", self._leftovers),
                 ("Files", self._files),
             )

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import SotError
 from sot_tui.verbs.shared.console import print_stderr
-from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy import approval, question
 
 
 def print_missing_settings(prefix: str, folder: str) -> None:
@@ -14,6 +14,7 @@ def print_missing_settings(prefix: str, folder: str) -> None:
         if missing := question.list_missing_settings(folder):
             print_stderr(
                 f"{prefix} this project is not set up: {'; '.join(item.problem for item in missing)}.",
-                f"To set it up, {question.HOW_TO_ANSWER}, or run:",
+                f"To set it up, {approval.HOW_TO_ANSWER}, or run:",
                 *(f"  {item.command}" for item in missing),
+                "An existing worktree is then set up when sot-tui next starts an agent in it.",
             )

@@ -63,7 +63,7 @@ def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: 
                 commands.set_up()
                 commands.check()
             finally:
-                commands.tear_down()
+                commands.close()
 
 
 def build_commit_refused_error(
@@ -96,7 +96,7 @@ class _MergeCommitBuilder:
         try:
             return self._build_and_check()
         finally:
-            self._commands.tear_down()
+            self._commands.close()
 
     def _build_and_check(self) -> BuiltMergeCommit:
         context, plan, scratch = self._context, self._plan, self._scratch

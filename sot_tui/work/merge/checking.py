@@ -26,7 +26,7 @@ _SETUP, _CHECK = MergeFailureReason.SETUP, MergeFailureReason.CHECK
 
 
 class ScratchCommands:
-    """The project's commands for one merge. A failure raises MergeStoppedError. Always call `tear_down` at the end."""
+    """The project's commands for one merge. A failure raises MergeStoppedError. Always call `close` at the end."""
 
     def __init__(self, context: MergeContext, plan: MergePlan, scratch: ScratchWorktree, base: tuple[str, str]) -> None:
         """`base` is the name and the commit of what is tried without the agent's work after a failure."""
@@ -49,7 +49,11 @@ class ScratchCommands:
         if outcome.code:
             raise self._explain_failure(_CHECK, outcome)
 
-    def tear_down(self) -> None:
+    def close(self) -> None:
+        self._tear_down()
+        self._scratch.delete_copied_files()
+
+    def _tear_down(self) -> None:
         """Undo what the set-up started, so that it can run again. A failure is only reported."""
         plan, scratch, command = self._plan, self._scratch, self._plan.settings.teardown
         if self._needs_teardown and command and teardown.may_run(plan.checkout, command, plan.consent.teardown):
@@ -59,13 +63,13 @@ class ScratchCommands:
 
     def _run_setup(self) -> CommandExitAndOutput:
         settings, scratch = self._plan.settings, self._scratch
-        self.tear_down()
+        self._tear_down()
         scratch.add_ignored_files_and_submodules()
         if not settings.setup:
             return CommandExitAndOutput(0, [])
         outcome = self._run(_SETUP)
         if outcome.code and settings.generated and not scratch.is_new:  # it may work only in a new worktree
-            self.tear_down()
+            self._tear_down()
             scratch.delete_untracked_files(keep_generated=False)
             scratch.add_ignored_files_and_submodules()
             return self._run(_SETUP)
@@ -109,7 +113,7 @@ class ScratchCommands:
 
     def _fails_on_base(self, step: MergeFailureReason) -> bool:
         self._context.begin_stage(MergeStage.BASE)
-        self.tear_down()
+        self._tear_down()
         self._is_on_base, self._scratch.is_new = True, False
         self._scratch.run_git_without_hooks("reset", "--quiet", "--hard", self._base_commit)
         self._scratch.restore_files()

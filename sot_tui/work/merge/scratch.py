@@ -19,6 +19,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, ignored_files, project
 from sot_tui.work.merge import hooks, inspection, locking
 from sot_tui.work.merge.context import run_cancellable_command
+from sot_tui.work.working_copy import disposable
 from sot_tui.work.working_copy.environment import describe_working_copy
 
 if TYPE_CHECKING:
@@ -164,6 +165,14 @@ class ScratchWorktree:
         if errors := ignored_files.copy_project_files(self._plan.checkout, self.path):
             raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")
         self.check_out_submodules()
+
+    def delete_copied_files(self) -> None:
+        """Delete the copies of the user's ignored files, which may hold secrets."""
+        for name in disposable.read_record(self._git_folder):
+            folder = os.path.dirname(path := f"{self.path}/{name}")
+            if os.path.realpath(folder) == folder:  # a command may have put a link in its place
+                with suppress(OSError):
+                    os.unlink(path)
 
     def check_out_submodules(self) -> None:
         """Check out each submodule from its clone in the user's or the agent's checkout, without using the network."""

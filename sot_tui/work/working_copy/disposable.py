@@ -41,9 +41,7 @@ class DisposableFiles:
 
     def __init__(self, top: str) -> None:
         self._top, self._generated = top, project.read_project_settings(top).generated
-        self._recorded: dict[str, str] = {}
-        with suppress(OSError), open(f"{git.find_git_folder(top)}/{RECORD_FILE}", "rb") as record:
-            self._recorded = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
+        self._recorded = read_record(git.find_git_folder(top))
 
     def covers_untracked(self, name: str) -> bool:
         """Return whether a file is disposable although git does not ignore it."""
@@ -69,6 +67,13 @@ class DisposableFiles:
                     yield from self.iter_files_to_keep(f"{name}/{inner}")
             except OSError:
                 yield name
+
+
+def read_record(git_folder: str) -> dict[str, str]:
+    """Return the signature of each file that was copied into a worktree or written by its set-up."""
+    with suppress(OSError), open(f"{git_folder}/{RECORD_FILE}", "rb") as record:
+        return dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0") if entry)
+    return {}
 
 
 def is_cache(top: str, name: str) -> bool:

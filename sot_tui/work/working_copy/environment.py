@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 from itertools import takewhile
 
-from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project_environment, worktrees
+from sot_tui.work.project_environment import find_checkout_above, holds_home
 from sot_tui.work.working_copy import ports, python_environments
 from sot_tui.work.working_copy.python_startup import sitecustomize
 
@@ -89,7 +89,7 @@ class WorkingCopy(NamedTuple):
         active = environ.get("VIRTUAL_ENV") or conda or environ.get(_BORROWED_VARIABLE, "")
         if not python_environments.is_python_environment(active) or sitecustomize.is_inside(active, self.top):
             return ""
-        owner = _find_checkout_above(active) or _find_checkout_above(environ.get("PWD", "/"))
+        owner = find_checkout_above(active) or find_checkout_above(environ.get("PWD", "/"))
         return active if owner in {"", self.top, *self.others} or self.has_foreign_install(active) else ""
 
 
@@ -107,28 +107,14 @@ def _prepend(environ: dict[str, str], name: str, *folders: str) -> None:
     environ[name] = ":".join(dict.fromkeys((*folders, *(current.split(":") if current else ()))))
 
 
-def _holds_home(folder: str) -> bool:
-    """A repository of dotfiles contains all the user's tools, which are not its source code."""
-    return sitecustomize.is_inside(os.path.realpath(paths.home_folder(os.environ)), folder.rstrip("/"))
-
-
-def _find_checkout_above(path: str) -> str:
-    path = os.path.realpath(path)
-    while not _holds_home(path):
-        if os.path.lexists(f"{path}/.git"):
-            return "" if os.path.basename(path) == ".pyenv" else path
-        path = os.path.dirname(path)
-    return ""
-
-
 def describe_working_copy(repo: git.Repository, top: str, git_folder: str) -> WorkingCopy:
     checkouts = (os.path.realpath(tree.path) for tree in (repo.main, *repo.linked) if not tree.bare)
-    return WorkingCopy(top, git_folder, tuple(path for path in checkouts if path != top and not _holds_home(path)))
+    return WorkingCopy(top, git_folder, tuple(path for path in checkouts if path != top and not holds_home(path)))
 
 
 def find_working_copy(folder: str) -> WorkingCopy | None:
     """Return the linked worktree that contains a folder, or None. Raises RefusedError if git fails there."""
-    top = _find_checkout_above(folder)
+    top = find_checkout_above(folder)
     git_folder = top and worktrees.read_gitdir_from_dot_git_file(top)
     if not git_folder or not os.path.exists(f"{git_folder}/commondir"):
         return None

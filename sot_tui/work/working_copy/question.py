@@ -9,10 +9,9 @@ import shlex
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git, ignored_files, project, worktrees
-from sot_tui.work.working_copy import approval, disposable, toolchains
+from sot_tui.work.working_copy import approval, disposable, setup_command, toolchains
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 
-HOW_TO_ANSWER = "press K in the dashboard"
 _LOCAL_SETTINGS = re.compile(r"(?:^|/)(?:\.env(?:\.[^/]+)?|[^/]+\.env|\.envrc|\.npmrc|\.dev\.vars|local_settings\.py)$")
 _NOT_FOR_WORKTREES = re.compile(r"(?:^|[/.])(?:prod|production|bak|old|swp)(?:\.[^/]*)?$")
 _MAX_PROPOSED_FILES = 20
@@ -62,7 +61,7 @@ def _propose_files(top: str) -> str:
 def save_answer(folder: str, answer: ProjectRecipe | None) -> list[str]:
     """Store and approve the user's answer, or with None only that they declined. Raises SotError or OSError.
 
-    Existing worktrees get the files that they lack. Returns a warning for each file that could not be copied.
+    Existing worktrees get the files that they lack. Returns warnings about what they still lack.
     """
     top, common = ignored_files.find_source_checkout(folder), git.find_common_git_folder(folder)
     warnings: list[str] = []
@@ -73,12 +72,16 @@ def save_answer(folder: str, answer: ProjectRecipe | None) -> list[str]:
             raise RefusedError(f"Check the files to copy: {error}") from error
         if "\0" in "".join(answer):
             raise RefusedError("A setting cannot contain a NUL character")
-        proposed = read_question(top).proposed._asdict()
+        before = read_question(top)
+        proposed = before.proposed._asdict()
         for key, value in answer._asdict().items():
             if value.strip() or proposed[key]:  # an empty value overrides a global one, and is not proposed again
                 git.read_output(top, "config", "--local", "--replace-all", "--", f"sot-tui.{key}", value.strip())
         for worktree in worktrees.list_created_worktrees(top):
             warnings += ignored_files.copy_project_files(top, worktree)
+        is_first_setup = answer.setup.strip() and not before.current.setup
+        if is_first_setup and any(map(setup_command.is_pending, worktrees.list_created_worktrees(top))):
+            warnings.append("an existing worktree is set up when you end its agent and run it again")
         for command in filter(None, (answer.setup.strip(), answer.teardown.strip())):
             approval.approve(common, command)  # last, because waiting worktrees go on at once
     git.read_output(top, "config", "--local", "--replace-all", project.ASKED_KEY, "true")

@@ -10,8 +10,9 @@ from contextlib import suppress
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-from sot_tui.work import git, project, worktrees
+from sot_tui.work import git, ignored_files, project, worktrees
 from sot_tui.work.working_copy import approval, disposable, environment, isolation
+from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -45,6 +46,8 @@ def run_setup(top: str, command: str, run: Callable[[tuple[str, ...], dict[str, 
     environ = copy.build_environment(os.environ) | {git.SETUP_VARIABLE: "1"}
     if cause := isolation.find_shared_install(copy, command, environ):
         raise RefusedError(f"The set-up was refused: {cause}")
+    for warning in ignored_files.copy_project_files(ignored_files.find_source_checkout(top), top):
+        _print(warning)  # the settings may be newer than the worktree
     _print(f"Setting up: {command}")
     with disposable.record_new_files(top):
         code = run(("/bin/sh", "-c", command), environ)
@@ -77,8 +80,6 @@ def _set_up_in_terminal(top: str) -> int:
     _report_state("clear")
     code = run_setup(top, command, lambda argv, environ: subprocess.call(argv, cwd=top, env=environ)) if command else 0
     if code:
-        from sot_tui.work.working_copy.question import HOW_TO_ANSWER  # noqa: PLC0415  (only after a failure)
-
         _print(f"Set-up failed (exit {code}). Run again to retry. To change it, {HOW_TO_ANSWER}.")
     return code
 

@@ -9,7 +9,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.work import git, project
 from sot_tui.work.merge.context import OutputTail
 from sot_tui.work.working_copy import approval, disposable, environment, setup_command
-from sot_tui.work.working_copy.question import HOW_TO_ANSWER
+from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 TIMEOUT_S = 300
 """A removal cannot be cancelled, and other merges wait for it."""

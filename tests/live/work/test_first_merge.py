@@ -102,6 +102,9 @@ def test_first_merge(user, machine, kind):
     sees("Discard (D)")
     screen.press("Left", "Enter")
     sees("Discarded wt/raise-tax-99")
+    screen.press("L")
+    sees("esc close")
+    screen.wait_for_text_gone("not merged")
 
     user.expect_prompts()
     assert (machine.folder / "agent-saw").read_text() == "0\n1\n", "each agent tested its own code"
