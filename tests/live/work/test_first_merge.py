@@ -60,6 +60,12 @@ def test_first_merge(user, machine, kind):
     def sees(text):
         screen.until(lambda: screen.has_text(text), text, INSTALL_SECS)
 
+    def merge_when_finished():
+        sees("Finished")
+        screen.press("M")
+        sees("Merge (y)")
+        screen.press("C-s")
+
     screen, (files, install, source, tests) = user.terminal, PROJECTS[kind]
     edit = f'perl -pi -e "s/\\d+/$1/" {source}; {tests}; echo $? >>{machine.folder}/agent-saw\n'
     for name, text in {**files, "edit": edit}.items():
@@ -81,20 +87,14 @@ def test_first_merge(user, machine, kind):
     screen.press("C-s")
     sees("Accept (y)")
     screen.press("C-s")
-    sees("Finished")
-    screen.press("M")
-    sees("Merge (y)")
-    screen.press("C-s")
+    merge_when_finished()
     sees("Removed its worktree and branch")
 
     screen.press("n")
     sees("● a new worktree")
     user.write("Raise the tax to 99 percent")
     screen.press("C-s")
-    sees("Finished")
-    screen.press("M")
-    sees("Merge (y)")
-    screen.press("C-s")
+    merge_when_finished()
     sees("Ask it to fix")
     screen.press("Escape")
     screen.wait_for_text_gone("Ask it to fix")
