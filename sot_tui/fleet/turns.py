@@ -78,7 +78,7 @@ class _AgentHistory:
         self.activity: object = None
         self.in_turn = False
         self.idle_since: float | None = None
-        self.limited_since: float | None = None
+        self.is_limit_reported = False
         self.examined: DerivedAgentState | None = None
         """The status at the last look, unless something about it is still to be reported."""
 
@@ -168,23 +168,30 @@ class TurnTracker:
         idle_since, history.idle_since = history.idle_since or self._now, None
         if state in _UNKNOWN:
             return None
-        history.in_turn = status.is_mid_turn
+        # A dialog begins no turn: agents also ask at their start, for example about trust.
+        history.in_turn = status.is_mid_turn and (was_in_turn or state is State.WORKING)
+        if state is State.LIMITED:
+            return self._follow_limit(status, history)
+        if is_news:
+            history.is_limit_reported = False
         if state is State.WORKING:
             return Turn.STARTED if is_news and not was_in_turn else None
         if state is State.BLOCKED:
             return Turn.ASKS if is_news else None
-        if state is State.LIMITED:
-            is_new = self._is_recent(status) and history.limited_since != status.since
-            if not is_new or self._wait_until((status.since or 0.0) + SETTLE_SECS, history):
-                return None
-            history.limited_since = status.since
-            return Turn.LIMITED
         if is_news and state in _OUTCOMES:
             return Turn.ENDED
         if was_in_turn and self._wait_until(idle_since + TURN_END_SECS, history):
             history.in_turn, history.idle_since = True, idle_since
             return None
         return Turn.ENDED if was_in_turn else None
+
+    def _follow_limit(self, status: DerivedAgentState, history: _AgentHistory) -> Turn | None:
+        if history.is_limit_reported or not self._is_recent(status):
+            return None
+        if not status.until and self._wait_until((status.since or 0.0) + SETTLE_SECS, history):
+            return None
+        history.is_limit_reported = True
+        return Turn.LIMITED
 
     def _wait_until(self, deadline: float, history: _AgentHistory) -> bool:
         """Return whether the deadline is still ahead. If so, the agent is examined again by then."""

@@ -65,9 +65,19 @@ STORIES = {
     "a failure turns out to be a limit": [
         WORKING,
         (2, in_terminals("error", 2, ""), ""),
-        (3, in_terminals("error", 2, LIMIT), ""),
-        (8, in_terminals("error", 2, LIMIT), "limited limited"),
-        (9, in_terminals("error", 2, LIMIT, label="renamed"), ""),
+        (3, in_terminals("error", 2, LIMIT), "limited limited"),
+        (9, in_terminals("error", 2.5, LIMIT), ""),
+        (10, in_terminals("working", 10), "started working"),
+        (11, in_terminals("error", 11, LIMIT), "limited limited"),
+    ],
+    "a limit names no reset": [
+        (1, in_terminals("error", 1, "You've hit your limit"), ""),
+        (7, in_terminals("error", 1, "You've hit your limit"), "limited limited"),
+    ],
+    "a question at its start is no turn": [
+        (1, in_terminals("blocked", 1), "asks blocked"),
+        (2, in_terminals("idle", 2), ""),
+        (9, in_terminals("idle", 2), ""),
     ],
     "a question ends the turn": [
         WORKING,
