@@ -33,7 +33,9 @@ _GROUPS = {
         "Keys to manage agents": "queue run_again continue_agents account away",
         "Keys to organize the list": "filter snooze pin rename mark back",
         "Keys for messages": "messages compose broadcast drafts copy",
-        "Keys for setup and troubleshooting": "machines set_up_terminals set_up_phone events locks clear_lock",
+        "Keys for setup and troubleshooting": (
+            "machines set_up_project set_up_terminals set_up_phone events locks clear_lock"
+        ),
     },
     KeyContext.CHANGES: {
         "Keys to move around": "next_change previous_change to_files to_diff fold open_editor reload",
