@@ -6,7 +6,8 @@ it keeps its derived state, and `is` tells cheaply that nothing has changed.
 
 from __future__ import annotations
 
-from operator import attrgetter
+from itertools import compress, count
+from operator import attrgetter, is_not
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import agent_keys
@@ -21,12 +22,14 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.values import Fleet, PendingAgentRequest, RowSnapshot
 
-_BUSY_FIELDS = ("agents", "rows", "sessions", "mail")
+_BUSY_FIELDS = ("rows", "sessions", "mail")
 _QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests")
-JOINED_FIELDS = _BUSY_FIELDS + _QUIET_FIELDS
+JOINED_FIELDS = ("agents", *_BUSY_FIELDS, *_QUIET_FIELDS)
 """The fields of the fleet that are shared out among the views."""
 _read_busy_fields = attrgetter(*_BUSY_FIELDS)
 _read_quiet_fields = attrgetter(*_QUIET_FIELDS, "host", "operator", "live_secs", "doubt_secs")
+_read_place = attrgetter("host", "workspace_id", "root")
+"""The fields of a registry entry that decide what is joined to it."""
 
 _CACHED_REVISIONS, _CACHED_MACHINES = 3, 64
 _recent: dict[tuple[str, str], tuple[tuple[Fleet, Roster], ...]] = {}
@@ -53,7 +56,7 @@ class Roster:
     def __init__(self, fleet: Fleet, earlier: Mapping[str, AgentView], *, is_rest_same: bool = False) -> None:
         """Join a fleet. The views in `earlier` are reused where they still hold.
 
-        `is_rest_same` promises that only `_BUSY_FIELDS` have changed since they were joined.
+        `is_rest_same` promises that only the registry and `_BUSY_FIELDS` have changed since they were joined.
         """
         self._fleet = fleet
         self._by_key: dict[str, AgentView] = {}
@@ -101,8 +104,29 @@ class Roster:
         """Return the roster of another revision of the fleet, which is this one if no agent's data has changed."""
         is_rest_same = _read_quiet_fields(fleet) == _read_quiet_fields(self._fleet)
         if is_rest_same and _read_busy_fields(fleet) == _read_busy_fields(self._fleet):
-            return self
+            if fleet.agents is self._fleet.agents:
+                return self
+            patched = object.__new__(Roster)
+            vars(patched).update(vars(self))
+            if patched._replace_entries(fleet):
+                return patched
         return Roster(fleet, self._by_key, is_rest_same=is_rest_same)
+
+    def _replace_entries(self, fleet: Fleet) -> bool:
+        """Take over new statuses and heartbeats, the most frequent change. Return False if a new join is needed."""
+        before, self._fleet = self._fleet.agents, fleet
+        if list(before) != list(fleet.agents):
+            return False
+        entries = list(fleet.agents.values())
+        self._agents, self._by_key = self._agents.copy(), self._by_key.copy()
+        for position in compress(count(), map(is_not, entries, before.values())):
+            agent, entry = self._agents[position], entries[position]
+            if _read_place(entry) != _read_place(agent.entry):
+                return False
+            if entry != agent.entry:
+                agent = self._agents[position] = agent._replace(entry=entry)
+                self._by_key[agent.wire_key] = self._by_key[agent.id] = agent
+        return True
 
     def _add_agents(self, earlier: Mapping[str, AgentView], *, is_rest_same: bool) -> None:
         fleet = self._fleet
