@@ -14,11 +14,11 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
-from sot_tui.base import about, peers
+from sot_tui.base import about, json_values, peers
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
-from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure
 from sot_tui.wire import client as wire, versions
@@ -90,7 +90,7 @@ async def connect_to_engine(
         return EngineConnectFailure(f"nobody answers at {path}", may_start_soon=True)
     except TimeoutError:
         return EngineConnectFailure(f"it does not answer within {HANDSHAKE_SECS:g} s")
-    except (_NoResponse, json_values.JsonDecodingError, ValueError) as error:
+    except (_NoResponse, ValueError) as error:
         return EngineConnectFailure(sanitize_line(f"what it says is not understood: {error}"))
     except OSError as error:
         return EngineConnectFailure(f"{path}: {error.strerror or error}")
@@ -142,7 +142,7 @@ class EngineSocketClient:
             return cast("T", json_values.decode_value(command.spec.result, result, lenient=True))
         except _NoResponse as error:
             return command.build_refusal(str(error)) if error.unsent else command.build_failure(str(error))
-        except (json_values.JsonDecodingError, ValueError) as error:
+        except ValueError as error:
             return command.build_failure(f"the answer is not understood: {self._version_warning or error}")
 
     async def close(self) -> None:
@@ -255,7 +255,7 @@ class EngineSocketClient:
                 if not self.lost.is_set():
                     self._publish_fleet()
                 await asyncio.sleep(FETCH_PAUSE_SECS)
-        except (_NoResponse, json_values.JsonDecodingError, ValueError) as error:
+        except (_NoResponse, ValueError) as error:
             self._disconnect(f"its fleet is not understood: {error}")
 
     async def _warn_if_engine_unresponsive(self) -> None:

@@ -6,10 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import paths
+from sot_tui.base import json_values, paths
 from sot_tui.comm import cursor
 from sot_tui.engine.client import LoadReview
-from sot_tui.engine.ops import json_values
 from sot_tui.screens.changes import editor_command
 from sot_tui.screens.changes.screen import ChangesScreen
 from tests.changes.repos import CODE, commit, open_review, wait_for_texts

@@ -5,10 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import paths
+from sot_tui.base import json_values, paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import LoadDrafts, LoadReview, ReadDiff, ReadFileLinesForDiff, SaveReviewComment
-from sot_tui.engine.ops import json_values
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.work import diff

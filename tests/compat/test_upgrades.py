@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings, strategies as st
 
 from sot_tui.agents.sessions import handle_links
-from sot_tui.base import paths
+from sot_tui.base import json_values, paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import names
@@ -19,7 +19,7 @@ from sot_tui.engine import socket_client
 from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeWaitingAgent
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hosting import EngineWriteLock
-from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.rows import run_folder
 from sot_tui.engine.rows.row import Row
 from sot_tui.engine.rows.store import TerminalRecordStore

@@ -17,8 +17,8 @@ from typing import NamedTuple, Union, get_args, get_origin
 
 import pytest
 
+from sot_tui.base import json_values
 from sot_tui.engine import client
-from sot_tui.engine.ops import json_values
 from sot_tui.fleet.values import Fleet
 
 RELEASES = sorted((Path(__file__).parent / "data" / "window_protocol").glob("*.json"))

@@ -13,8 +13,9 @@ from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
+from sot_tui.base import json_values
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
-from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.ops import fleet_deltas
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.values import (
     Agent,

@@ -11,12 +11,10 @@ from enum import Enum
 from typing import Any, ClassVar, Generic, NamedTuple, Self, TypeVar, get_args, get_origin
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_values import OMITTED_IF_EMPTY
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 T = TypeVar("T")
-
-OMITTED_IF_EMPTY = {"omitted_if_empty": True}
-"""The metadata of a field that few results have, and that is sent only by those."""
 
 
 class AccessLevel(Enum):

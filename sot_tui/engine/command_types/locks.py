@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers  # noqa: TC001  (decoding uses the annotations)
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.fleet.proc_locks import InboxLockScan  # noqa: TC001  (as above)
 from sot_tui.fleet.values import RegistryLockState
-
-if TYPE_CHECKING:
-    from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
-    from sot_tui.fleet.proc_locks import InboxLockScan
 
 
 @frozen

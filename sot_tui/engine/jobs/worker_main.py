@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError, describe_error
-from sot_tui.engine.ops.json_values import decode_value, encode_value
+from sot_tui.base.json_values import decode_value, encode_value
 from sot_tui.work import project
 
 if TYPE_CHECKING:

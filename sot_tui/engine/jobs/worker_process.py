@@ -17,9 +17,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.json_values import decode_value, encode_value
 from sot_tui.engine.client import StopAgentTerminal
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.ops.json_values import decode_value, encode_value
 from sot_tui.engine.rows import environment_origin
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.values import RegistryReadStatus

@@ -14,6 +14,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
 
+from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
@@ -22,7 +23,6 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import RequestNotSent, SshDaemonConnection
-from sot_tui.engine.ops import json_values
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry, user_check
@@ -334,7 +334,7 @@ class RemoteEngineClient:
 
         try:
             return decode_reply_json() if len(reply.text) < _INLINE_CHARS else await self._pool.run(decode_reply_json)
-        except (json_values.JsonDecodingError, ValueError, TypeError) as error:
+        except (ValueError, TypeError) as error:
             source = f"{self.machine.name} (sot-tui {self._daemon.version})"
             return command.build_failure(f"the reply of {source} is not understood: {sanitize_line(str(error), 200)}")
 

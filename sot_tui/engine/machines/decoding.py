@@ -5,10 +5,11 @@ from __future__ import annotations
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
+from sot_tui.base import json_values
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import TerminalUnavailable
-from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.rows import last_screen
 from sot_tui.wire.machines import untrusted
 
@@ -55,7 +56,7 @@ def decode_stopped_terminal(reply: RemoteDaemonResponse) -> TerminalUnavailable:
         for part in saved["parts"] if saved else ():
             remove_file_links(part)
         screen = last_screen.decode_saved_screen(saved) if saved else None
-    except (json_values.JsonDecodingError, SotError, LookupError, TypeError, ValueError, AttributeError):
+    except (SotError, LookupError, TypeError, ValueError, AttributeError):
         return TerminalUnavailable(reason)
     return TerminalUnavailable(reason, screen, ended)
 

@@ -6,11 +6,10 @@ import json
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.base import paths
+from sot_tui.base import json_values, paths
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.engine.command_types.merges import ConfirmedMergeRequest  # noqa: TC001  (decoding uses the annotations)
-from sot_tui.engine.ops import json_values
 from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.work.merge.context import MergeFailureReason  # noqa: TC001  (as above)
 
@@ -73,7 +72,4 @@ def _convert_disk_errors_to_refusals() -> Iterator[None]:
 
 
 def _parse_jobs(fields: dict[str, Any]) -> tuple[MergeJob, ...]:
-    try:
-        return tuple(json_values.decode_value(MergeJob, json.loads(text), lenient=True) for text in fields["merges"])
-    except json_values.JsonDecodingError as error:
-        raise ValueError(error) from error
+    return tuple(json_values.decode_value(MergeJob, json.loads(text), lenient=True) for text in fields["merges"])

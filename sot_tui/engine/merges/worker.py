@@ -10,12 +10,12 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
+from sot_tui.base.json_values import decode_value
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.merges import PreviewMerges, UndoMerge
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
-from sot_tui.engine.ops.json_values import decode_value
 from sot_tui.work import discard_worktree
 from sot_tui.work.merge.context import MergeContext
 from sot_tui.work.remove_worktree import RemovalConsent

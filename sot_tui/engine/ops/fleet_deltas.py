@@ -13,8 +13,8 @@ import types
 from collections.abc import Mapping
 from typing import Any
 
-from sot_tui.engine.ops import json_values
-from sot_tui.engine.ops.json_values import JsonDecodingError
+from sot_tui.base import json_values
+from sot_tui.base.json_values import JsonDecodingError
 from sot_tui.fleet.values import Fleet
 
 

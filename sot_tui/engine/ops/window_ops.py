@@ -15,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.agents.doors.request_form import list_or_empty
-from sot_tui.base import processes
+from sot_tui.base import json_values, processes
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     COMMANDS,
@@ -27,7 +27,7 @@ from sot_tui.engine.client import (
     ReadKeyboardOnlyDialogs,
     UsesCallerEnvironment,
 )
-from sot_tui.engine.ops import fleet_deltas, json_values
+from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandOutcome
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.fleet import as_json

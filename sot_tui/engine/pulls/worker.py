@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_values import decode_value
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.pulls import (
@@ -22,7 +23,6 @@ from sot_tui.engine.command_types.pulls import (
     RunPlannedPullRequestStep,
 )
 from sot_tui.engine.jobs.worker_main import ProgressReporter, receive_and_run_one_task
-from sot_tui.engine.ops.json_values import decode_value
 from sot_tui.work import checkout
 from sot_tui.work.merge.context import MergeContext
 from sot_tui.work.pulls import description, feedback, steps, wording

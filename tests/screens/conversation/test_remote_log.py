@@ -12,9 +12,9 @@ from rich.style import Style
 
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
+from sot_tui.base import json_values
 from sot_tui.engine.client import ConversationPage
 from sot_tui.engine.history import log_pages
-from sot_tui.engine.ops import json_values
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens.conversation import rendering, view
 from sot_tui.screens.conversation.document import ConversationDocument

@@ -8,12 +8,12 @@ from typing import get_origin
 
 import pytest
 
+from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import service
 from sot_tui.engine.client import COMMANDS, Command, CommandOutcome, CreateRow, SendMessage, SetAwayMode
 from sot_tui.engine.command_types import command as table
 from sot_tui.engine.commands import HANDLERS, command_handler
-from sot_tui.engine.ops import json_values
 
 USER_ONLY = (
     "answer_dialog answer_need set_away change_account continue_limited "

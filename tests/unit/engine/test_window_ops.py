@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.base import json_values
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import (
@@ -38,7 +39,6 @@ from sot_tui.engine.client import (
     SendBroadcast,
     SendMessage,
 )
-from sot_tui.engine.ops import json_values
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
 from sot_tui.fleet.values import Agent, EngineRole

@@ -1,37 +1,37 @@
-"""Converts commands, results and the state of all agents (the fleet) to and from JSON (docs/reference/socket.md).
+"""Converts typed values to and from JSON, for the socket (docs/reference/socket.md), workers and stored files.
 
 A record is encoded by its field names, and an enum member by its name in lower case. Class names are never sent.
 Decoding follows the field types strictly: an unknown key, a missing field or a wrong type is an error, so a command is
-never run half understood. A window decodes with `lenient`, which skips the unknown keys that another version may send.
+never run half understood. Windows and stored files decode with `lenient`, which skips another version's unknown keys.
+
+Verbs use this module, so it never loads `typing`, and loads `dataclasses` only when it is given a dataclass.
 """
 
 from __future__ import annotations
 
+import sys
 import types
 from collections.abc import Mapping
-from dataclasses import MISSING, fields, is_dataclass
 from enum import Enum
 from functools import cache
-from typing import Any, Union, get_args, get_origin, get_type_hints
 
-from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
-from sot_tui.engine.command_types.command import OMITTED_IF_EMPTY
-from sot_tui.fleet.proc_locks import InboxLockScan
+from sot_tui.base.light_typing import TYPE_CHECKING
 
-_ANNOTATION_NAMES = {
-    "Mapping": Mapping,
-    "InboxLockScan": InboxLockScan,
-    "RegistryLockReclaimMarkers": RegistryLockReclaimMarkers,
-}
-"""Names in field annotations that their modules import only for type checkers."""
+if TYPE_CHECKING:
+    from dataclasses import Field
+    from typing import Any, TypeVar
 
+    T = TypeVar("T")
+
+OMITTED_IF_EMPTY = {"omitted_if_empty": True}
+"""The metadata of a dataclass field that is encoded only when it has a value."""
 
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 _MAX_TIME = 1 << 35
 """The largest integer that is accepted for a float. Most floats are times, and formatting a later one fails."""
 
 
-class JsonDecodingError(Exception):
+class JsonDecodingError(ValueError):
     """A JSON value does not match the expected type."""
 
 
@@ -41,8 +41,8 @@ def encode_value(value: Any) -> Any:
         return value
     if isinstance(value, Enum):
         return value.name.lower()
-    if is_dataclass(value) and not isinstance(value, type):
-        parts = ((field, getattr(value, field.name)) for field in fields(value))
+    if _is_dataclass(value) and not isinstance(value, type):
+        parts = ((field, getattr(value, field.name)) for field in _list_dataclass_fields(value.__class__))
         return {field.name: encode_value(part) for field, part in parts if part or field.metadata != OMITTED_IF_EMPTY}
     if isinstance(value, tuple) and hasattr(value, "_fields"):
         return {name: encode_value(part) for name, part in zip(value._fields, value, strict=True)}
@@ -55,21 +55,21 @@ def encode_value(value: Any) -> Any:
 
 def encode_command(command: Any) -> dict[str, Any]:
     """Encode a command's fields as JSON. Fields at their default are omitted, as an older engine may not know them."""
-    data = ((item, getattr(command, item.name)) for item in fields(command))
+    data = ((item, getattr(command, item.name)) for item in _list_dataclass_fields(command.__class__))
     return {item.name: _encode_argument(value) for item, value in data if value != item.default}
 
 
 def _encode_argument(value: Any) -> Any:
     if type(value) is tuple:
         return [_encode_argument(part) for part in value]
-    return encode_command(value) if is_dataclass(value) else encode_value(value)
+    return encode_command(value) if _is_dataclass(value) else encode_value(value)
 
 
 def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
     """Build a value of the given type from JSON data. Raises JsonDecodingError if the data does not match."""
     if kind in {str, int, float, bool}:
         return _decode_scalar(kind, data)
-    if isinstance(kind, type) and (is_dataclass(kind) or hasattr(kind, "_fields")):
+    if isinstance(kind, type) and (_is_dataclass(kind) or hasattr(kind, "_fields")):
         return _decode_record(kind, data, lenient=lenient)
     if isinstance(kind, type) and issubclass(kind, Enum):
         members = [item for item in kind if item.name.lower() == data]
@@ -78,14 +78,29 @@ def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
         return members[0]
     if kind is object:
         return data
-    origin, args = get_origin(kind), get_args(kind)
-    if origin in {Union, types.UnionType}:
+    origin = getattr(kind, "__origin__", None)
+    args: tuple[Any, ...] = getattr(kind, "__args__", ())
+    if isinstance(kind, types.UnionType):
         return _decode_optional(args, data, lenient=lenient)
     if origin is tuple:
         return _decode_tuple(args, data, lenient=lenient)
     if origin is Mapping and args[0] is str:
         return _decode_mapping(args[1], data, lenient=lenient)
     raise JsonDecodingError(f"{data!r} is no {getattr(kind, '__name__', kind)}")
+
+
+def decode_stored(kind: type[T], data: object) -> T:
+    """Decode a value from a file that another version may have written. `JsonFile` reports a mismatch as damage."""
+    value: T = decode_value(kind, data, lenient=True)
+    return value
+
+
+def decode_stored_or_none(kind: type[T], data: object) -> T | None:
+    """Like `decode_stored`, for an entry that is skipped if it is damaged."""
+    try:
+        return decode_stored(kind, data)
+    except JsonDecodingError:
+        return None
 
 
 def _decode_scalar(kind: Any, data: Any) -> Any:
@@ -123,13 +138,39 @@ def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any
 
 @cache
 def get_field_types(kind: Any) -> dict[str, Any]:
-    return get_type_hints(kind, localns=_ANNOTATION_NAMES)
+    """Evaluate a record's field annotations. Their module must import each name but `Mapping` at run time."""
+    names, field_types = _map_fields_to_is_required(kind), {}
+    for base in reversed(kind.__mro__):
+        for name, annotation in getattr(base, "__annotations__", {}).items():
+            if name in names:
+                field_types[name] = _evaluate_annotation(annotation, base.__module__)
+    return field_types
+
+
+def _evaluate_annotation(annotation: Any, module: str) -> Any:
+    source = getattr(annotation, "__forward_arg__", annotation)  # `typing.NamedTuple` wraps the string
+    if not isinstance(source, str):
+        return source
+    return eval(source, vars(sys.modules[module]), {"Mapping": Mapping})  # noqa: S307  (our source, never data)
+
+
+def _is_dataclass(value: object) -> bool:
+    return hasattr(value, "__dataclass_fields__")
+
+
+@cache
+def _list_dataclass_fields(kind: Any) -> tuple[Field[Any], ...]:
+    from dataclasses import fields  # noqa: PLC0415  (see the module's docstring)
+
+    return fields(kind)
 
 
 @cache
 def _map_fields_to_is_required(kind: Any) -> dict[str, bool]:
     """Map each field name of a dataclass or named tuple to whether it is required, that is, has no default."""
-    if is_dataclass(kind):
+    if _is_dataclass(kind):
+        from dataclasses import MISSING, fields  # noqa: PLC0415  (see the module's docstring)
+
         return {item.name: item.default is MISSING and item.default_factory is MISSING for item in fields(kind)}
     return {name: name not in kind._field_defaults for name in kind._fields}
 
