@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
 
@@ -75,38 +76,13 @@ def read_queue_file(home: CommHome, environ: Mapping[str, str]) -> QueueFileCont
 
 def write_queue_file(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
     """Write the prompt queues to disk atomically. Raises OSError."""
-    queues = {
-        key: {**queue._asdict(), "prompts": [prompt._asdict() for prompt in queue.prompts]}
-        for key, queue in stored.queues.items()
-    }
-    JsonFile(home.disk, queue_file_path(environ)).write({"queues": queues, "delivered": list(stored.delivered)})
+    JsonFile(home.disk, queue_file_path(environ)).write(encode_value(stored))
 
 
 def _parse_queue_file(fields: dict[str, Any]) -> QueueFileContents:
-    queues = {key: _parse_queue(queue) for key, queue in fields["queues"].items()}
-    return QueueFileContents(
-        {key: queue for key, queue in queues.items() if queue.prompts}, tuple(map(str, fields["delivered"]))
-    )
-
-
-def _parse_queue(fields: dict[str, Any]) -> StoredPromptQueue:
-    prompts = tuple(
-        StoredPrompt(**_validate_and_filter_queue_fields(prompt, StoredPrompt("", ""))) for prompt in fields["prompts"]
-    )
-    acknowledged = fields.get("acknowledged")
-    queue = StoredPromptQueue(
-        **_validate_and_filter_queue_fields({**fields, "prompts": prompts, "acknowledged": None}, StoredPromptQueue())
-    )
-    return queue._replace(acknowledged=None if acknowledged is None else str(acknowledged))
-
-
-def _validate_and_filter_queue_fields(
-    fields: dict[str, Any], example: StoredPrompt | StoredPromptQueue
-) -> dict[str, Any]:
-    """Drop unknown fields. Raises TypeError if a field's type differs from its type in `example`."""
-    known = {name: fields[name] for name in example._fields if name in fields}
-    for name, value in known.items():
-        expected = type(getattr(example, name))
-        if not isinstance(value, int | float if expected is float else expected):
-            raise TypeError(name)
-    return known
+    queues = {}
+    for key, stored in fields["queues"].items():
+        queue = decode_stored(StoredPromptQueue, stored)
+        if stored["prompts"]:  # a queue without this key is damaged, not empty
+            queues[key] = queue
+    return QueueFileContents(queues, tuple(map(str, fields["delivered"])))

@@ -12,6 +12,7 @@ from types import MappingProxyType
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored_or_none, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.values import AgentStateWhenSnoozed
 
@@ -38,7 +39,8 @@ def read_snoozes(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
         stored = _snooze_file(home, environ).read_or_default_only_if_missing(lambda fields: fields.get(home.path), None)
     except UnreadableError as error:
         return StoredSnoozes(MappingProxyType({}), error.message)
-    parsed = {handle: _parse_snooze(snooze) for handle, snooze in stored.items()} if isinstance(stored, dict) else {}
+    entries = stored.items() if isinstance(stored, dict) else ()
+    parsed = {handle: decode_stored_or_none(AgentStateWhenSnoozed, snooze) for handle, snooze in entries}
     return StoredSnoozes(MappingProxyType({handle: snooze for handle, snooze in parsed.items() if snooze is not None}))
 
 
@@ -50,7 +52,7 @@ def write_snoozes(home: CommHome, environ: Mapping[str, str], by_handle: Mapping
     file = _snooze_file(home, environ)
     try:
         by_home: dict[str, object] = file.read_or_default_only_if_missing(dict, {})
-        by_home[home.path] = {handle: snooze._asdict() for handle, snooze in by_handle.items()}
+        by_home[home.path] = encode_value(by_handle)
         file.write_or_raise_user_error({home_path: snoozes for home_path, snoozes in by_home.items() if snoozes})
     except UnreadableError as error:
         return error.message
@@ -59,13 +61,3 @@ def write_snoozes(home: CommHome, environ: Mapping[str, str], by_handle: Mapping
 
 def _snooze_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
     return JsonFile(home.disk, paths.snoozed_agents_file_path(environ), FILE_LIMIT)
-
-
-def _parse_snooze(stored: object) -> AgentStateWhenSnoozed | None:
-    if not isinstance(stored, dict):
-        return None
-    snooze = AgentStateWhenSnoozed(
-        stored.get("state", ""), stored.get("status_at", ""), stored.get("unread", 0), stored.get("oldest", "")
-    )
-    texts = (snooze.state, snooze.status_at, snooze.oldest)
-    return snooze if all(isinstance(text, str) for text in texts) and type(snooze.unread) is int else None

@@ -8,6 +8,7 @@ in sot-tui's state folder, outside the mail folder. If it is unreadable, mail is
 from __future__ import annotations
 
 from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames
 from sot_tui.fleet.values import MailCountStatus
@@ -91,8 +92,5 @@ def _unopened_file(home: CommHome, own_state: str) -> JsonFile:
 
 
 def _parse_unopened_message(stored: Any) -> UnopenedMessage | None:
-    if not isinstance(stored, list) or len(stored) != len(UnopenedMessage._fields):
-        return None
-    line, mark, at = stored
-    good = type(line) is int and line > 0 and isinstance(mark, str) and isinstance(at, str)
-    return UnopenedMessage(line, mark, at) if good else None
+    parts = decode_stored_or_none(tuple[int, str, str], stored)
+    return UnopenedMessage(*parts) if parts and parts[0] > 0 else None

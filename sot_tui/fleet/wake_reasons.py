@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored_or_none, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.values import MailNoticeFailure
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from typing import Any
 
     from sot_tui.comm.home import CommHome
 
@@ -35,7 +35,7 @@ def read_mail_notice_failures(home: CommHome, environ: Mapping[str, str]) -> dic
     return {
         handle: failure
         for handle, value in stored.items()
-        if (failure := _parse_mail_notice_failure(value)) is not None
+        if (failure := decode_stored_or_none(MailNoticeFailure, value)) is not None
     }
 
 
@@ -43,12 +43,5 @@ def write_mail_notice_failures(
     home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, MailNoticeFailure]
 ) -> None:
     """Store why each agent has not been notified of its unread mail. Raises UnreadableError."""
-    contents = {"at": home.clock.now(), home.path: {handle: value._asdict() for handle, value in by_handle.items()}}
+    contents = {"at": home.clock.now(), home.path: encode_value(by_handle)}
     JsonFile(home.disk, paths.mail_wake_blockers_file_path(environ)).write_or_raise_user_error(contents)
-
-
-def _parse_mail_notice_failure(stored: Any) -> MailNoticeFailure | None:
-    if not isinstance(stored, dict):
-        return None
-    reason, since = stored.get("reason"), stored.get("since")
-    return MailNoticeFailure(reason, since) if isinstance(reason, str) and isinstance(since, (int, float)) else None

@@ -10,6 +10,7 @@ from contextlib import contextmanager
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.values import GitHubRepository, PullRequest, PullRequestStatus
 
@@ -121,21 +122,12 @@ class PullRequestCache:
     def _write_without_expired(self, contents: PullRequestCacheContents) -> None:
         now = self._clock.now()
         repositories = {
-            git_dir: cached._asdict()
-            | {"address": [*cached.address], "pulls": [*map(_encode_pull_request_or_link, cached.pulls)]}
+            git_dir: encode_value(cached) | {"address": [*cached.address]}
             for git_dir, cached in contents.repositories.items()
             if now - (max(cached.polled_at, cached.fetched_at) or now) < EXPIRY_S
         }
-        links = {
-            folder: _encode_pull_request_or_link(link)
-            for folder, link in contents.links.items()
-            if os.path.isdir(folder)
-        }
+        links = {folder: encode_value(link) for folder, link in contents.links.items() if os.path.isdir(folder)}
         self._file.write({"repositories": repositories, "links": links})
-
-
-def _encode_pull_request_or_link(record: PullRequest | FolderPullRequestLink) -> dict[str, object]:
-    return {key: list(value) if isinstance(value, tuple) else value for key, value in record._asdict().items()}
 
 
 def _parse_named_tuple(empty: _Record, fields: dict[str, Any]) -> _Record:

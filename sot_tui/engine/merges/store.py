@@ -72,4 +72,4 @@ def _convert_disk_errors_to_refusals() -> Iterator[None]:
 
 
 def _parse_jobs(fields: dict[str, Any]) -> tuple[MergeJob, ...]:
-    return tuple(json_values.decode_value(MergeJob, json.loads(text), lenient=True) for text in fields["merges"])
+    return tuple(json_values.decode_stored(MergeJob, json.loads(text)) for text in fields["merges"])

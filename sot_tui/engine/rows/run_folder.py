@@ -21,14 +21,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import stored_format
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.json_file import JsonFile, expect_type
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored
 from sot_tui.base.paths import make_folder
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.engine.rows import last_screen
 
 if TYPE_CHECKING:
-    from typing import Any
-
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
     from sot_tui.wake.terminal import ScreenSnapshot
@@ -131,19 +130,7 @@ def read_current_run_id(disk: Disk, row: str) -> str:
 def read_run_record(disk: Disk, row: str, run: str) -> AgentRunRecord | None:
     """Return an agent run's parsed `run.json`, or None if it has none. Raises UnreadableError."""
     return JsonFile(disk, f"{run_folder_path(row, run)}/{_RECORD}", _RECORD_LIMIT).read_or_default_only_if_missing(
-        _parse_run_record, None
-    )
-
-
-def _parse_run_record(fields: dict[str, Any]) -> AgentRunRecord:
-    known = {name: fields[name] for name in AgentRunRecord._fields if name in fields}
-    if (
-        not all(_is_valid_record_field(name, value) for name, value in known.items())
-        or not {"run", "root", "began"} <= known.keys()
-    ):
-        raise ValueError
-    return AgentRunRecord(
-        **{**known, "argv": tuple(expect_type(str, word) for word in expect_type(list, fields["argv"]))}
+        lambda fields: decode_stored(AgentRunRecord, fields), None
     )
 
 
@@ -160,22 +147,6 @@ def mark_agent_exit_reported(disk: Disk, row: str, ended: AgentRunRecord) -> boo
     with suppress(OSError):
         _write_atomically(disk, path, content)
     return True
-
-
-def _is_valid_record_field(name: str, value: object) -> bool:
-    match name:
-        case "run" | "root" | "reason" | "agent_start" | "boot":
-            return isinstance(value, str)
-        case "resumed":
-            return isinstance(value, bool)
-        case "argv":
-            return True
-        case "began":
-            return isinstance(value, (int, float)) and not isinstance(value, bool)
-        case "agent":
-            return isinstance(value, int) and not isinstance(value, bool)
-        case _:
-            return value is None or (isinstance(value, (int, float)) and not isinstance(value, bool))
 
 
 class TerminalAlreadyRunning(NamedTuple):
