@@ -18,10 +18,12 @@ from sot_tui.base import about, json_values, peers
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
+from sot_tui.engine.daemon_channel import DaemonChannel, RequestNotSent, build_command_request
 from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure
 from sot_tui.wire import client as wire, versions
+from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -58,14 +60,6 @@ class EngineConnectFailure(NamedTuple):
     """Whether nobody is listening yet, but an engine may be about to."""
 
 
-class _NoResponse(Exception):
-    """A request to the engine got no usable response. If `unsent` is set, the engine certainly did not run it."""
-
-    def __init__(self, reason: str, *, unsent: bool = False) -> None:
-        super().__init__(reason)
-        self.unsent = unsent
-
-
 async def connect_to_engine(
     home: CommHome, environ: Mapping[str, str], path: str, blocking: ThreadRunner
 ) -> EngineSocketClient | EngineConnectFailure:
@@ -90,7 +84,7 @@ async def connect_to_engine(
         return EngineConnectFailure(f"nobody answers at {path}", may_start_soon=True)
     except TimeoutError:
         return EngineConnectFailure(f"it does not answer within {HANDSHAKE_SECS:g} s")
-    except (_NoResponse, ValueError) as error:
+    except (MachineUnreachable, ValueError) as error:
         return EngineConnectFailure(sanitize_line(f"what it says is not understood: {error}"))
     except OSError as error:
         return EngineConnectFailure(f"{path}: {error.strerror or error}")
@@ -98,8 +92,10 @@ async def connect_to_engine(
         return EngineConnectFailure(error.message)
 
 
-class EngineSocketClient:
+class EngineSocketClient(DaemonChannel):
     """One connection to an engine in another process. Call `handshake` first."""
+
+    _too_large_message = "frame envelope is {size} bytes; cap is {limit}"
 
     def __init__(
         self,
@@ -109,18 +105,15 @@ class EngineSocketClient:
         writer: asyncio.StreamWriter,
         blocking: ThreadRunner,
     ) -> None:
+        super().__init__()
         self._home, self._environ, self._blocking = home, environ, blocking
         self._reader, self._writer = reader, writer
         self.fleet = self._received = Fleet()
         """The engine's fleet, plus this window's own warnings."""
-        self.lost = asyncio.Event()
         self.why_stopped: Callable[[], str | None] = lambda: None
         """Returns a message if the engine's process is known to be stopped, else None."""
-        self._last_id = 0
-        self._pending: dict[int, asyncio.Future[dict[str, Any]]] = {}
         self._listeners: list[Callable[[], None]] = []
         self._changed = asyncio.Event()
-        self._why_lost = ""
         self._version_warning = ""
         self._own_warnings: tuple[ServiceFailure, ...] = ()
         self._tasks = [asyncio.create_task(self._read_frames(), name="sot-remote-in")]
@@ -134,14 +127,13 @@ class EngineSocketClient:
         """Have the engine run a command, and return its result."""
         if stopped := self.why_stopped():
             return command.build_refusal(f"the engine cannot answer: {stopped}")
-        fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
         try:
-            result = json.loads(
-                await self._request_and_collect_json_reply("tui.do", {"command": command.spec.name, "json": fields})
-            )
+            result = await self._request_json("tui.do", build_command_request(command))
             return cast("T", json_values.decode_value(command.spec.result, result, lenient=True))
-        except _NoResponse as error:
-            return command.build_refusal(str(error)) if error.unsent else command.build_failure(str(error))
+        except RequestNotSent as error:
+            return command.build_refusal(error.message)
+        except MachineUnreachable as error:
+            return command.build_failure(error.message)
         except ValueError as error:
             return command.build_failure(f"the answer is not understood: {self._version_warning or error}")
 
@@ -170,14 +162,14 @@ class EngineSocketClient:
             "name": about.format_dashboard_client_name(self._home.procs.pid()),
             "comm_home": self._home.path,
         }
-        welcome = await self._send_request("hello", hello)
+        welcome = await self.request("hello", hello)
         if refusal := wire.DaemonResponse(welcome).error_message:
             return refusal
         if not isinstance(comm_home := welcome.get("comm_home"), str):
             return "it is another daemon, which serves no window"
         if comm_home != self._home.path:
             return f"it serves the message folder {comm_home}"
-        if refusal := wire.DaemonResponse(await self._send_request("tui.window", {})).error_message:
+        if refusal := wire.DaemonResponse(await self.request("tui.window", {})).error_message:
             return refusal
         advice = await self._blocking(lambda: versions.format_upgrade_advice(self._home, self._environ))
         if (version := welcome.get("app_version")) != _get_app_version_at_startup():
@@ -193,49 +185,30 @@ class EngineSocketClient:
         self._tasks.append(asyncio.create_task(self._follow_fleet_changes(), name="sot-remote-fleet"))
         return None
 
-    async def _send_request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
-        """Send a request and return the payload of its response. Raises _NoResponse."""
-        if self.lost.is_set():
-            raise _NoResponse(self._why_lost, unsent=True)
-        request_id = self._last_id = self._last_id + 1
-        data = wire.encode_frame(request_id, "req", op, payload)
-        if len(data) - 1 > wire.FRAME_LIMIT:
-            raise _NoResponse(f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}", unsent=True)
-        response: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
-        self._pending[request_id] = response
+    async def request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
         try:
             async with asyncio.timeout(RESPONSE_SECS):
-                self._writer.write(data)
-                await self._writer.drain()
-                return await response
+                return await super().request(op, payload)
         except TimeoutError as error:
-            raise _NoResponse(f"the engine did not answer within {RESPONSE_SECS:g} s") from error
-        except OSError as error:
-            raise _NoResponse(self._why_lost or "the engine is gone") from error
-        finally:
-            self._pending.pop(request_id, None)
+            raise MachineUnreachable(f"the engine did not answer within {RESPONSE_SECS:g} s") from error
 
-    async def _request_and_collect_json_reply(self, op: str, payload: Mapping[str, Any]) -> str:
-        """Send a request and return its reply's JSON text, fetching all parts of a long one. Raises _NoResponse."""
-        parts: list[str] = []
-        while True:
-            response = await self._send_request(op, payload)
-            error, part = wire.DaemonResponse(response).error_message, response.get("json")
-            if str(response.get("code")) in versions.UNKNOWN_COMMAND_CODES:
-                raise _NoResponse(self._version_warning or error, unsent=True)
-            if error or not isinstance(part, str):
-                raise _NoResponse(error or "the answer holds no text")
-            parts.append(part)
-            if "more" not in response:
-                return "".join(parts)
-            op, payload = "tui.more", {"ticket": response["more"]}
+    async def _request_json(self, op: str, payload: Mapping[str, Any]) -> Any:
+        """Send a request and parse its reply's JSON text. Raises MachineUnreachable or ValueError."""
+        response, text = await self.request_and_collect_reply(op, payload)
+        if response.error_code in versions.UNKNOWN_COMMAND_CODES:
+            raise RequestNotSent(self._version_warning or response.error_message)
+        if response.error_message or not text:
+            raise MachineUnreachable(response.error_message or "the answer holds no text")
+        return json.loads(text)
+
+    def _write(self, data: bytes) -> None:
+        self._writer.write(data)
 
     async def _read_frames(self) -> None:
         try:
             while (frame := wire.decode_frame((await self._reader.readuntil(b"\n"))[:-1])) is not None:
-                response = self._pending.get(frame.number) if frame.kind == "res" else None
-                if response is not None and not response.done():
-                    response.set_result(frame.payload if isinstance(frame.payload, dict) else {})
+                if frame.kind == "res":
+                    self._resolve_request(frame.number, frame.payload if isinstance(frame.payload, dict) else {})
                 elif frame.kind == "evt" and frame.op == "tui.changed":
                     self._changed.set()
             self._disconnect("what it says is no frame")
@@ -255,7 +228,7 @@ class EngineSocketClient:
                 if not self.lost.is_set():
                     self._publish_fleet()
                 await asyncio.sleep(FETCH_PAUSE_SECS)
-        except (_NoResponse, ValueError) as error:
+        except (MachineUnreachable, ValueError) as error:
             self._disconnect(f"its fleet is not understood: {error}")
 
     async def _warn_if_engine_unresponsive(self) -> None:
@@ -269,19 +242,15 @@ class EngineSocketClient:
                 self._publish_fleet(f"{late}: what is shown may be old, and nothing is written")
 
     async def _fetch_fleet(self) -> None:
-        delta = json.loads(await self._request_and_collect_json_reply("tui.state", {}))
+        delta = await self._request_json("tui.state", {})
         self._received = fleet_deltas.apply_fleet_delta(self._received, delta)
 
     def _disconnect(self, reason: str) -> None:
         """End the connection, and fail every pending request."""
         if self.lost.is_set():
             return
-        self._why_lost = reason
-        self.lost.set()
+        self.abort(MachineUnreachable(reason))
         self._writer.transport.abort()
-        for response in self._pending.values():
-            if not response.done():
-                response.set_exception(_NoResponse(reason))
         self._received = self._received._replace(revision=self._received.revision + 1)
         self._publish_fleet(sanitize_line(f"{reason}; this dashboard takes over, or joins the one that does"))
 

@@ -8,7 +8,6 @@ event loop only. It never blocks that loop.
 from __future__ import annotations
 
 import asyncio
-import json
 import secrets
 from contextlib import suppress
 from functools import partial
@@ -19,10 +18,11 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
+from sot_tui.engine.daemon_channel import RequestNotSent, build_command_request
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
-from sot_tui.engine.machines.ssh_connection import RequestNotSent, SshDaemonConnection
+from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry, user_check
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command, TerminalViewer
-    from sot_tui.engine.machines.ssh_connection import RemoteDaemonResponse
+    from sot_tui.engine.daemon_channel import CollectedReply
     from sot_tui.wire.machines.stored import RemoteMachine
 
 T = TypeVar("T")
@@ -288,8 +288,9 @@ class RemoteEngineClient:
         if (connection := self._connection) is None:
             return command.build_refusal(self._explain_why_not_connected())
         sent = _CommandWithLostReply(command, secrets.token_hex(12), self._home.clock.now(), self._daemon.session)
-        fields = json.dumps(json_values.encode_command(command), separators=(",", ":"))
-        request = {"command": command.spec.name, "json": fields, **({"once": sent.id} if writes else {})}
+        request = build_command_request(command)
+        if writes:
+            request["once"] = sent.id
         try:
             self._log_command(command, "sent")
             reply = await connection.request_and_collect_reply("tui.do", request)
@@ -322,7 +323,7 @@ class RemoteEngineClient:
             write = partial(command_log.log_command, self._home, self._environ, self.machine, command.spec.name)
             self._start_task(self._log_thread.run(partial(write, outcome)))
 
-    async def _decode_result(self, command: Command[T], reply: RemoteDaemonResponse) -> T:
+    async def _decode_result(self, command: Command[T], reply: CollectedReply) -> T:
         if reply.response.error_code in versions.UNKNOWN_COMMAND_CODES:
             return command.build_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
         if reply.response.error_message:
@@ -372,7 +373,7 @@ class RemoteEngineClient:
             f"the background service on {name} has restarted, so check whether this arrived"
         )
 
-    async def _ask_daemon_whether_command_ran(self, sent: _CommandWithLostReply) -> RemoteDaemonResponse:
+    async def _ask_daemon_whether_command_ran(self, sent: _CommandWithLostReply) -> CollectedReply:
         while True:
             await self._connected.wait()
             with suppress(MachineUnreachable):

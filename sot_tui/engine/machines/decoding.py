@@ -16,7 +16,7 @@ from sot_tui.wire.machines import untrusted
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.engine.machines.ssh_connection import RemoteDaemonResponse
+    from sot_tui.engine.daemon_channel import CollectedReply
     from sot_tui.fleet.values import Fleet
 
 ENTRIES_LIMIT = 5000
@@ -28,10 +28,7 @@ def apply_remote_fleet_delta(before: Fleet, text: str) -> Fleet:
 
     Sessions' tmux panes and attach commands are dropped, because they would be opened or run on this machine.
     """
-    try:
-        fleet = fleet_deltas.apply_fleet_delta(before, untrusted.parse_untrusted_json(text))
-    except json_values.JsonDecodingError as error:
-        raise ValueError(str(error)) from error
+    fleet = fleet_deltas.apply_fleet_delta(before, untrusted.parse_untrusted_json(text))
     if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
         raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
     if fleet.sessions is before.sessions:
@@ -41,7 +38,7 @@ def apply_remote_fleet_delta(before: Fleet, text: str) -> Fleet:
     return fleet._replace(sessions=MappingProxyType(sessions))
 
 
-def decode_stopped_terminal(reply: RemoteDaemonResponse) -> TerminalUnavailable:
+def decode_stopped_terminal(reply: CollectedReply) -> TerminalUnavailable:
     """Decode a remote daemon's reply about a terminal that could not be opened: the reason and its last screen.
 
     A malformed screen is left out.

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, Self
 
-from sot_tui.base.text import sanitize_line
+from sot_tui.engine.daemon_channel import DaemonChannel, RequestNotSent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import ssh, untrusted
@@ -37,33 +37,23 @@ _CHUNK = 1 << 16
 _EXIT_SECS = 1.0
 
 
-class RequestNotSent(MachineUnreachable):
-    """A request never left this machine, so it certainly did not run."""
+class SshDaemonConnection(DaemonChannel):
+    """A connection to a remote daemon. Create it with `open`.
 
-
-class RemoteDaemonResponse(NamedTuple):
-    """A remote daemon's response. `text` is the JSON text that came with it, joined if it was sent in parts."""
-
-    response: wire.DaemonResponse
-    text: str
-
-
-class SshDaemonConnection:
-    """A connection to a remote daemon. Create it with `open`; once `lost` is set, every request fails."""
+    Requests have no timeout, because a merge may take minutes. `_ping_and_abort_on_timeout` detects a dead connection.
+    """
 
     def __init__(self, home: CommHome, machine: RemoteMachine, process: Popen[bytes], on_event: EventHandler) -> None:
+        super().__init__()
+        self._max_reply_chars = untrusted.REPLY_CHARS
         self._home, self._machine, self._process, self._on_event = home, machine, process, on_event
-        self.lost = asyncio.Event()
-        self.error = MachineUnreachable("the connection was closed")
-        """Why the connection ended."""
         self.heard_at = home.clock.now()
         """When the last byte arrived, on this machine's clock."""
         self._reader = asyncio.StreamReader()
         self._input: asyncio.WriteTransport | None = None
         self._transports: list[asyncio.BaseTransport] = []
         self._stderr = _StderrTail()
-        self._pending: dict[int, asyncio.Future[dict[str, Any]]] = {}
-        self._last_id = self._silent_checks = self._banner_bytes = 0
+        self._silent_checks = self._banner_bytes = 0
         self._has_answered = False
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -105,51 +95,6 @@ class SshDaemonConnection:
             asyncio.create_task(self._ping_and_abort_on_timeout(), name="sot-ssh-watch"),
         ]
 
-    def send_request(self, op: str, payload: Mapping[str, Any]) -> asyncio.Future[dict[str, Any]]:
-        """Send a request at once and return the future of its response. Raises RequestNotSent."""
-        self._last_id += 1
-        self._write_frame(self._last_id, "req", op, payload)
-        response = self._pending[self._last_id] = asyncio.get_running_loop().create_future()
-        return response
-
-    def send_event(self, op: str, payload: Mapping[str, Any]) -> None:
-        """Send a frame that gets no response. Raises RequestNotSent."""
-        self._write_frame(0, "evt", op, payload)
-
-    async def request_and_collect_reply(self, op: str, payload: Mapping[str, Any]) -> RemoteDaemonResponse:
-        """Send a request and collect all parts of its reply. Raises MachineUnreachable or its subclass RequestNotSent.
-
-        There is no timeout, because a merge may take minutes. `_ping_and_abort_on_timeout` detects a dead connection
-        instead.
-        """
-        first = part = await self.send_request(op, payload)
-        texts: list[str] = []
-        length = 0
-        while isinstance(text := part.get("json"), str):
-            texts.append(text)
-            length += max(len(text), _CHUNK)
-            if length > untrusted.REPLY_CHARS:
-                raise self.abort("it sent a reply that is too long")
-            if not isinstance(part.get("more"), int):
-                break
-            try:
-                part = await self.send_request("tui.more", {"ticket": part["more"]})
-            except RequestNotSent:
-                raise self.error from None  # the request itself was sent
-        return RemoteDaemonResponse(wire.DaemonResponse(first), "".join(texts))
-
-    def abort(self, reason: str | MachineUnreachable) -> MachineUnreachable:
-        """End the connection, fail every pending request, and return the error that they get."""
-        if not self.lost.is_set():
-            self.error = MachineUnreachable(sanitize_line(reason, 200)) if isinstance(reason, str) else reason
-            self.lost.set()
-            for response in self._pending.values():
-                if not response.done():
-                    response.set_exception(self.error)
-                    response.exception()  # mark it as retrieved: nobody waits for a ping
-            self._pending.clear()
-        return self.error
-
     async def close(self) -> None:
         """End the connection and its ssh process."""
         self.abort("the connection was closed")
@@ -171,12 +116,9 @@ class SshDaemonConnection:
             if self._process.poll() is not None or self._home.clock.monotonic() > deadline:
                 return self._process.returncode
 
-    def _write_frame(self, number: int, kind: str, op: str, payload: Mapping[str, Any]) -> None:
-        if self.lost.is_set() or self._input is None:
+    def _write(self, data: bytes) -> None:
+        if self._input is None:
             raise RequestNotSent(self.error.message)
-        data = wire.encode_frame(number, kind, op, payload)
-        if len(data) - 1 > wire.FRAME_LIMIT:
-            raise RequestNotSent(f"the request has {len(data) - 1} bytes, and the limit is {wire.FRAME_LIMIT}")
         if self._input.get_write_buffer_size() > untrusted.REPLY_CHARS:
             raise RequestNotSent(self.abort("it does not read what is sent").message)
         if not self._input.is_closing():  # otherwise ssh has exited, and the reader is about to report why
@@ -210,9 +152,7 @@ class SshDaemonConnection:
                 raise ValueError("a line is not a frame")
         elif frame.kind == "res":
             self._has_answered = True
-            response = self._pending.pop(frame.number, None)
-            if response is not None and not response.done():
-                response.set_result(frame.payload)
+            self._resolve_request(frame.number, frame.payload)
         elif frame.kind == "evt" and not self.lost.is_set():
             await self._on_event(frame.op, frame.payload)
 

@@ -45,7 +45,7 @@ class MachineStatus(NamedTuple):
 
 
 class MachineUnreachable(RefusedError):
-    """Another machine's daemon could not be reached, or the connection to it broke."""
+    """A machine's daemon could not be reached, or the connection to it broke."""
 
 
 class LoginFailed(MachineUnreachable):

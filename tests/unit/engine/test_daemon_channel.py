@@ -1,0 +1,39 @@
+"""A long reply that breaks off, on any transport."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+
+import pytest
+
+from sot_tui.engine.daemon_channel import DaemonChannel, RequestNotSent
+from sot_tui.wire.machines.status import MachineUnreachable
+
+
+class ScriptedChannel(DaemonChannel):
+    """Gives the responses in order, and is lost right after the last."""
+
+    def __init__(self, *responses: dict[str, object]) -> None:
+        super().__init__()
+        self._responses = list(responses)
+
+    def _write(self, data: bytes) -> None:
+        asyncio.get_running_loop().call_soon(self._respond, json.loads(data)["id"])
+
+    def _respond(self, number: int) -> None:
+        self._resolve_request(number, self._responses.pop(0))
+        if not self._responses:
+            self.abort("gone")
+
+
+async def test_reply_when_lost_between_parts_then_the_command_may_have_run() -> None:
+    with pytest.raises(MachineUnreachable, match="gone") as caught:
+        await ScriptedChannel({"json": "[", "more": 1}).request_and_collect_reply("tui.do", {})
+    assert not isinstance(caught.value, RequestNotSent)
+
+
+async def test_reply_when_a_later_part_is_refused_then_has_its_error() -> None:
+    channel = ScriptedChannel({"json": "[", "more": 1}, {"error": "no such ticket"})
+    reply = await channel.request_and_collect_reply("tui.do", {})
+    assert reply.response.error_message == "no such ticket"
