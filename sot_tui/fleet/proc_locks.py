@@ -11,8 +11,8 @@ import os
 import sys
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.lock_table import KernelLockEntry, parse_proc_locks
 from sot_tui.base.process_backends import procfs
+from sot_tui.base.process_backends.lock_table import KernelLockEntry, parse_proc_locks
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.comm.mounts import FRESH_READ_TYPES, NETWORK_TYPES, find_mount_for_path_cached
 

@@ -15,12 +15,12 @@ PRELOADING = ["engine.daemon", "screens.launch", "verbs.notifyd", "verbs.prompt_
 MACOS_BACKEND = "sot_tui.base.process_backends.psutil_backend"
 """Linux never loads it. On macOS the first question about a process does, at startup."""
 NOT_NEEDED_LATER = {
-    "agents.doors.server_companion": {"base.lock_table": "only for finding who holds a lock"},
+    "agents.doors.server_companion": {"base.process_backends.lock_table": "only for finding who holds a lock"},
     "engine.rows.capsule": {
         "base.config": "read at the start, in a child process",
         "base.darwin": "loaded at the start on macOS",
         "base.process_backends.psutil_backend": "loaded at the start on macOS",
-        "base.lock_table": "only for finding who holds a lock",
+        "base.process_backends.lock_table": "only for finding who holds a lock",
         "base.process_backends.posix_lock": "only on macOS, for a detached caller, which is refused without it",
         "base.text": "only for jsonline.encode, which a capsule does not call",
         "comm.names": "only for listing accounts",

@@ -103,7 +103,7 @@ def has_file_open(pid: int, path: str) -> bool:
 
 
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:  # noqa: ARG001  (the kernel names every holder)
-    from sot_tui.base import lock_table  # noqa: PLC0415  (hooks rarely need it)
+    from sot_tui.base.process_backends import lock_table  # noqa: PLC0415  (hooks rarely need it)
 
     with open(LOCKS, "rb") as file:
         holders = {entry.inode: entry.pid for entry in lock_table.parse_proc_locks(file.read()) if not entry.waiting}
@@ -115,7 +115,7 @@ def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[
 
 def holds_exclusive_flock(pid: int, path: str) -> bool:
     """Return whether a process holds an exclusive flock(2) lock on a file."""
-    from sot_tui.base import lock_table  # noqa: PLC0415  (as above)
+    from sot_tui.base.process_backends import lock_table  # noqa: PLC0415  (as above)
 
     details = b"".join(
         _read_proc_pid_file(pid, f"fdinfo/{descriptor}") for descriptor in _find_descriptors_for_file(pid, path)

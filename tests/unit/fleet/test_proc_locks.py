@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base import lock_table
-from sot_tui.base.lock_table import KernelLockEntry
+from sot_tui.base.process_backends import lock_table
+from sot_tui.base.process_backends.lock_table import KernelLockEntry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet import proc_locks
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
