@@ -20,7 +20,7 @@ SET_UP = """
 git config --global user.name Ann; git config --global user.email ann@example.org
 git init -qb main; git commit -qm first --allow-empty; git switch -qc work
 echo 1 >feature; git add .; git commit -qm Add
-git config sot-tui.check 'echo "checked in $HOME"; test -e "$HOME/mended"'
+git config sot-tui.check 'echo "checked in $HOME"; test ! -e feature || test -e "$HOME/mended"'
 """
 
 

@@ -220,13 +220,16 @@ def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in
 
 def test_defaults_when_a_worktree_is_asked_then_they_are_its_projects_and_a_damaged_file_is_kept(environ, tmp_path):
     write(tmp_path / "tree/.git", f"gitdir: {tmp_path}/api/.git/worktrees/tree\n")
-    start_defaults.save_start_defaults(HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"])
+    start_defaults.save_start_defaults(
+        HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"], worktree=True
+    )
     start_defaults.save_start_defaults(HOME, environ, f"{tmp_path}/tree", "codex", None)
     assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/tree") == (
         "codex",
         {"claude": ("--model", "a")},
+        True,
     )
-    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == ("", {})
+    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == ("", {}, False)
     path = write(Path(paths.tui_state_folder(environ), "start-defaults.json"), "{")
     with pytest.raises(SotError, match="damaged"):
         start_defaults.save_start_defaults(HOME, environ, "/api", "claude", [])
