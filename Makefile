@@ -15,8 +15,8 @@ WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) 
 unexport PYTHONDONTWRITEBYTECODE
 # In a fresh clone, compile the tests once (two halves in parallel) instead of in every worker.
 COMPILE := $(BIN)/python -m pytest --collect-only > /dev/null
-HALF := tests/unit tests/contract tests/notify tests/faults
-PRECOMPILE := test -d tests/screens/__pycache__ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; }
+HALF := tests/protocol tests/system tests/notify
+PRECOMPILE := test -d tests/dashboard/screens/__pycache__ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; }
 PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 # With SKIP=test, `test-all` and `check` leave out the tests that `make test` runs.
 SKIPS_TEST := $(filter test,$(SKIP))
@@ -61,7 +61,7 @@ test-all: $(STAMP) ## run all tests except the torture and live ones (SKIP=test:
 	$(PYTEST) $(if $(SKIPS_TEST),-m "slow and not torture and not live")
 
 fast: $(STAMP) ## run the unit and protocol tests (under a minute)
-	$(BIN)/python -m pytest -n $$(( $(WORKERS) / 2 )) --dist worksteal -q tests/unit tests/contract
+	$(BIN)/python -m pytest -n $$(( $(WORKERS) / 2 )) --dist worksteal -q tests/*/unit tests/protocol/contract
 
 check: $(STAMP) ## check lint, format, types, portability, import layers and cycles, slow imports, protocol coverage, dependencies
 	$(BIN)/ruff check
@@ -71,7 +71,7 @@ check: $(STAMP) ## check lint, format, types, portability, import layers and cyc
 	$(BIN)/python tools/platform_paths.py
 	$(BIN)/lint-imports
 	$(BIN)/python tools/import_cycles.py
-	$(if $(SKIPS_TEST),,$(BIN)/python -m pytest -q tests/test_imports.py)
+	$(if $(SKIPS_TEST),,$(BIN)/python -m pytest -q tests/system/test_imports.py)
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .
 
@@ -92,7 +92,7 @@ live: $(STAMP) ## install the newest agents and test them against a fake API (AR
 	$(BIN)/python tools/live.py $(ARGS)
 
 snapshots: $(STAMP) ## regenerate the screen snapshots; review each before you commit it
-	$(BIN)/python -m pytest tests/screens --snapshot-update
+	$(BIN)/python -m pytest tests/*/screens --snapshot-update
 
 pictures: $(STAMP) ## regenerate the pictures in docs/pictures/; review each before you commit it
 	$(BIN)/python -m tools.pictures

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from bench.claude import SETTLE_SECS, private_machine
 from bench.shared.measure import Figure
-from tests.live.fake_api import FakeModelApi
-from tests.machine import until
+from tests.support.machine import until
+from tests.system.live.fake_api import FakeModelApi
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.suites import is_slow
+from tests.support.suites import is_slow
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 os.environ["TEXTUAL_ANIMATIONS"] = "none"
 os.environ.pop("TEXTUAL_THEME", None)
 
-pytest.register_assert_rewrite("tests.screens.pictures")  # shows the details when a snapshot differs
+pytest.register_assert_rewrite("tests.support.screens.pictures")  # shows the details when a snapshot differs
 
 # No deadlines, because a flush can take any time. The `too_slow` check would only measure how busy the machine is. CI
 # uses the same examples in every run. `make torture` repeats the property tests with the `thorough` profile.
@@ -68,7 +68,7 @@ def pytest_itemcollected(item):
 def pytest_collection_finish():
     """Prepare what all tests of this process share."""
     if "textual.app" in sys.modules:
-        from tests.screens import style_cache  # imported late, because many runs need no Textual
+        from tests.support.screens import style_cache  # imported late, because many runs need no Textual
 
         style_cache.install()
     gc.freeze()  # scanning the collected tests and their modules would cost seconds in each garbage collection

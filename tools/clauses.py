@@ -3,7 +3,7 @@
 
     tools/clauses.py                       check, and print the counts
     tools/clauses.py --missing             list the rules that have no test yet
-    tools/clauses.py --hold LCK-03 tests/contract/test_lock.py::test_x ...   record the tests of one rule
+    tools/clauses.py --hold LCK-03 tests/protocol/contract/test_lock.py::test_x ...   record the tests of one rule
 
 A rule is a paragraph, list item or table row that begins with its ids in bold. The table states how many ids each
 section has, and how many there are in all, so a lost id is noticed even if both its row and its rule are gone.

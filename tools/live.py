@@ -72,7 +72,7 @@ def main(arguments: list[str]) -> int:
         "2",
         "-m",
         "quick" if pinned else "live",
-        "tests/live",
+        "tests/system/live",
         *pytest_arguments,
     ]
     return subprocess.run(command, check=False).returncode

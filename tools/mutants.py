@@ -36,7 +36,12 @@ if TYPE_CHECKING:
 ROOT = Path(__file__).parents[1]
 _PACKAGES = ("base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup", "wake")
 DEFAULT_PATHS = (*(f"sot_tui/{package}" for package in _PACKAGES), "sot_tui/notify/claims.py")
-QUICK_TESTS = ("tests/unit", "tests/contract", "tests/faults", "tests/properties", "tests/notify/test_claims.py")
+QUICK_TESTS = (
+    *sorted(str(path.relative_to(ROOT)) for kind in ("unit", "properties") for path in ROOT.glob(f"tests/*/{kind}")),
+    "tests/protocol/contract",
+    "tests/protocol/faults",
+    "tests/notify/test_claims.py",
+)
 """Tests that run inside the pytest process, so that coverage shows which lines each one executes."""
 TEST_BUDGET_SECS = 20.0
 """The time budget for one mutant's tests. The shortest tests are chosen until it is used up."""
@@ -45,19 +50,19 @@ HANGING_SECS, HANGING_FACTOR = 10.0, 6.0
 PROCESS_TIMEOUT_SECS = 240.0
 """The time limit for tests that run in a new process."""
 PROCESS_TESTS = {
-    "sot_tui/wire/bridge.py": ("tests/e2e/verbs/test_wire_process.py", "tests/e2e/test_sotd.py"),
+    "sot_tui/wire/bridge.py": ("tests/protocol/e2e/test_wire_process.py", "tests/system/e2e/test_sotd.py"),
     **{
-        str(path.relative_to(ROOT)): ("tests/e2e/verbs/test_json.py", "tests/e2e/verbs/test_verbs_process.py")
+        str(path.relative_to(ROOT)): ("tests/system/e2e/test_json.py", "tests/protocol/e2e/test_verbs_process.py")
         for path in ROOT.glob("sot_tui/setup/checks/*.py")
     },
-    "sot_tui/fleet/scan.py": ("tests/e2e/verbs/test_verbs_process.py", "tests/e2e/verbs/test_json.py"),
-    "sot_tui/base/disk.py": ("tests/unit/comm/test_mount_watch.py", "tests/e2e/verbs/test_flushes.py"),
-    "sot_tui/wire/endpoints.py": ("tests/unit/wire/test_endpoints.py",),
+    "sot_tui/fleet/scan.py": ("tests/protocol/e2e/test_verbs_process.py", "tests/system/e2e/test_json.py"),
+    "sot_tui/base/disk.py": ("tests/protocol/unit/comm/test_mount_watch.py", "tests/protocol/e2e/test_flushes.py"),
+    "sot_tui/wire/endpoints.py": ("tests/protocol/unit/wire/test_endpoints.py",),
     # Coverage attributes code that runs at import to no test.
     "sot_tui/comm/registry_lock.py": (
-        "tests/unit/comm/test_registry_lock.py::test_turn_when_forked_inside_then_the_child_has_its_own",
+        "tests/protocol/unit/comm/test_registry_lock.py::test_turn_when_forked_inside_then_the_child_has_its_own",
     ),
-    "sot_tui/base/text.py": ("tests/unit/base/test_text.py",),
+    "sot_tui/base/text.py": ("tests/system/unit/base/test_text.py",),
 }
 """For each file, the tests that need a new process. They run on mutants that survive the quick tests."""
 ACCEPTED_FILE = ROOT / "docs" / "internals" / "mutants" / "accepted.toml"

@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).parents[1]
-WAKE_POLICY_TESTS = "tests/unit/wake/test_wake_policy.py"
-WAKE_RECORDING_TESTS = "tests/unit/wake/test_wake_recordings.py"
-FAULT_TESTS_PREFIX = "tests/faults/test"
+WAKE_POLICY_TESTS = "tests/terminals/unit/wake/test_wake_policy.py"
+WAKE_RECORDING_TESTS = "tests/terminals/unit/wake/test_wake_recordings.py"
+FAULT_TESTS_PREFIX = "tests/protocol/faults/test"
 
 
 class Mutation(NamedTuple):
@@ -33,7 +33,9 @@ class Mutation(NamedTuple):
 
 
 def _lock(description: str, original: str, replacement: str, test: str = "test_registry_lock.py") -> Mutation:
-    return Mutation(description, "sot_tui/comm/registry_lock.py", original, replacement, f"tests/unit/comm/{test}")
+    return Mutation(
+        description, "sot_tui/comm/registry_lock.py", original, replacement, f"tests/protocol/unit/comm/{test}"
+    )
 
 
 def _answer(description: str, file: str, original: str, replacement: str, test: str) -> Mutation:
@@ -42,12 +44,16 @@ def _answer(description: str, file: str, original: str, replacement: str, test: 
 
 def _proof(description: str, original: str, replacement: str) -> Mutation:
     return Mutation(
-        description, "sot_tui/base/process_proof.py", original, replacement, "tests/unit/base/test_process_proof.py"
+        description,
+        "sot_tui/base/process_proof.py",
+        original,
+        replacement,
+        "tests/system/unit/base/test_process_proof.py",
     )
 
 
 def _registry(description: str, original: str, replacement: str) -> Mutation:
-    tests = f"tests/unit/comm/test_registry.py {FAULT_TESTS_PREFIX}_registry_faults.py"
+    tests = f"tests/protocol/unit/comm/test_registry.py {FAULT_TESTS_PREFIX}_registry_faults.py"
     return Mutation(description, "sot_tui/comm/registry.py", original, replacement, tests)
 
 
@@ -57,13 +63,17 @@ def _inbox(description: str, original: str, replacement: str) -> Mutation:
         "sot_tui/comm/inbox.py",
         original,
         replacement,
-        f"tests/unit/comm/test_inbox.py {FAULT_TESTS_PREFIX}_inbox_faults.py",
+        f"tests/protocol/unit/comm/test_inbox.py {FAULT_TESTS_PREFIX}_inbox_faults.py",
     )
 
 
 def _comm(file: str, description: str, original: str, replacement: str, package: str = "comm") -> Mutation:
     return Mutation(
-        description, f"sot_tui/{package}/{file}.py", original, replacement, f"tests/unit/{package}/test_{file}.py"
+        description,
+        f"sot_tui/{package}/{file}.py",
+        original,
+        replacement,
+        str(next(ROOT.glob(f"tests/*/unit/{package}/test_{file}.py")).relative_to(ROOT)),
     )
 
 
@@ -148,10 +158,10 @@ MUTATIONS = (
     Mutation("two missing lock managers count as equal",
              "sot_tui/comm/mounts.py", "record.manager == own_manager != NO_MANAGER",
              "record.manager == own_manager",
-             "tests/unit/comm/test_lock_manager.py"),
+             "tests/protocol/unit/comm/test_lock_manager.py"),
     Mutation("another machine's record is replaced", "sot_tui/comm/mounts.py",
              "elif record.writer and record.writer == _own_machine_id(home):", "elif True:",
-             "tests/unit/comm/test_lock_manager.py"),
+             "tests/protocol/unit/comm/test_lock_manager.py"),
     _comm("routes", "a stale session gets mail", "if not registry.is_entry_recently_seen(entry, home.clock.now()):",
           "if False:", "session"),
     _claims("a completion is claimed twice", "if key in self._claims:", "if False:"),

@@ -43,11 +43,11 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.fake_system import JumpingClock, MountedDisk
-from tests.screens.fleets import NOW
-from tests.screens.list.scenes import Scene
-from tests.screens.merge_scene import FAILING, PROMPT
-from tests.screens.pilot import render_screen_lines
+from tests.support.fake_system import JumpingClock, MountedDisk
+from tests.support.screens.fleets import NOW
+from tests.support.screens.merge_scene import FAILING, PROMPT
+from tests.support.screens.pilot import render_screen_lines
+from tests.support.screens.scenes import Scene
 from tools.demo_records import TranscriptWriter
 
 if TYPE_CHECKING:

@@ -74,4 +74,4 @@ jobs:
       - name: Test what differs on macOS
         # Much of the remaining suite inspects Linux itself, through /proc, strace and namespaces.
         if: ${{ !cancelled() }}
-        run: .venv/bin/python -m pytest tests/macos/test_desktop.py tests/macos/test_disk_names.py tests/macos/test_self_test.py
+        run: .venv/bin/python -m pytest tests/system/macos/test_desktop.py tests/system/macos/test_disk_names.py tests/system/macos/test_self_test.py

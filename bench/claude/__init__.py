@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 from bench.shared.measure import Figure
-from tests.live import agent_setup
-from tests.live.fake_api import FakeModelApi, ToolCall
-from tests.machine import AgentInRow, Machine, until
+from tests.support.machine import AgentInRow, Machine, until
+from tests.system.live import agent_setup
+from tests.system.live.fake_api import FakeModelApi, ToolCall
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

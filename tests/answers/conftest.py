@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from tests.answers.scripted_claude import ScriptedClaude
-from tests.machine import machine
+from tests.support.machine import machine
 
 __all__ = ["machine"]
 

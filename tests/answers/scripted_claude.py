@@ -7,7 +7,7 @@ import time
 from itertools import count
 from uuid import uuid4
 
-from tests.machine import until
+from tests.support.machine import until
 
 SILENT = (0, "", "")
 _LOOP = 'exec 3<>"$0/jobs"; echo $$ >"$0/pid"; while read -r job <&3; do sh "$job" & done'

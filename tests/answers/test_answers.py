@@ -14,10 +14,10 @@ import pytest
 
 from sot_tui.base import paths
 from tests.answers.scripted_claude import SILENT, ScriptedClaude, ScriptedProcess, answer_socket_path
-from tests.e2e.cli_sandbox import COMMAND
-from tests.e2e.verbs.test_verbs_process import beneath
-from tests.forking import preloaded
-from tests.machine import until
+from tests.protocol.e2e.test_verbs_process import beneath
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.forking import preloaded
+from tests.support.machine import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="the door needs /proc")]
 

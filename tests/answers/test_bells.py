@@ -9,9 +9,9 @@ import pytest
 from sot_tui.engine.client import ReadInbox, YesNoUnknown
 from sot_tui.session.announced_mail import NOTICE
 from tests.answers.scripted_claude import SILENT
-from tests.e2e.cli_sandbox import COMMAND
-from tests.machine import until
-from tests.screens.real_engine import joined_dashboard
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import until
+from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.e2e
 WOKEN = (2, "", f"{NOTICE}\n")

@@ -14,9 +14,9 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import server_thread
 from sot_tui.wire import client
 from tests.answers.scripted_claude import wait_for_file_text
-from tests.e2e.cli_sandbox import COMMAND
-from tests.e2e.verbs.test_verbs_process import beneath
-from tests.machine import until
+from tests.protocol.e2e.test_verbs_process import beneath
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import until
 
 pytestmark = pytest.mark.e2e
 

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.hooks import hook_server
 from sot_tui.session.announced_mail import NOTICE
-from tests.e2e.cli_sandbox import COMMAND
+from tests.support.e2e.cli_sandbox import COMMAND
 
 pytestmark = pytest.mark.e2e
 SUBAGENT_POLL = {"tool_name": "Bash", "agent_id": "a1", "tool_input": {"command": "sot-tui poll"}}

@@ -8,10 +8,10 @@ import pytest
 
 from sot_tui.engine.client import CommandOrigin, CommandOriginChannel
 from sot_tui.engine.refusal_log import BURST, REFILL_SECS, RefusalLogRateLimiter
+from tests.answers.questions.conftest import read_event_log
 from tests.answers.test_answers import DIALOG, TYPE_ONE
-from tests.e2e.cli_sandbox import COMMAND
-from tests.machine import until
-from tests.questions.conftest import read_event_log
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="the origin comes from /proc")]
 

@@ -1,7 +1,7 @@
 import pytest
 
 from tests.changes.repos import FakeGh, repository
-from tests.screens.pilot import patient_pilot
+from tests.support.screens.pilot import patient_pilot
 
 __all__ = ["patient_pilot"]
 

@@ -9,7 +9,7 @@ from sot_tui.work import diff
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import DiffRange, ReviewedVersion
-from tests.screens.real_engine import joined_dashboard, put_entries
+from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 CODE = "".join(f"value_{number} = {number}\n" for number in range(1, 41))
 GIT = ["git", "-c", "user.name=T", "-c", "user.email=t@example.com", "-c", "protocol.file.allow=always"]

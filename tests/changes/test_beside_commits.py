@@ -9,8 +9,8 @@ import pytest
 
 from sot_tui.base import paths
 from tests.changes.repos import GIT, commit, files_below, git
-from tests.e2e.terminal import Terminal
-from tests.screens.real_engine import put_entries
+from tests.support.e2e.terminal import Terminal
+from tests.support.screens.real_engine import put_entries
 
 pytestmark = [pytest.mark.e2e, pytest.mark.lock]
 

@@ -15,7 +15,7 @@ from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecaster
 from tests.changes.repos import CODE, commit, files_below, git, wait_for_texts, worktree
-from tests.screens.real_engine import DEADLINE_SECS, HOST, joined_dashboard, put_entries
+from tests.support.screens.real_engine import DEADLINE_SECS, HOST, joined_dashboard, put_entries
 
 
 def edit(line, value):

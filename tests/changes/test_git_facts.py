@@ -13,9 +13,9 @@ from sot_tui.work import changes, checkout, diff, new_worktree, summary
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.values import DiffRange
 from tests.changes.repos import CODE, commit, file_stats, files_below, git, repository, review_folder
-from tests.e2e.cli_sandbox import CliSandbox
-from tests.e2e.verbs.test_json import asked
-from tests.screens.real_engine import put_entries
+from tests.support.e2e.cli_sandbox import CliSandbox
+from tests.support.screens.real_engine import put_entries
+from tests.system.e2e.test_json import asked
 
 
 def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_untouched(tmp_path):

@@ -12,7 +12,7 @@ from sot_tui.engine.client import LoadReview
 from sot_tui.screens.changes import editor_command
 from sot_tui.screens.changes.screen import ChangesScreen
 from tests.changes.repos import CODE, commit, open_review, wait_for_texts
-from tests.screens.real_engine import joined_dashboard, put_entries
+from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 CHANGED = CODE.replace("= 20\n", "= twenty()\nextra = '[b]\x1b[2J'\n")
 

@@ -14,7 +14,7 @@ from sot_tui.work import diff
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import DiffRange, ReviewComment
 from tests.changes.repos import CODE, commit, files_below, git, open_review, review_folder, wait_for_texts, worktree
-from tests.screens.real_engine import HOST, joined_dashboard
+from tests.support.screens.real_engine import HOST, joined_dashboard
 
 OURS = CODE.replace("= 1\n", "= ours\n")
 FIXED = CODE.replace("= 1\n", "= theirs\n").replace("= 40\n", "= fix()\n")

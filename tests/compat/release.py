@@ -16,7 +16,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
-from tests.forking import preloaded
+from tests.support.forking import preloaded
 
 DATA = Path(__file__).with_name("data")
 OLD_HOME, OLD_MACHINE = "/home/fixture/home", "f" * 32

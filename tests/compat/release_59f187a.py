@@ -12,10 +12,10 @@ from contextlib import closing
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
+from tests.answers.questions import ntfy_server
 from tests.compat.release import DATA
-from tests.e2e.cli_sandbox import COMMAND
-from tests.machine import until
-from tests.questions import ntfy_server
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import until
 
 SURFACE = json.loads((DATA / "59f187a/surface.json").read_text())
 COUPONS, WORKTREE = "shop-wt-coupons-fixbox", "shop-wt-coupons"

@@ -27,7 +27,7 @@ from sot_tui.base import processes
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.compat.release import DATA, archive
 from tests.compat.release_59f187a import FAKE_PROGRAM, OLD_ROOT, adapt_search_index, sha
-from tests.machine import until
+from tests.support.machine import until
 
 COUPONS, DOCS, TAX = (f"shop-wt-{name}-fixbox" for name in ("coupons", "docs", "tax"))
 _PACKED_AT = 1798432070

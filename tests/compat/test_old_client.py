@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.compat.release import DATA, key_paths, run
-from tests.machine import until
+from tests.support.machine import until
 
 HELLO = {
     "client_id": "old",

@@ -9,7 +9,7 @@ import grimp
 import pytest
 
 import sot_tui
-from tests.machine import until
+from tests.support.machine import until
 
 PRELOADING = ["engine.daemon", "screens.launch", "verbs.notifyd", "verbs.prompt_channel"]
 MACOS_BACKEND = "sot_tui.base.process_backends.psutil_backend"

@@ -16,11 +16,11 @@ from sot_tui.base import about, paths, processes
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire import daemon_lock, versions
 from sot_tui.wire.daemon_lock import DaemonLockHolder
+from tests.answers.questions import ntfy_server
+from tests.answers.questions.question_sessions import QuestionSession
 from tests.compat.release import archive
-from tests.e2e.cli_sandbox import COMMAND
-from tests.machine import until
-from tests.questions import ntfy_server
-from tests.questions.question_sessions import QuestionSession
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import until
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 UPGRADED = "Upgraded the background service"

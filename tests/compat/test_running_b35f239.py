@@ -12,7 +12,7 @@ import pytest
 
 from tests.answers.scripted_claude import ScriptedClaude, wait_for_file_text
 from tests.compat.release_b35f239 import unpack
-from tests.machine import AgentInRow, until
+from tests.support.machine import AgentInRow, until
 
 pytestmark = pytest.mark.e2e
 

@@ -10,7 +10,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import ListFolders, LoadDrafts, ReadInbox
 from sot_tui.engine.service import Engine
 from tests.compat.release import OLD_MACHINE, document, run, unpack
-from tests.unit.engine.test_clients import until
+from tests.system.unit.engine.test_clients import until
 
 
 def steps(*whats):

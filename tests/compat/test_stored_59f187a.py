@@ -12,7 +12,7 @@ from sot_tui.work.review.store import ReviewStore
 from tests.answers.scripted_claude import answer_socket_path
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import COUPONS, WORKTREE, read_agent_start
-from tests.machine import until
+from tests.support.machine import until
 
 HOOK_FILES = {
     "claude": ".claude/settings.json",

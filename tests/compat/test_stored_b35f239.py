@@ -7,7 +7,7 @@ from tests.compat.release import document, run
 from tests.compat.release_59f187a import read_agent_start
 from tests.compat.release_b35f239 import COUPONS, DOCS, TAX, wait_for_agent
 from tests.compat.test_stored_59f187a import installed
-from tests.machine import until
+from tests.support.machine import until
 
 
 def wait_for_fleet_field(machine, name):

@@ -15,7 +15,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.work import checkout
 from tests.compat.release import document, key_paths, run
 from tests.compat.release_59f187a import COUPONS, SURFACE, WORKTREE, read_agent_start
-from tests.machine import until
+from tests.support.machine import until
 
 FACTS, NAMES = SURFACE["facts"], SURFACE["names"]
 NOT_CALLS = ("doctor --json", "hooks uninstall --usage", "spawn ", "sotd restart", "sotd stop", "&&")

@@ -21,7 +21,7 @@ from tests.compat.release import DATA, document, key_paths, run
 from tests.compat.release_59f187a import read_agent_start
 from tests.compat.release_b35f239 import COUPONS, DOCS, TAX, wait_for_agent
 from tests.compat.test_old_client import HELLO, connection
-from tests.machine import until
+from tests.support.machine import until
 
 RECORD = Path(os.environ.get("RECORD_SURFACE") or DATA / "b35f239/surface.json")
 READING_CALLS = (

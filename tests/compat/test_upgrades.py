@@ -29,11 +29,11 @@ from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, Fleet, ServiceFailure
 from tests.compat.release import run
 from tests.compat.test_old_client import HELLO, connection
-from tests.forking import preloaded
-from tests.in_process_daemon import daemon
-from tests.machine import until as wait
-from tests.screens.real_engine import put_entries
-from tests.unit.engine.test_clients import environ, until
+from tests.support.forking import preloaded
+from tests.support.in_process_daemon import daemon
+from tests.support.machine import until as wait
+from tests.support.screens.real_engine import put_entries
+from tests.system.unit.engine.test_clients import environ, until
 
 
 def kinds(home):

@@ -18,8 +18,8 @@ from sot_tui.agents.transcripts.events import SEARCHABLE_KINDS
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import index
 from sot_tui.history.files import MAX_LINE_BYTES, TranscriptArchive
-from tests.machine import until
-from tests.process_resources import measure_peak_memory
+from tests.support.machine import until
+from tests.support.process_resources import measure_peak_memory
 
 both = pytest.mark.parametrize("agent", ["claude", "codex"])
 

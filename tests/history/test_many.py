@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from bench.shared import transcripts
-from tests.e2e.cli_sandbox import COMMAND
+from tests.support.e2e.cli_sandbox import COMMAND
 
 pytestmark = [pytest.mark.bytes, pytest.mark.torture, pytest.mark.timeout(1800)]
 _PEAK = "import os, sys; print(os.wait4(os.spawnv(os.P_NOWAIT, sys.argv[1], sys.argv[1:]), 0)[2][2], file=sys.stderr)"

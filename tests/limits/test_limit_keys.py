@@ -6,8 +6,8 @@ from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, ListFold
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.limits.test_limit_rules import HIT, fleet_of
-from tests.screens.fleets import FakeClient, fleet
-from tests.screens.real_engine import OpenDashboard
+from tests.support.screens.fleets import FakeClient, fleet
+from tests.support.screens.real_engine import OpenDashboard
 
 
 @pytest.mark.parametrize("key", ["C", "U"])

@@ -3,9 +3,9 @@
 import pytest
 
 from sot_tui.base import processes
-from tests.e2e.conftest import open_dashboard
-from tests.live.conftest import topic
-from tests.machine import AgentInRow, machine, until
+from tests.support.e2e.fixtures import open_dashboard
+from tests.support.machine import AgentInRow, machine, until
+from tests.system.live.conftest import topic
 
 __all__ = ["machine", "open_dashboard", "topic"]
 pytestmark = pytest.mark.e2e

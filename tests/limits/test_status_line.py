@@ -1,4 +1,4 @@
-"""The status line in real shells. Its input is made from the documented fields; tests/live has the real one."""
+"""The status line in real shells. Its input is made from the documented fields; tests/system/live has the real one."""
 
 import json
 import os

@@ -5,9 +5,9 @@ import subprocess
 import pytest
 
 from tests.answers.scripted_claude import ScriptedClaude
-from tests.e2e.cli_sandbox import COMMAND
-from tests.forking import preloaded
-from tests.second_machine import other_machines
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.forking import preloaded
+from tests.support.second_machine import other_machines
 
 __all__ = ["other_machines"]
 

@@ -5,7 +5,7 @@ import asyncio
 from sot_tui.engine.client import CreateRow, KeyPress, SetAwayMode, StopAgentTerminal, TerminalUnavailable
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wire.machines.status import ConnectionState
-from tests.machine import DEADLINE_SECS
+from tests.support.machine import DEADLINE_SECS
 
 
 async def eventually(fact):

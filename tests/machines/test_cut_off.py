@@ -12,9 +12,9 @@ from sot_tui.engine.client import AnswerAgentRequest, SetAwayMode
 from sot_tui.engine.machines import client as client_module
 from sot_tui.engine.ops import command_receipts
 from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandResultCache
-from tests.machine import DEADLINE_SECS, until
 from tests.machines.test_client import eventually
-from tests.second_machine import BIN
+from tests.support.machine import DEADLINE_SECS, until
+from tests.support.second_machine import BIN
 
 LOSSES = pytest.mark.parametrize("lost", ["request", "reply"])
 

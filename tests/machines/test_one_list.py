@@ -11,7 +11,7 @@ from sot_tui.screens.list.columns import AgentNameAndTitle
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminal_tab import build_terminal_tab_title_and_status
 from sot_tui.wire.machines import stored
-from tests.screens.real_engine import joined_dashboard, put_entries
+from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 pytestmark = pytest.mark.e2e
 

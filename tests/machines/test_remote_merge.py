@@ -9,10 +9,10 @@ import pexpect
 import pytest
 
 from sot_tui.fleet.merges import MergeState
-from tests.e2e.cli_sandbox import COMMAND
-from tests.machine import DEADLINE_SECS, until
 from tests.machines.test_one_list import dashboard, run
-from tests.screens.real_engine import put_entries
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import DEADLINE_SECS, until
+from tests.support.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.e2e
 

@@ -13,9 +13,9 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CreateFolderForResume, FolderSuggestions, ReadConversationPage
 from sot_tui.screens.dialogs import set_up
 from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+from tests.history.screens.conversation.logs import answer, append, turns
 from tests.machines.test_one_list import dashboard
 from tests.notify import ntfy
-from tests.screens.conversation.logs import answer, append, turns
 
 pytestmark = pytest.mark.e2e
 

@@ -15,9 +15,9 @@ from sot_tui.base import about, paths
 from sot_tui.base.errors import UsageError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire.machines import installing, ssh, stored
-from tests.forking import preloaded
-from tests.machine import until
-from tests.second_machine import BIN
+from tests.support.forking import preloaded
+from tests.support.machine import until
+from tests.support.second_machine import BIN
 
 AS_AN_AGENT = ("bash", "-c", 'exec -a claude bash -c "$0" claude "$@"', '"$@"; exit $?')
 

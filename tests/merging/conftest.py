@@ -1,9 +1,9 @@
 import pytest
 
-from tests.e2e.conftest import box, machine, open_dashboard
-from tests.e2e.verbs.test_worktrees import PERSON
-from tests.forking.preloaded import forked_subprocesses
 from tests.merging.project import Project
+from tests.support.e2e.fixtures import box, machine, open_dashboard
+from tests.support.forking.preloaded import forked_subprocesses
+from tests.worktrees.e2e.test_worktrees import PERSON
 
 __all__ = ["box", "forked_subprocesses", "machine", "open_dashboard"]
 

@@ -5,8 +5,8 @@ import os
 import shutil
 
 from sot_tui.work import new_worktree
-from tests.e2e.verbs.test_worktrees import Repository
-from tests.screens.real_engine import put_entries
+from tests.support.screens.real_engine import put_entries
+from tests.worktrees.e2e.test_worktrees import Repository
 
 LONG_AGO = "2001-01-01T00:00:00Z"
 KILL_SCRIPT = """\

@@ -4,7 +4,7 @@ import json
 import os
 import shutil
 
-from tests.machine import until
+from tests.support.machine import until
 
 
 def build_requests(machine, *names, into="", **choices):

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.e2e.cli_sandbox import COMMAND
-from tests.machine import AgentInRow, until
-from tests.screens.mail_fixtures import read_inbox
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import AgentInRow, until
+from tests.support.screens.mail_fixtures import read_inbox
 
 pytestmark = pytest.mark.e2e
 

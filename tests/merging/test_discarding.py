@@ -5,9 +5,9 @@ import subprocess
 import pytest
 
 from sot_tui.history.merge_status import BranchMergeHistory
-from tests.machine import AgentInRow
 from tests.merging.project import LONG_AGO
-from tests.screens.real_engine import joined_dashboard
+from tests.support.machine import AgentInRow
+from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.e2e
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.merging.test_merge_queue_dialog import mark_and_plan, sees
-from tests.screens.real_engine import joined_dashboard
+from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from sot_tui.work import earlier_changes
-from tests.screens.real_engine import joined_dashboard
+from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.e2e
 USERS_OWN = ["MM one", "?? notes"]

@@ -3,9 +3,9 @@
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
-from tests.machine import AgentInRow, until
-from tests.screens.mail_fixtures import read_inbox
-from tests.screens.real_engine import joined_dashboard
+from tests.support.machine import AgentInRow, until
+from tests.support.screens.mail_fixtures import read_inbox
+from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 

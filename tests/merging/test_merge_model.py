@@ -14,9 +14,9 @@ from itertools import count
 
 import pytest
 
-from tests.e2e.verbs.test_worktrees import PERSON
 from tests.merging import queue_driver
 from tests.merging.project import LONG_AGO, Project, files_in
+from tests.worktrees.e2e.test_worktrees import PERSON
 
 pytestmark = [
     pytest.mark.stress,

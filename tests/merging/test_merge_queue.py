@@ -9,8 +9,6 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.work.timed_process import GitReader
-from tests.e2e.cli_sandbox import COMMAND
-from tests.machine import until
 from tests.merging.queue_driver import (
     KillSwitch,
     build_requests,
@@ -20,6 +18,8 @@ from tests.merging.queue_driver import (
     states,
     wait_for_batch,
 )
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import until
 
 
 @pytest.fixture
@@ -196,7 +196,7 @@ def test_queue_when_another_process_asks_then_the_check_gets_that_process_enviro
     project.agent("a")
     project.git("config", "sot-tui.check", "only-on-the-callers-path")
     machine.start()
-    send = "from tests.machine import Machine; from tests.merging.queue_driver import enqueue; "
+    send = "from tests.support.machine import Machine; from tests.merging.queue_driver import enqueue; "
     send += "enqueue(Machine.__new__(Machine), 'a')"
     environ = os.environ | {"PATH": project.write_program("only-on-the-callers-path", "true")}
     subprocess.run([os.path.dirname(COMMAND) + "/python", "-c", send], env=environ, check=True)

@@ -5,8 +5,8 @@ import pytest
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.fleet.merges import MergeState
 from sot_tui.work import changes
-from tests.screens.mail_fixtures import read_inbox
-from tests.screens.real_engine import joined_dashboard
+from tests.support.screens.mail_fixtures import read_inbox
+from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 

@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.work import git
 from tests.merging.project import LONG_AGO
-from tests.screens.mail_fixtures import read_inbox
+from tests.support.screens.mail_fixtures import read_inbox
 
 pytestmark = pytest.mark.e2e
 

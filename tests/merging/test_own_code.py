@@ -10,7 +10,7 @@ import zipfile
 import pytest
 
 from sot_tui.work.project_environment import strip_other_project_variables
-from tests.machine import AgentInRow
+from tests.support.machine import AgentInRow
 
 pytestmark = pytest.mark.e2e
 TEST = "import shop.cart, sys; sys.exit(shop.cart.total - 2)\n"

@@ -7,7 +7,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge import plan as plans, steps, undo
 from sot_tui.work.merge.context import MergeContext
-from tests.e2e.verbs.test_worktrees import PERSON
+from tests.worktrees.e2e.test_worktrees import PERSON
 
 SCRIPT = """
 git init -qb main {init} main; cd main; mkdir d e; echo 1 >d/a; echo 1 >e/b; git add .; git commit -qm one

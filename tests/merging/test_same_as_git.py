@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, assume, event, example, given, settings, str
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge import plan as plans, steps
 from sot_tui.work.merge.context import MergeContext
-from tests.e2e.verbs.test_worktrees import PERSON
+from tests.worktrees.e2e.test_worktrees import PERSON
 
 pytestmark = pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="signs with an ssh key")
 

@@ -11,8 +11,8 @@ from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge import messages, plan as plans, records, steps
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeStage
-from tests.machine import until
 from tests.merging.project import LONG_AGO
+from tests.support.machine import until
 
 pytestmark = pytest.mark.e2e
 

@@ -14,8 +14,8 @@ from pathlib import Path
 from threading import Thread
 
 from sot_tui.notify import socket_lines as frames
-from tests.e2e.cli_sandbox import COMMAND
-from tests.forking import preloaded
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.forking import preloaded
 
 ANSWERS = {frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected")}
 ACCEPTED, DUPLICATE, REJECTED = (frames.encode_ack(word) for word in ("accepted", "duplicate", "rejected"))

@@ -5,8 +5,8 @@ from __future__ import annotations
 from threading import Barrier, Thread
 
 from sot_tui.notify.claims import FinishedTurnKey, PushedTurnRegistry, make_finished_turn_key
-from tests.fake_system import JumpingClock
 from tests.notify.sample_events import PI_TURN
+from tests.support.fake_system import JumpingClock
 
 HOUR = 3600.0
 K = FinishedTurnKey("pi", "s1", "completion", "x")

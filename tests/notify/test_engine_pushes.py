@@ -37,8 +37,8 @@ from sot_tui.notify.decision_log import PushSendResult
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, LONG_TIMEOUT_COMMAND, Notifyd
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, settings as set_up
-from tests.process_resources import list_open_files_below
-from tests.screens.real_engine import put_entries
+from tests.support.process_resources import list_open_files_below
+from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -13,7 +13,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.notify import decision_log, engine_pushes, event as events
 from sot_tui.notify.decide import SEND, SILENT
 from sot_tui.notify.decision_feed import ENTRIES_LOST, MAX_POLL_BYTES, DecisionLogFollower, parse_decision_feed_entry
-from tests.process_resources import list_open_files_below
+from tests.support.process_resources import list_open_files_below
 
 if TYPE_CHECKING:
     from sot_tui.notify.decision_feed import DecisionFeedEntry

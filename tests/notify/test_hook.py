@@ -12,7 +12,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import event as events, hook, text, transcript
-from tests.fake_system import JumpingClock
+from tests.support.fake_system import JumpingClock
 
 if TYPE_CHECKING:
     from sot_tui.notify.event import NotifyEvent

@@ -21,10 +21,10 @@ from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.labels import SessionLabelStore, SessionLabelStoreError, SessionLabelUpdatePlan, hash_string_pair
 from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests.e2e.cli_sandbox import COMMAND
-from tests.faults.disks import FailingDisk, record_steps
-from tests.forking import preloaded
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, write_summary_program
+from tests.protocol.faults.disks import FailingDisk, record_steps
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.forking import preloaded
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -19,10 +19,10 @@ from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.sender import PushSender
 from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests.fake_system import JumpingClock
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
 from tests.notify.test_server import DEADLINE_SECS, Daemon
+from tests.support.fake_system import JumpingClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable

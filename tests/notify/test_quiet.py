@@ -19,10 +19,10 @@ from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.quiet import QuietHours
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from sot_tui.verbs import notifyd
-from tests.e2e.cli_sandbox import COMMAND
-from tests.fake_system import JumpingClock
 from tests.notify.notifyd_process import ACCEPTED, Notifyd
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, STOP, fields, line
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.fake_system import JumpingClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable

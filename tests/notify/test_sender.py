@@ -20,8 +20,8 @@ from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests.fake_system import JumpingClock
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
+from tests.support.fake_system import JumpingClock
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -21,9 +21,9 @@ from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.push_wording import GeneratedPushText
 from sot_tui.notify.server import NotifyServer, NotifySocketOpenError
 from sot_tui.notify.socket_lines import NotifyRequestFrame
-from tests.fake_system import JumpingClock
 from tests.notify.notifyd_process import send_bytes
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, fields, line
+from tests.support.fake_system import JumpingClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

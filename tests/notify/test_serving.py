@@ -19,10 +19,10 @@ from sot_tui.notify.settings import PushTarget
 from sot_tui.setup.checks import notifier_checks
 from sot_tui.setup.checks.finding import FindingLevel
 from sot_tui.setup.checks.notifier_checks import NotifierWithDifferentSettings
-from tests.forking import preloaded
 from tests.notify.notifyd_process import Notifyd
 from tests.notify.test_standing import SOMEBODY, info, ran
-from tests.screens.real_engine import put_entries
+from tests.support.forking import preloaded
+from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     import subprocess

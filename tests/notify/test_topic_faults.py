@@ -19,8 +19,8 @@ from sot_tui.notify import sender as senders
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
-from tests.fake_system import JumpingClock
 from tests.notify.test_quiet import until
+from tests.support.fake_system import JumpingClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

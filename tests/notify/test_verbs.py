@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.notify import socket_lines as frames
-from tests.e2e.cli_sandbox import COMMAND
-from tests.forking import preloaded
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon, answering
-from tests.screens.real_engine import put_entries
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.forking import preloaded
+from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

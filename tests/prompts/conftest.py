@@ -9,9 +9,9 @@ from uuid import uuid4
 
 import pytest
 
-from tests.e2e.cli_sandbox import COMMAND
-from tests.e2e.conftest import open_dashboard
-from tests.machine import DEADLINE_SECS, machine, until
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.e2e.fixtures import open_dashboard
+from tests.support.machine import DEADLINE_SECS, machine, until
 
 __all__ = ["machine", "open_dashboard"]
 

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from tests.e2e.cli_sandbox import COMMAND
-from tests.forking import preloaded
-from tests.machine import until
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.forking import preloaded
+from tests.support.machine import until
 
 pytestmark = pytest.mark.e2e
 

@@ -6,10 +6,10 @@ import pytest
 
 from sot_tui.engine.client import PROMPT_CHARS
 from sot_tui.engine.prompts import dispatcher, routes
-from tests.e2e.cli_sandbox import COMMAND
-from tests.forking import preloaded
-from tests.machine import until
 from tests.prompts.conftest import read_stored_prompts
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.forking import preloaded
+from tests.support.machine import until
 
 pytestmark = pytest.mark.e2e
 

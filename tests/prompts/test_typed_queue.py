@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from sot_tui.base import processes
-from tests.machine import AgentInRow, until
+from tests.support.machine import AgentInRow, until
 
 pytestmark = pytest.mark.e2e
 

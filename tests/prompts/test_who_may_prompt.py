@@ -12,12 +12,12 @@ import pytest
 
 from sot_tui.wire import hook_to_engine
 from tests.answers.scripted_claude import ScriptedProcess, answer_socket_path
-from tests.control_client import hello, request
-from tests.e2e.cli_sandbox import COMMAND
-from tests.identity.test_person import asks, control
-from tests.identity.test_sockets import NOBODY, needs_root
-from tests.machine import DEADLINE_SECS, until
 from tests.prompts.conftest import PluginSession, read_stored_prompts
+from tests.protocol.identity.test_person import asks, control
+from tests.protocol.identity.test_sockets import NOBODY, needs_root
+from tests.support.control_client import hello, request
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import DEADLINE_SECS, until
 
 pytestmark = pytest.mark.e2e
 

@@ -1,8 +1,8 @@
 import pytest
 
-from tests.forking.preloaded import forked_subprocesses
 from tests.merging.conftest import box, machine, project
 from tests.pulls.local_github import github
+from tests.support.forking.preloaded import forked_subprocesses
 
 __all__ = ["box", "forked_subprocesses", "github", "machine", "project"]
 

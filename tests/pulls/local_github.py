@@ -1,7 +1,7 @@
 """A local GitHub for the real gh: its GraphQL API and job logs on a Unix socket, and bare repositories for git.
 
 gh's `http_unix_socket` setting sends every request here, whatever the host, and git's ssh is replaced by a script that
-runs the command in the repositories' folder. tests/live/test_pull_request_live.py checks every request and reply
+runs the command in the repositories' folder. tests/system/live/test_pull_request_live.py checks every request and reply
 against GitHub's published schema.
 """
 

@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.pulls.local_github import job_log, let_a_minute_pass
-from tests.screens.mail_fixtures import read_inbox
-from tests.screens.real_engine import joined_dashboard
+from tests.support.screens.mail_fixtures import read_inbox
+from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 

@@ -11,8 +11,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merge.context import MergeContext
 from sot_tui.work.pulls import steps, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, plan_pull_request
-from tests.properties.examples import few_or_many
 from tests.pulls.local_github import PROJECT, USER, git
+from tests.support.examples import few_or_many
 
 pytestmark = pytest.mark.disk
 

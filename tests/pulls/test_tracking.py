@@ -16,8 +16,8 @@ from sot_tui.github import status_text
 from sot_tui.work import checkout
 from sot_tui.work.pulls import query, remotes
 from sot_tui.work.pulls.tracking import PullRequestTracker
-from tests.machine import until
 from tests.pulls.local_github import HOST, ServerPull, let_a_minute_pass
+from tests.support.machine import until
 
 BEGAN = int(time.time())
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.comm import frames, poll_pages
-from tests.e2e.cli_sandbox import COMMAND, CliSandbox
+from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 
 FOOTER = re.compile(rb"\[sot-comm\] [^\n]* Run sot-tui poll again before you act\.\n\Z")
 CONTINUES = b"[sot-comm] The long message continues: "

@@ -14,7 +14,7 @@ from sot_tui.agents.doors.server_companion import is_request_to_run_poll_command
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from sot_tui.setup.checks import start_checks
-from tests.e2e.cli_sandbox import COMMAND, CliSandbox
+from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 
 EVERY_HOOK = sorted(entry.words for entry in catalog.DEFAULT.hooks)
 

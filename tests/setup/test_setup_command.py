@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cli_sandbox import COMMAND, CliSandbox
+from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 
 OWN = b'\xef\xbb\xbf{\r\n\t"model": "opus",\r\n\t"statusLine": {"type": "command", "command": "echo hi"}\r\n}'
 PLUGIN = "skills/sot-tui"

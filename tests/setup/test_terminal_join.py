@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cli_sandbox import CliSandbox
+from tests.support.e2e.cli_sandbox import CliSandbox
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
 """All code that uses private parts of Textual or Rich. Review it when either pin in `pyproject.toml` changes.
 
-`tests/screens/test_internals.py` lists each private name, and checks that the library still has it.
+`tests/dashboard/screens/test_internals.py` lists each private name, and checks that the library still has it.
 """

@@ -1,0 +1,101 @@
+"""When and by which way a session is told of mail, and that a batch is told once."""
+
+import pytest
+
+from sot_tui.agents.report import StatusReport
+from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
+from sot_tui.base.disk import Disk
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.inbox import UnreadCount
+from sot_tui.fleet import explanation, notice_policy
+from sot_tui.fleet.roster import get_roster
+from sot_tui.session import announced_mail
+from tests.support.screens.fleets import NOW, fleet_with_rows
+
+BATCH = UnreadCount(2, 5, newest=5)
+
+
+@pytest.mark.parametrize(
+    ("agent", "report", "in_turn", "rests"),
+    [
+        ("claude", StatusReport("idle"), False, True),
+        ("claude", StatusReport("idle"), True, False),  # after an Esc
+        ("claude", StatusReport("working"), False, True),  # only a sub-agent works
+        ("claude", StatusReport("blocked"), False, False),
+        ("codex", StatusReport("idle"), False, True),
+        ("codex", StatusReport("error"), False, True),
+        ("codex", StatusReport("working"), False, False),
+        ("codex", StatusReport("idle", kind=INTERRUPTED), False, False),
+        ("copilot", StatusReport(), False, False),
+    ],
+)
+def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, report, in_turn, rests):
+    assert notice_policy.can_notification_start_turn(Session(agent, "s", report=report), in_turn=in_turn) is rests
+
+
+@pytest.mark.parametrize(
+    ("handle", "agent", "door", "way"),
+    [
+        ("MyRepo-box", "claude", "", "a line typed into its terminal"),
+        (
+            "MyRepo-box",
+            "claude",
+            BY_SIGNAL_FILE,
+            "a line typed into its terminal; it is told directly if your draft is in the way for a minute",
+        ),
+        ("Docs-box", "claude", BY_SIGNAL_FILE, "a hook"),
+        ("Docs-box", "codex", BY_SERVER, "its server"),
+        ("Docs-box", "codex", BY_QUEUE, "codex queue"),
+        ("Docs-box", "gemini", "", "its hooks"),
+        ("Docs-box", "opencode", "", ""),
+    ],
+)
+def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(handle, agent, door, way):
+    one = fleet_with_rows().agents[handle]
+    fleet = fleet_with_rows(
+        sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
+    )
+    assert (
+        dict(explanation.explain_agent_state(fleet, get_roster(fleet).find(handle), NOW))
+        .get("alerted by", "")
+        .partition(",")[0]
+        == way
+    )
+    assert (handle in notice_policy.find_sessions_notifiable_without_typing(fleet)) is bool(door)
+
+
+@pytest.mark.parametrize(
+    ("count", "news"),
+    [(BATCH, False), (UnreadCount(0, 6), False), (UnreadCount(2, 6, newest=5), False),
+        (UnreadCount(3, 6, newest=6), True),
+     (UnreadCount(1, 1, newest=1), True)],
+    ids=["the same", "read", "a line for another", "one more", "cut back"],
+)  # fmt: skip
+def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
+    home = get_current_comm_home()
+    assert announced_mail.try_claim_unread_mail_notice(home, "s", BATCH)
+    assert announced_mail.try_claim_unread_mail_notice(home, "s", count) is news
+    announced_mail.forget_last_mail_notice(home, "s")
+    assert announced_mail.try_claim_unread_mail_notice(home, "s", BATCH)
+
+
+@pytest.mark.parametrize("step", [1, 2, 3, 4])
+def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(step):
+    home, steps, claims = get_current_comm_home(), [], []
+
+    def rival():
+        steps.append(None)
+        if len(steps) == step:
+            claims.append(announced_mail.try_claim_unread_mail_notice(home, "s", BATCH))
+
+    class Raced(Disk):
+        def open(self, *words, **more):
+            rival()
+            return super().open(*words, **more)
+
+        def lock(self, *words):
+            rival()
+            return super().lock(*words)
+
+    claims.append(announced_mail.try_claim_unread_mail_notice(home._replace(disk=Raced()), "s", BATCH))
+    assert sorted(claims) == [False, True]

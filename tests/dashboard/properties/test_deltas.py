@@ -1,0 +1,241 @@
+"""A fleet that crosses to another process is the very same there, whole or by what changed, whatever stands in it."""
+
+from __future__ import annotations
+
+import json
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any
+
+import pytest
+from hypothesis import strategies as st
+
+from sot_tui.agents.report import BackgroundTask, StatusReport
+from sot_tui.agents.sessions.handle_links import HandleSessionLink
+from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
+from sot_tui.base import json_values
+from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
+from sot_tui.engine.ops import fleet_deltas
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.values import (
+    Agent,
+    AgentStateWhenSnoozed,
+    EngineRole,
+    Fleet,
+    InboxSummary,
+    MailCountStatus,
+    MailNoticeFailure,
+    PendingAgentRequest,
+    PromptQueue,
+    QueuedPrompt,
+    RegistryLockPhase,
+    RegistryLockRemoval,
+    RegistryLockState,
+    RegistryReadResult,
+    RegistryReadStatus,
+    RowSnapshot,
+    ServiceFailure,
+    State,
+)
+from sot_tui.github.values import PullRequest, PullRequestStatus
+from tests.support.examples import given_few_or_many
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+pytestmark = pytest.mark.bytes
+
+# Any text at all, halves of surrogate pairs and the bytes of a path that is no UTF-8 included.
+TEXT = st.text(st.characters(exclude_categories=()), max_size=8)
+NUMBER = st.floats(allow_nan=False, allow_infinity=False)
+COUNT = st.integers(0, 1 << 40)
+JSON = st.none() | st.booleans() | st.integers() | TEXT | st.lists(st.integers(), max_size=2)
+
+AGENT = st.builds(
+    Agent,
+    TEXT,
+    host=TEXT,
+    expertise=st.tuples(TEXT, TEXT),
+    state=st.none() | st.sampled_from(State),
+    done=st.booleans(),
+)
+REQUEST = st.builds(PendingAgentRequest, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))
+MAIL = st.builds(InboxSummary, st.sampled_from(MailCountStatus), COUNT, TEXT, TEXT, COUNT, questions=st.tuples(REQUEST))
+ASIDE = st.builds(AgentStateWhenSnoozed, TEXT, TEXT, COUNT, TEXT)
+REPORT = st.builds(
+    StatusReport, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(BackgroundTask, TEXT, TEXT, TEXT, NUMBER))
+)
+ROW = st.builds(
+    RowSnapshot,
+    TEXT,
+    TEXT,
+    TEXT,
+    TEXT,
+    TEXT,
+    TEXT,
+    handle=TEXT,
+    since=NUMBER,
+    report=REPORT,
+    screen=REPORT,
+    running=st.none() | TEXT,
+    interrupted=NUMBER,
+)
+USAGE = st.builds(
+    SessionUsage,
+    TEXT,
+    st.none() | NUMBER,
+    NUMBER,
+    st.tuples(st.builds(RateLimitWindow, COUNT, NUMBER, NUMBER, NUMBER)),
+    NUMBER,
+)
+GIT = st.builds(
+    GitStatus,
+    NUMBER,
+    TEXT,
+    ahead=st.none() | COUNT,
+    totals=st.none() | st.builds(ChangedFileAndLineCounts, COUNT),
+    largest_files=st.tuples(st.builds(ChangedFile, TEXT, TEXT)),
+    conflicts=st.tuples(st.builds(PredictedConflict, TEXT, st.booleans(), st.tuples(TEXT), COUNT)),
+)
+UNWOKEN = st.builds(MailNoticeFailure, TEXT, NUMBER)
+LOCK = st.builds(
+    RegistryLockState,
+    st.sampled_from(RegistryLockPhase),
+    TEXT,
+    TEXT,
+    NUMBER,
+    st.booleans(),
+    TEXT,
+    TEXT,
+    COUNT,
+    NUMBER,
+    NUMBER,
+)
+REGISTRY = st.builds(
+    RegistryReadResult, st.sampled_from(RegistryReadStatus), st.none() | NUMBER, st.booleans(), TEXT, JSON
+)
+
+
+def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
+    return st.dictionaries(TEXT, of, max_size=4).map(MappingProxyType)
+
+
+FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
+    home=TEXT,
+    user_home=TEXT,
+    address_host=TEXT,
+    host=TEXT,
+    operator=TEXT,
+    revision=COUNT,
+    agents=mapping(AGENT),
+    mail=mapping(MAIL),
+    registry=REGISTRY,
+    lock=LOCK,
+    faults=st.lists(st.builds(ServiceFailure, TEXT, TEXT, NUMBER), max_size=2).map(tuple),
+    live_secs=NUMBER,
+    doubt_secs=NUMBER,
+    aside=mapping(ASIDE),
+    stance=st.sampled_from(EngineRole),
+    stance_why=TEXT,
+    events=COUNT,
+    rows=mapping(ROW),
+    unwoken=mapping(UNWOKEN),
+    sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
+    links=mapping(st.builds(HandleSessionLink, TEXT, TEXT, st.booleans())),
+    requests=mapping(REQUEST),
+    git=mapping(GIT),
+    pull_requests=mapping(st.builds(PullRequestStatus, st.none() | st.builds(PullRequest, COUNT, TEXT), TEXT, NUMBER)),
+    away=st.booleans(),
+    merges=mapping(
+        st.builds(MergeQueueEntry, TEXT, TEXT, TEXT, TEXT, TEXT, state=st.sampled_from(MergeState), since=NUMBER)
+    ),
+    queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
+    lock_cleared=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
+)
+
+
+def has_no_nan(fleet):
+    """Hypothesis sometimes fills in a field that is not listed above, and NaN would not equal itself."""
+    return "=nan" not in repr(fleet)
+
+
+FLEET = st.lists(st.sampled_from(sorted(FIELDS)), max_size=10).flatmap(
+    lambda names: st.builds(Fleet, **{name: FIELDS[name] for name in ("agents", *names)}).filter(has_no_nan)
+)
+"""Some fields at a time: two fleets with every field drawn are more data than Hypothesis allows for one example."""
+
+
+def crossed(was: Fleet, newer: Fleet) -> Fleet:
+    return fleet_deltas.apply_fleet_delta(was, json.loads(json.dumps(fleet_deltas.compute_fleet_delta(was, newer))))
+
+
+def orders(fleet: Fleet) -> list[list[str]]:
+    return [list(fleet.agents), list(fleet.mail), list(fleet.aside), list(fleet.rows), list(fleet.unwoken)]
+
+
+def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
+    assert set(Fleet._fields) == set(FIELDS)
+
+
+@given_few_or_many(FLEET, FLEET, few=40, many=300)
+def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fleet, second: Fleet) -> None:
+    whole = crossed(Fleet(), first)
+    assert whole == first
+    assert orders(whole) == orders(first)
+    then = crossed(whole, second)
+    assert then == second
+    assert orders(then) == orders(second)
+    assert fleet_deltas.compute_fleet_delta(then, second) == {}
+    assert json_values.decode_value(Fleet, json.loads(json.dumps(json_values.encode_value(first)))) == first
+
+
+@given_few_or_many(FLEET, FLEET, few=10, many=300)
+def test_fleet_when_it_crosses_field_by_field_then_is_the_very_same(first: Fleet, second: Fleet) -> None:
+    first = first._replace(agents=MappingProxyType({**{key: Agent(key) for key in second.agents}, **first.agents}))
+    delta = json.loads(json.dumps(fleet_deltas.compute_fleet_delta(first, second, by_field=True)))
+    then = fleet_deltas.apply_fleet_delta(first, delta)
+    assert (then, orders(then)) == (second, orders(second))
+    assert "put" not in delta.get("agents", {})
+
+
+@given_few_or_many(FLEET, few=10, many=300)
+def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -> None:
+    agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
+    was = fleet._replace(agents=MappingProxyType(agents))
+    newer = was._replace(agents=MappingProxyType(agents | {"one": Agent("one", summary="b")}))
+    said = fleet_deltas.compute_fleet_delta(was, newer)
+    assert list(said) == ["agents"]
+    assert list(said["agents"]) == ["put"]
+    assert list(said["agents"]["put"]) == ["one"]
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        [],
+        {"agents": []},
+        {"agents": {"put": {"a": 3}}},
+        {"agents": {"put": []}},
+        {"agents": {"gone": "a"}},
+        {"agents": {"order": ["a"]}},
+        {"agents": {"else": 1}},
+        {"mail": {"put": {"a": {"trust": "certain"}}}},
+        {"agents": {"patch": {"unlisted": {"summary": "a"}}}},
+        {"patch": {"host": {}}},
+        {"patch": {"registry": {"read_at": 1 << 60}}},
+        {"stance": "hosts"},
+        {"faults": [{"duty": "x"}]},
+        {"revision": True},
+        {"home": None},
+    ],
+)
+def test_changes_when_one_is_not_understood_then_all_are_refused(said: object) -> None:
+    with pytest.raises(json_values.JsonDecodingError):
+        fleet_deltas.apply_fleet_delta(Fleet(), said)
+
+
+def test_tuple_when_it_has_other_parts_than_its_type_then_refused() -> None:
+    assert json_values.decode_value(tuple[int, str], [1, "a"]) == (1, "a")
+    for said in ([1], [1, "a", "b"], ["a", 1], "ab"):
+        with pytest.raises(json_values.JsonDecodingError):
+            json_values.decode_value(tuple[int, str], said)

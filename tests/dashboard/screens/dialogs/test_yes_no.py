@@ -1,0 +1,141 @@
+"""Every confirmation takes `y` and `n`, and never takes a `y` that is part of typed text."""
+
+import pytest
+from textual.events import Key
+
+from sot_tui.engine.client import ClearStaleRegistryLock, MergeUndoPreview, PlanMergeUndo, StopAgentTerminal
+from sot_tui.keys.contexts import KeyContext
+from sot_tui.keys.keymap import Keymap
+from sot_tui.keys.table import TABLE, find_action
+from sot_tui.screens import actions
+from sot_tui.screens.dialogs import yes_no
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.terminal import question
+from tests.support.screens.fleets import DEAD_HOLDER_LOCK
+from tests.support.screens.merge_scene import MergeScene
+from tests.support.screens.scenes import Scene, open_scene, press
+
+
+@pytest.fixture(autouse=True)
+def _every_key_follows_at_once(monkeypatch):
+    monkeypatch.setattr(question, "READ_SECS", 3600.0)
+    monkeypatch.setattr(yes_no, "PAUSE_SECS", 3600.0)
+    yield
+    actions.set_active_keymap(Keymap())
+
+
+def ended(one):
+    return [command.row for command in one.engine.commands_of_type(StopAgentTerminal)]
+
+
+def test_every_confirmation_has_y_n_and_the_arrows():
+    contexts = {action.where for action in TABLE if action.name == "confirm"} - {KeyContext.PULL_REQUEST_TEXT}
+    for context in contexts:
+        for name, key in (("confirm", "y"), ("back", "n"), ("back", "escape"), ("next_button", "right")):
+            assert key in find_action(context, name).keys, context
+
+
+async def test_y_when_typed_before_the_question_is_drawn_then_it_must_be_pressed_again():
+    async with open_scene({"api": "o"}, (80, 24)) as one:
+        for event in [Key(letter, letter) for letter in "xy"]:
+            one.app.post_message(event)
+        await one.until(lambda: "Typed ahead? Press y again" in one.screen_text())
+        assert not ended(one)
+        await press(one, "y")
+        await one.until(lambda: ended(one) == ["api"])
+
+
+@pytest.mark.parametrize("text", ["yz", "ity"], ids=["a letter follows", "letters came first"])
+async def test_y_when_part_of_a_word_then_nothing_is_confirmed(text, monkeypatch):
+    monkeypatch.setattr(yes_no, "NEXT_LETTER_SECS", 3600.0)
+    async with open_scene({"api": "o"}, (80, 24)) as one:
+        await press(one, "x")
+        await one.until(lambda: "End (y)" in one.screen_text())
+        await press(one, *text)
+        assert "Typed ahead?" in one.screen_text()
+        assert one.app.screen._delayed_yes is None
+        assert not ended(one)
+
+
+@pytest.mark.parametrize("keys", [["y"], ["ctrl+r"], ["right", "enter"]], ids="+".join)
+async def test_lock_when_confirmed_in_any_way_then_it_is_cleared(keys):
+    scene = Scene({"api": "o"})
+    scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
+    async with open_scene(scene, (50, 20)) as one:
+        await press(one, "ctrl+r")
+        await one.until(lambda: "Cancel (n) Clear lock (y)" in " ".join(one.screen_text().split()))
+        await press(one, *keys)
+        await one.until(lambda: scene.commands_of_type(ClearStaleRegistryLock))
+
+
+async def test_buttons_when_the_keys_are_rebound_then_they_name_the_new_ones():
+    async with open_scene({"api": "o"}, (80, 24)) as one:
+        await press(one, "x")
+        await one.until(lambda: "End (y)" in one.screen_text())
+        actions.set_active_keymap(Keymap({(KeyContext.CONFIRM, "confirm"): ("j",)}))
+        one.app.screen.redraw_after_keymap_change()
+        await one.until(lambda: "End (j)" in one.screen_text())
+        await press(one, "j")
+        await one.until(lambda: ended(one) == ["api"])
+
+
+async def test_long_confirmation_when_the_window_is_small_then_it_scrolls_and_keeps_its_buttons():
+    async with open_scene({"api": "o"}, (50, 20)) as one:
+        lines = tuple(("", f"item {number}.") for number in range(20))
+        await one.app.push_screen(ConfirmDialog(one.app.window_state, "Do it?", lines, "Do"))
+        await one.until(lambda: "Do (y)" in one.screen_text() and "↓ more" in one.screen_text())
+        assert "item 19." not in one.screen_text()
+        await press(one, "pagedown")
+        await one.until(lambda: "item 19." in one.screen_text())
+
+
+@pytest.mark.parametrize(("key", "button"), [("M", "Merge (y)"), ("ctrl+r", "Clear lock (y)")])
+async def test_confirmation_when_a_button_names_its_key_then_no_second_key_is_shown(key, button):
+    scene = MergeScene()
+    scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
+    async with open_scene(scene) as one:
+        await press(one, key)
+        await one.until(lambda: button in one.screen_text())
+        assert "^" not in one.widget_text("#keys")
+
+
+@pytest.mark.parametrize("fault", ["", "There is no merge to undo"])
+async def test_merge_dialog_when_opened_then_it_offers_undo_only_if_there_is_a_merge_to_undo(fault):
+    scene = MergeScene()
+    scene.answers[PlanMergeUndo] = MergeUndoPreview(fault=fault)
+    async with open_scene(scene, (200, 60)) as one:
+        await press(one, "M")
+        await one.until(
+            lambda: "Merge (y)" in one.screen_text() and not any(w.group == "plan" for w in one.app.workers)
+        )
+        assert ("undo" in one.widget_text("#keys")) == (not fault)
+
+
+async def test_third_button_when_its_key_is_pressed_then_it_is_guarded_like_y():
+    async with open_scene({"api": "o"}, (50, 20)) as one:
+        for event in [Key(letter, letter) for letter in "xA"]:
+            one.app.post_message(event)
+        await one.until(lambda: "Typed ahead? Press A again" in one.screen_text())
+        assert "End and remove (A)" in one.screen_text()
+        assert not ended(one)
+        await press(one, "A")
+        await one.until(lambda: one.engine.commands_of_type(StopAgentTerminal) == [StopAgentTerminal("api", True)])
+
+
+async def test_third_button_when_there_is_none_then_its_key_counts_as_typed_text():
+    async with open_scene({"api": "-"}, (80, 24)) as one:
+        await press(one, "x")
+        await one.until(lambda: "Remove (y)" in one.screen_text())
+        await press(one, "A", "y")
+        assert "Typed ahead? Press y again" in one.screen_text()
+        assert not ended(one)
+
+
+async def test_x_when_pressed_in_the_prompt_queue_then_it_asks_to_remove_the_prompt():
+    scene = Scene({"api": "* Working"})
+    scene.queue("api", "first")
+    async with open_scene(scene, (80, 24)) as one:
+        await press(one, actions.key_label_for("queue"))
+        await one.until(lambda: "Queue of api" in one.screen_text())
+        await press(one, "x")
+        await one.until(lambda: "Remove this prompt from the queue?" in one.screen_text())

@@ -1,0 +1,316 @@
+"""The list beside a living terminal: what stays in sight, what a look changes, and how needs are worked off."""
+
+from itertools import pairwise
+
+import pytest
+from hypothesis import given, strategies as st
+
+from sot_tui.engine.client import AnswerDialog, CommandOutcome, KeyPress, MarkTurnSeen, SendMessage, TerminalUnavailable
+from sot_tui.fleet.overview import AgentListSection
+from sot_tui.screens.list import agent_list, layout
+from sot_tui.screens.list.layout import AgentListRow, ListRowKind
+from sot_tui.screens.terminal import live, question
+from tests.support.screens.pictures import assert_snapshot
+from tests.support.screens.scenes import MANY_AGENTS, TYPICAL_AGENTS, Scene, click_words, open_scene, press, terminal
+
+SIZES = pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
+
+
+@pytest.fixture(autouse=True)
+def no_haste(monkeypatch):
+    monkeypatch.setattr(question, "READ_SECS", 0)
+    monkeypatch.setattr(agent_list, "HOLD_SECS", 600)
+
+
+def size_of(viewer):
+    screen = viewer.terminal.snapshot(0.0)
+    return screen.columns, screen.lines
+
+
+@SIZES
+@pytest.mark.parametrize("keys", ["", "enter", "w"], ids=["list", "typing", "wall"])
+async def test_picture(size, keys, svg, txt):
+    async with open_scene(MANY_AGENTS if size[0] == 200 else TYPICAL_AGENTS, size) as one:
+        await press(one, *keys.split())
+        view = one.nav.pane.view
+        await one.until(lambda: not view.is_typing or view.current_snapshot.lines == view.size.height)
+        assert_snapshot(one.pilot, svg, txt)
+
+
+@pytest.mark.parametrize("theme", ["sot-light", "sot-mono"])
+async def test_picture_in(theme, svg, txt):
+    async with open_scene(theme=theme) as one:
+        assert_snapshot(one.pilot, svg, txt)
+
+
+@SIZES
+async def test_forty_agents_when_eleven_need_me_then_each_takes_two_keys_at_most_and_no_scrolling(size):
+    async with open_scene(MANY_AGENTS, size) as one:
+        desk, counts = one.app.window_state, []
+        for left in range(11, 0, -1):
+            assert desk.agents_on_this_machine.needs == left
+            keys = [] if one.nav.selected_entry.why else ["space"]
+            await press(one, *keys)
+            assert f" {one.nav.selected_entry.name} " in one.line_of(one.lines.selected_key)
+            while desk.agents_on_this_machine.needs == left and len(keys) < 3:
+                keys.append({"BLOCKED": "1", "CRASHED": "z", "DONE": "d"}[one.nav.selected_entry.why.name])
+                await press(one, keys[-1])
+            counts.append(len(keys))
+        assert counts == [2 if size[0] < 60 else 1] * 6 + [1, 2, 2, 2, 2]
+        assert [asked.row for asked in one.engine.commands_of_type(AnswerDialog)] == [f"ask{at}" for at in range(6)]
+        assert "Nobody needs you" in one.widget_text("#top")
+
+
+@SIZES
+async def test_mouse_when_it_is_all_there_is_then_it_answers_clears_undoes_types_and_filters(size):
+    async with open_scene({"api": "? make", "docs": "+ Links work", "shop": "* Cart"}, size) as one:
+        if size[0] < 60:
+            await click_words(one, "1 show question")
+        await click_words(one, "3 answer")
+        assert [(asked.row, asked.key) for asked in one.engine.commands_of_type(AnswerDialog)] == [("api", "3")]
+        await click_words(one, "✓ docs")
+        assert "Nobody needs you" in one.widget_text("#top")
+        await click_words(one, "backspace")
+        await click_words(one, "1 needs you")
+        assert list(one.lines.line_keys) == ["docs-box"]
+        await click_words(one, "1 needs you")
+        await click_words(one, "2 working")
+        assert list(one.lines.line_keys) == ["api-box", "shop-box"]
+        await click_words(one, "● shop", times=2)
+        await press(one, "q")
+        await click_words(one, "back to the list")
+        assert one.engine.viewers["shop"].typed == [KeyPress("q")]
+        assert one.lines.has_focus
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 24)])
+async def test_needs_when_the_cursor_is_at_the_end_then_they_are_still_in_sight(size):
+    async with open_scene(MANY_AGENTS, size) as one:
+        await press(one, "G")
+        assert [name for name in list(MANY_AGENTS)[:11] if name not in one.screen_text()] == []
+
+
+@given(
+    st.lists(st.sampled_from(AgentListSection), min_size=1, max_size=60), st.integers(1, 50), st.booleans(), st.data()
+)
+def test_rows_when_any_line_is_selected_then_it_is_in_sight_and_folds_count_all_others(sections, height, narrow, data):
+    lines, rows = (
+        [AgentListRow(ListRowKind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))],
+        layout.AgentListRowArranger(),
+    )
+    for chosen in data.draw(st.lists(st.sampled_from(lines), max_size=4)):
+        slots = rows.arrange_rows(lines, height, chosen.key, narrow=narrow)
+        seen = [slot.key for slot in slots if slot.kind in {ListRowKind.LINE, ListRowKind.FIRST}]
+        folded = [
+            int(word) for slot in slots if slot.kind is ListRowKind.FOLD for word in slot.text.split() if word.isdigit()
+        ]
+        assert chosen.key in seen
+        assert len(slots) <= height
+        assert height < 4 or len(seen) + sum(folded) == len(lines)
+        needs = [line.key for line in lines if line.section is AgentListSection.NEEDS]
+        assert len(needs) > height - 3 or seen[: len(needs)] == needs
+
+
+@pytest.mark.parametrize(
+    ("size", "typed"),
+    [((50, 20), (50, 16)), ((80, 24), (80, 20)), ((100, 50), (99, 26)), ((120, 40), (80, 36)), ((200, 60), (120, 50))],
+)
+async def test_size_when_a_terminal_is_looked_at_then_it_stays_and_typing_sets_it(size, typed):
+    async with open_scene({"a": "o", "b": "o"}, size) as one:
+        await press(one, "j", "k", "v", "Z", "escape", "w", "escape")
+        viewer = one.engine.viewers["a"]
+        assert (size_of(viewer), viewer.sized_by, viewer.typed) == ((80, 24), "", [])
+        assert one.nav.terminal_size() == typed, "what a new one begins with"
+        await press(one, "enter")
+        assert size_of(viewer) == one.nav.pane.view.size == typed
+        await press(one, "f12", "Z")
+        assert size_of(viewer) == one.nav.pane.view.size == (size[0], size[1] - 4)
+
+
+async def test_cursor_when_it_passes_ten_lines_then_none_of_their_terminals_is_opened(monkeypatch):
+    async with open_scene(MANY_AGENTS) as one:
+        monkeypatch.setattr(live, "DEBOUNCE_SECS", 600)
+        await one.pilot.press(*"j" * 10)
+        monkeypatch.setattr(live, "DEBOUNCE_SECS", 0)
+        await press(one, "j")
+        assert one.engine.opened == ["ask0", "busy00"]
+        one.engine.put("busy00", "* it moves")
+        await one.until(lambda: "busy00 says: it moves" in one.screen_text())
+
+
+async def test_question_when_a_part_lies_outside_the_view_then_the_first_key_shows_it():
+    size, command = (80, 24), "   true\n" * 10 + "   rm -r /"
+    scene = Scene(TYPICAL_AGENTS)
+    scene.viewers["infra"] = terminal("", (160, 40))
+    scene.put("infra", f"? {command}", 9000)
+    async with open_scene(scene, size) as one:
+        assert "rm -r /" not in one.screen_text().partition("Asking")[2]
+        assert not set("┃▌") & set(one.widget_text("#divider"))
+        await press(one, "1")
+        assert not scene.commands_of_type(AnswerDialog)
+        assert "rm -r /" in one.widget_text("#whole-text")
+
+
+async def test_number_when_it_is_pressed_twice_then_the_next_agents_question_is_not_answered(monkeypatch):
+    async with open_scene() as one:
+        monkeypatch.setattr(question, "READ_SECS", 600)
+        await press(one, "j")
+        await press(one, "k")
+        await press(one, "1")
+        assert one.nav.selected_entry.name == "billing/ledger"
+        await press(one, "1")
+        assert [asked.row for asked in one.engine.commands_of_type(AnswerDialog)] == ["infra"]
+        assert "only just appeared" in one.widget_text("#message")
+
+
+async def test_finished_work_when_it_is_cleared_then_it_stays_until_the_cursor_leaves_and_backspace_brings_it_back():
+    async with open_scene({"z": "+ Done", "a": "* Busy"}) as one:
+        await press(one, "d")
+        assert one.lines.line_keys[0] == "z-box"
+        await press(one, "j")
+        assert one.lines.line_keys[0] == one.lines.selected_key == "a-box"
+        await press(one, "backspace")
+        assert one.lines.line_keys[0] == one.lines.selected_key == "z-box"
+        assert "1 needs you" in one.widget_text("#top")
+        assert not one.fleet.agents["z-box"].done
+        await press(one, "d")
+        assert "Nobody needs you" in one.widget_text("#top")
+        assert len(one.engine.commands_of_type(MarkTurnSeen)) == 1
+
+
+@pytest.mark.parametrize(("keys", "seen"), [((), False), (("enter",), True), (("v",), True)])
+async def test_turn_when_it_ends_then_it_is_seen_only_in_a_terminal_that_was_entered(keys, seen):
+    async with open_scene({"a": "* Busy"}) as one:
+        await press(one, *keys)
+        one.engine.put("a", "+ Done")
+        await press(one)
+        assert bool(one.engine.commands_of_type(MarkTurnSeen)) == seen
+
+
+async def test_lines_when_the_pointer_is_over_them_then_none_moves_until_it_has_left():
+    async with open_scene({"a": "* Busy", "b": "* Busy", "c": "o"}) as one:
+        await one.pilot.hover(one.lines, (5, one.lines.get_visible_row_of_line_key("b-box")))
+        one.engine.put("c", "? make")
+        await press(one)
+        assert list(one.lines.line_keys[:3]) == ["a-box", "b-box", "c-box"]
+        assert "1 needs you" in one.widget_text("#top")
+        await one.pilot.hover("#card")
+        await one.until(lambda: one.lines.line_keys[0] == "c-box")
+
+
+async def test_top_bar_when_any_screen_is_open_then_it_counts_and_f9_goes_to_the_need():
+    async with open_scene({"a": "? make", "b": "o"}) as one:
+        for keys in ("enter", "Z", "m", "e", "l", "u", "w", "n", "I", "T", "x", "question_mark", "slash", "r h i"):
+            await press(one, "j", *keys.split())
+            assert "1 needs you" in one.screen_text().split("\n")[0], keys
+            await press(one, "f9")
+            assert (one.app.screen, one.app.focused, one.lines.selected_key) == (one.nav, one.lines, "a-box"), keys
+        assert [draft.text for draft in one.engine.drafts.values()] == ["hi"]
+        assert one.engine.viewers["b"].typed == []
+
+
+async def test_wall_when_states_change_then_terminals_keep_their_places_and_a_need_gets_one():
+    async with open_scene({f"a{at}": "* Busy" for at in range(10)}) as one:
+        await press(one, "w")
+        before = one.app.screen.shown
+        assert before == [f"row:a{at}" for at in range(9)]
+        assert not one.nav.pane.view.is_live, "what lies below the wall costs nothing"
+        one.engine.put("a9", "? make")
+        one.engine.put("a4", "o")
+        await one.until(lambda: "❯ 1. Yes" in one.screen_text())
+        after = [*before[:4], "row:a9", *before[5:]]
+        assert one.app.screen.shown == after
+        await click_words(one, "a2 says")
+        await press(one, "x", "f12", "left", "enter", "y", "f12")
+        assert [one.engine.viewers[name].typed for name in ("a2", "a1")] == [[KeyPress("x")], [KeyPress("y")]]
+        assert one.app.screen.shown == after
+
+
+async def test_marked_agents_when_written_to_then_each_gets_it_once_and_the_wall_shows_them():
+    async with open_scene({"a": "o", "b": "* Busy", "c": "o"}) as one:
+        one.engine.make_peers("a", "c")
+        fails = ["c-box"]
+
+        async def sent(command):
+            return CommandOutcome(command.to not in fails, f"FAILED -> @{command.to}")
+
+        one.engine.answers[SendMessage] = sent
+        await press(one, "j", "plus", "j", "plus", "r", "h", "i", "ctrl+s")
+        assert "FAILED -> @c-box" in one.screen_text()
+        fails.clear()
+        await press(one, "ctrl+s")
+        assert one.engine.commands_of_type(SendMessage) == [
+            SendMessage("a-box", "hi"),
+            SendMessage("c-box", "hi"),
+            SendMessage("c-box", "hi"),
+        ]
+        await press(one, "w")
+        assert one.app.screen.shown == ["row:a", "row:c"]
+
+
+async def test_terminal_when_its_row_ends_and_runs_again_then_the_pane_follows():
+    async with open_scene({"a": "x"}) as one:
+        assert "Crashed (exit 134), 50m ago" in one.widget_text("#ask")
+        assert isinstance(one.engine.viewers.pop("a"), TerminalUnavailable)
+        one.engine.put("a", "* again")
+        await one.until(lambda: "a says: again" in one.screen_text())
+
+
+async def test_wall_when_only_one_is_marked_then_those_who_matter_stand_beside_it():
+    async with open_scene({"a": "* Busy", "b": "o", "c": "o"}) as one:
+        await press(one, "j", "j", "plus", "w")
+        assert one.app.screen.shown == ["row:c", "row:a"]
+
+
+@pytest.mark.parametrize("joined", [True, False])
+async def test_projects_when_they_have_one_name_then_the_list_tells_them_apart_and_each_has_its_terminal(joined):
+    scene = Scene(dict.fromkeys(("1111", "2222", "3333", "4444"), "o"))
+    roots = ("/client-a/web", "/client-b/web", "/x/src/web", "/y/src/web")
+    was = scene.fleet
+    rows = {key: was.rows[key]._replace(label="web", root=root) for key, root in zip(was.rows, roots, strict=True)}
+    agents = {row.handle: was.agents[row.handle]._replace(root=row.root) for row in rows.values() if joined}
+    scene.show(was._replace(rows=rows, agents=agents))
+    async with open_scene(scene) as one:
+        for key, name in zip(rows, ("client-a/web", "client-b/web", "src/web~3333", "src/web~4444"), strict=True):
+            assert f" {name} " in one.line_of(one.lines.selected_key)
+            assert f"{key} says" in one.nav.pane.view.visible_text
+            await press(one, "j")
+
+
+@pytest.mark.parametrize("size", [(50, 20), (120, 40)], ids="{0[0]}x{0[1]}".format)
+@pytest.mark.usefixtures("one_time_zone")
+async def test_details_when_open_then_they_follow_their_agent(size, svg, txt):
+    async with open_scene({"a": "? make", "b": "o"}, size) as one:
+        await press(one, "I")
+        assert_snapshot(one.pilot, svg, txt)
+        one.engine.put("a", "* Going on")
+        await one.until(lambda: "Working: Going on" in one.widget_text("#details"))
+        one.engine.show(Scene({"b": "o"}).fleet)
+        await one.until(lambda: "no longer in the list" in one.widget_text("#details"))
+        await press(one, "I")
+        assert one.app.screen is one.nav
+
+
+async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
+    async with open_scene({"a": "* One", "b": "* Two", "c": "* Three"}, (50, 20)) as one:
+        await press(one, *"+j+j+w")
+        assert "No room or no terminal here for c" in one.screen_text()
+
+
+@given(st.integers(0, 4), st.integers(0, 6), st.integers(1, 6), st.integers(3, 14))
+def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working, quiet, height):
+    lines = [
+        AgentListRow(ListRowKind.LINE, part, f"{part}{at}")
+        for part, count in zip(AgentListSection, (needs, working, quiet), strict=True)
+        for at in range(count)
+    ]
+    kinds = [
+        slot.kind for slot in layout.AgentListRowArranger().arrange_rows(lines, height, lines[0].key, narrow=False)
+    ]
+    assert (ListRowKind.HEADING, ListRowKind.FOLD) not in pairwise(kinds)
+
+
+async def test_filter_when_a_whole_name_is_typed_then_that_line_is_selected():
+    async with open_scene({"docs": "o", "docs2": "* Links"}) as one:
+        await press(one, "slash", *"docs", "enter")
+        assert one.lines.selected_key == "docs-box"

@@ -1,0 +1,183 @@
+"""What a newcomer asks of a screen: what its signs mean, what is aside, what is doubted, what was answered."""
+
+from __future__ import annotations
+
+from types import MappingProxyType
+from typing import TYPE_CHECKING
+
+import pytest
+
+from sot_tui.engine.client import BroadcastResult, CommandOutcome, SendBroadcast, SendMessage
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.attention import capture_state_for_snooze
+from sot_tui.fleet.values import ServiceFailure
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.show import SanitizedTextWidget
+from sot_tui.screens.widgets.lines import LineList
+from tests.support.screens.fleets import ENTRIES, NOW, FakeClient, agents, entry, fleet, unread_summary
+from tests.support.screens.mail_fixtures import IDLE, body, index, mail_to, visible_index_lines
+from tests.support.screens.real_engine import joined_dashboard, put_entries
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from textual.pilot import Pilot
+
+SIZE = (200, 40)
+
+
+def line_of(pilot: Pilot[None], handle: str) -> str:
+    lines = pilot.app.screen.query_one("#fleet", LineList)
+    return lines.render_line(lines.get_visible_row_of_line_key(handle)).text
+
+
+def says(pilot: Pilot[None], selector: str) -> str:
+    return str(pilot.app.screen.query_one(selector, SanitizedTextWidget).content)
+
+
+@pytest.mark.parametrize(
+    ("keys", "told", "untold"),
+    [
+        ((), "waiting for your answer", "has read it"),
+        (("m",), "The agent has not read it yet", "waiting for your answer"),
+        (("m", "s"), "Not read yet.", "waiting for your answer"),
+        (("m", "slash", "down"), "that you have not opened", "waiting for your answer"),
+        (("u",), "Sending failed", "waiting for your answer"),
+        (("l",), "locked for too long", "waiting for your answer"),
+    ],
+)
+async def test_help_when_asked_then_explains_the_signs_of_this_screen(
+    keys: tuple[str, ...], told: str, untold: str
+) -> None:
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=(80, 60)) as pilot:
+        await pilot.pause()
+        await pilot.press(*keys)
+        await pilot.pause()
+        await pilot.press("question_mark")
+        await pilot.pause()
+        text = says(pilot, "#help-text")
+        assert told in " ".join(text.split())
+        assert untold not in " ".join(text.split())
+
+
+async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(comm_home: Path) -> None:
+    names = [f"h{number}" for number in range(9)]
+    home = put_entries(comm_home, **dict.fromkeys(names, IDLE))
+    for age, name in enumerate(names):
+        mail_to(home, name, "numbers please", to="", age=age)
+    mail_to(home, "h1", "numbers please, you alone")
+    async with joined_dashboard(comm_home, (120, 40)) as opened:
+        await opened.pilot.press("m", "slash", *"numbers")
+        await opened.until(lambda: "2 found" in opened.widget_text("#mail-title"))
+        assert len(index(opened).line_keys) == 2
+        assert sum("all (9 inboxes)" in line for line in visible_index_lines(opened)) == 1
+        await opened.pilot.press("enter", "g", "j")
+        await opened.until(lambda: "numbers please" in body(opened))
+
+
+@pytest.mark.parametrize("width", [120, 50])
+async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> None:
+    shown = fleet()
+    one = get_roster(shown).find("MyRepo-box")
+    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": capture_state_for_snooze(one)}))
+    app = SotApp(FakeClient(aside))
+    async with app.run_test(size=(width, 40)) as pilot:
+        await pilot.pause()
+        line = line_of(pilot, "MyRepo-box")
+        assert "Snoozed" in line
+
+
+async def test_stale_when_it_has_unread_mail_then_its_line_says_what_to_do() -> None:
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=SIZE) as pilot:
+        await pilot.pause()
+        assert "3 unread" in line_of(pilot, "Old-laptop")
+        app.nav.select("Old-laptop")
+        assert "Press x to remove it" in says(pilot, "#known")
+
+
+async def test_line_when_nothing_was_heard_of_a_working_one_then_it_says_so() -> None:
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=(160, 40)) as pilot:
+        await pilot.pause()
+        assert "Working?" in line_of(pilot, "Slow-box")
+        assert "Working?" not in line_of(pilot, "Analysis-wt-rot-box")
+
+
+async def test_selection_when_the_first_sessions_come_after_the_person_then_the_first_need_is_selected() -> None:
+    alone = {"operator-box": ENTRIES["operator-box"]}
+    client = FakeClient(fleet(agents=agents(alone), mail=MappingProxyType({"operator-box": unread_summary(0)})))
+    app = SotApp(client)
+    async with app.run_test(size=SIZE) as pilot:
+        await pilot.pause()
+        client.show(fleet())
+        await pilot.pause()
+        lines = app.screen.query_one("#fleet", LineList)
+        assert lines.selected_key == lines.line_keys[0] == "MyRepo-box"
+
+
+async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_the_way_to_the_others() -> None:
+    client = FakeClient(fleet())
+    client.answers[SendBroadcast] = BroadcastResult(
+        good=False, sentence="Broadcast to 8 of 9 agent(s).", failed=("FAILED -> @x: no",), left=("x",), reached=8
+    )
+    app = SotApp(client)
+    async with app.run_test(size=SIZE) as pilot:
+        await pilot.press("b", *"hello", "ctrl+s")
+        await pilot.pause()
+        await pilot.click("#confirm-yes")
+        while app.window_state.last_outcome is None:
+            await pilot.pause(0.02)
+        said = app.window_state.last_outcome
+        assert said is not None
+        assert said.good
+        assert said.sentence == "Delivered to 8 of 9 agents. Press u for those it did not reach."
+
+
+async def test_ctrl_c_when_pressed_then_names_the_key_that_closes() -> None:
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=SIZE) as pilot:
+        await pilot.press("ctrl+c")
+        await pilot.pause()
+        assert says(pilot, "#message").startswith("Press q to close the dashboard")
+
+
+async def test_palette_when_open_then_its_emoji_is_not_shown() -> None:
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=SIZE) as pilot:
+        await pilot.press("ctrl+p")
+        await pilot.pause()
+        assert not app.screen.query_one("SearchIcon").display
+
+
+async def test_fault_when_a_duty_fails_then_says_whether_the_list_is_still_true() -> None:
+    fault = ServiceFailure("watch", "No such file or directory (/c/inbox); next try in 1 s", NOW)
+    app = SotApp(FakeClient(fleet(faults=(fault,))))
+    async with app.run_test(size=SIZE) as pilot:
+        await pilot.pause()
+        assert "the list may be up to two seconds late" in says(pilot, "#message")
+        assert "/c/inbox" in says(pilot, "#message")
+
+
+async def test_blocked_when_answered_then_quotes_the_question_and_says_that_it_was_answered() -> None:
+    client = FakeClient(fleet())
+    client.answers[SendMessage] = CommandOutcome(good=True, sentence="Sent to @MyRepo-box (filed)")
+    app = SotApp(client)
+    async with app.run_test(size=SIZE) as pilot:
+        await pilot.pause()
+        app.nav.select("MyRepo-box")
+        await pilot.press("r")
+        await pilot.pause()
+        assert isinstance(app.screen, ComposeScreen)
+        text = app.screen.query_one("#compose-text")
+        assert "> Allow Bash?" in text.text  # type: ignore[attr-defined]  # it is the text area
+        await pilot.press(*"yes", "ctrl+s")
+        await pilot.pause()
+        await pilot.pause()
+        assert "Answered · Allow Bash?" in line_of(pilot, "MyRepo-box")
+        changed = {**ENTRIES, "MyRepo-box": entry(at=3, state="blocked", summary="And now?", dialog="And now?")}
+        client.show(client.fleet._replace(agents=agents(changed)))
+        await pilot.pause()
+        assert "Answered" not in line_of(pilot, "MyRepo-box")

@@ -1,0 +1,178 @@
+"""Which agent is selected next, and which project the start form proposes after such a move."""
+
+from itertools import product
+
+import pytest
+
+from sot_tui.base.git.status import GitStatus
+from sot_tui.engine.client import AnswerDialog
+from sot_tui.screens.list.next_agent import NextAgentCandidate, NextAgentChoice, choose_next_agent
+from tests.support.screens.scenes import Scene, open_scene, press
+
+NEEDS = {"ask1": "? make", "ask2": "? make", "done1": "+ ok", "done2": "+ ok", "quiet": "o"}
+
+
+async def visit(opened, keys):
+    names = []
+    for key in keys.split():
+        await press(opened, key)
+        names.append(opened.nav.selected_entry.name)
+    return " ".join(names)
+
+
+async def answer_second_question(opened):
+    await press(opened, "j")
+    await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+    await press(opened, "1")
+    await opened.until(
+        lambda: opened.nav.selected_entry.name != "ask2" and opened.nav.pane.shown_question.fully_visible
+    )
+
+
+async def test_answer_when_a_question_is_open_above_then_it_is_selected_but_a_hasty_digit_does_not_answer_it(
+    monkeypatch,
+):
+    monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
+    async with open_scene(NEEDS) as opened:
+        await answer_second_question(opened)
+        assert opened.nav.selected_entry.name == "ask1"
+        await press(opened, "1")
+        assert "only just appeared" in opened.screen_text()
+        assert [command.row for command in opened.engine.commands_of_type(AnswerDialog)] == ["ask2"]
+
+
+@pytest.mark.parametrize("key", ["space", "f9"])
+async def test_next_when_pressed_again_and_again_then_questions_come_first_and_everybody_is_reached(key):
+    async with open_scene(NEEDS) as opened:
+        assert await visit(opened, "j" + f" {key}" * 6) == "ask2 ask1 done1 done2 ask1 ask2 done1"
+        assert await visit(opened, f"j {key}") == "done2 ask1"
+
+
+async def test_next_when_an_agent_asks_during_the_round_then_it_comes_before_finished_work():
+    async with open_scene(NEEDS) as opened:
+        assert await visit(opened, "space space") == "ask2 done1"
+        opened.engine.put("ask1", "? make again")
+        assert await visit(opened, "space") == "ask1"
+
+
+def test_next_when_the_list_is_in_any_order_then_every_agent_that_needs_the_user_is_reached():
+    for kinds, start in product(product("?+o", repeat=5), "01234"):
+        agents = [
+            NextAgentCandidate(str(key), kind != "o", 1.0 if kind == "?" else None) for key, kind in enumerate(kinds)
+        ]
+        step, reached = NextAgentChoice(start), set()
+        for _ in range(2 * len(agents)):
+            step = choose_next_agent(agents, *step)
+            reached.add(step.key)
+        assert reached == ({agent.key for agent in agents if agent.needs_user} or {""}), (kinds, start)
+
+
+async def proposed_folder(opened):
+    await press(opened, "n")
+    folder = opened.app.window_state.form.folder
+    assert opened.widget_text("#spawn-title") == f"Start an agent in {folder.rpartition('/')[2]}"
+    await press(opened, "escape")
+    return folder
+
+
+async def test_start_form_when_the_selection_moved_by_itself_then_it_proposes_the_selected_project():
+    async with open_scene(NEEDS) as opened:
+        assert await proposed_folder(opened) == "/src/ask1"
+        await answer_second_question(opened)
+        assert await proposed_folder(opened) == "/src/ask1"
+
+
+async def test_start_form_when_no_agent_is_selected_then_it_proposes_the_working_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    async with open_scene({}) as opened:
+        assert await proposed_folder(opened) == str(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("name", "git_folder", "proposed"),
+    [
+        ("worktrees/shop-wt-cart", "", "/src/shop"),
+        ("made-by-hand", "/src/shop/.git", "/src/shop"),
+        ("worktrees/shop-wt-cart", "/src/shop.git", "/src/worktrees/shop-wt-cart"),
+    ],
+)
+async def test_start_form_when_the_agent_is_in_a_worktree_then_it_proposes_the_main_checkout_if_there_is_one(
+    name, git_folder, proposed
+):
+    scene, root = Scene({name: "o"}), f"/src/{name}"
+    scene.show(scene.fleet._replace(git={root: GitStatus(top=root, common=git_folder)} if git_folder else {}))
+    async with open_scene(scene) as opened:
+        assert await proposed_folder(opened) == proposed
+
+
+async def test_start_form_when_a_draft_supplies_another_folder_then_the_title_says_so():
+    async with open_scene({"blog": "o", "shop": "o"}, (50, 20)) as opened:
+        await press(opened, "n", "t", "escape", "n")
+        assert opened.widget_text("#spawn-title") == "Start an agent in blog"
+        await press(opened, "escape", "j", "n")
+        assert "Start an agent in blog (from your draft)" in opened.screen_text()
+        await press(opened, "shift+tab", "end", "s")
+        assert opened.widget_text("#spawn-title") == "Start an agent in blogs"
+
+
+def show_startup_question(scene, name, heading, yes="Continue"):
+    """Draw one of the questions that Codex asks before its first turn."""
+    text = f"\x1b[H\x1b[2J\x1b[?25l  {heading}\n\n  Go on?\n\n› 1. {yes}\n  2. Quit\n\n  enter continue · esc back"
+    scene.viewers[name].terminal.feed(text.replace("\n", "\r\n").encode(), 0.0)
+    scene.viewers[name].change()
+
+
+@pytest.mark.parametrize("heading", ["Folder access", "Hooks need review"])
+async def test_answer_when_it_is_to_a_startup_question_then_the_agent_stays_selected_for_its_next_one(heading):
+    scene = Scene(NEEDS)
+    show_startup_question(scene, "ask2", heading)
+    async with open_scene(scene) as opened:
+        await press(opened, "j")
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        await press(opened, "2")
+        await opened.until(lambda: "Answered ask2" in opened.screen_text())
+        await press(opened)
+        assert opened.nav.selected_entry.name == "ask2"
+
+
+async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_neighbour_is_not_answered(monkeypatch):
+    monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
+    async with open_scene({"ask1": "? make", "ask2": "? make", "ask3": "? make"}) as opened:
+        await press(opened, "j")
+        fleet = opened.engine.fleet
+        agents = {handle: agent for handle, agent in fleet.agents.items() if handle != "ask2-box"}
+        opened.engine.show(fleet._replace(agents=agents, rows={key: fleet.rows[key] for key in ("ask1", "ask3")}))
+        await opened.until(lambda: opened.nav.selection.selected_entry_key == "ask3-box")
+        await press(opened)
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        await press(opened, "1")
+        assert opened.engine.commands_of_type(AnswerDialog) == []
+
+
+@pytest.mark.parametrize(
+    ("heading", "yes", "note", "title"),
+    [
+        ("Folder access", "Trust and continue", "trusts the folder", "Let ask2 trust this folder?"),
+        ("Hooks need review", "Trust all and continue", "trusts the hooks", "Let ask2 trust these hooks?"),
+        ("Folder access", "Yes, and don't ask again", "also allows later requests", "Allow ask2 from now on?"),
+    ],
+)
+async def test_trust_when_confirmed_then_the_words_name_what_is_trusted(heading, yes, note, title):
+    scene = Scene(NEEDS)
+    show_startup_question(scene, "ask2", heading, yes)
+    async with open_scene(scene) as opened:
+        await press(opened, "j")
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible and note in opened.screen_text())
+        await press(opened, "1")
+        await opened.until(lambda: title in opened.screen_text())
+
+
+async def test_answer_when_it_refuses_then_the_agent_stays_selected_to_be_told_what_to_do():
+    async with open_scene(NEEDS) as opened:
+        await press(opened, "j")
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        await press(opened, "0")
+        await opened.until(lambda: "ask2" in opened.widget_text("#message"))
+        await press(opened)
+        assert opened.nav.selected_entry.name == "ask2"
+        assert await visit(opened, "space") == "ask1"

@@ -1,0 +1,132 @@
+"""Lines with a title: what they show, and how they use the room that there is."""
+
+import pytest
+from hypothesis import given, strategies as st
+
+from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
+from sot_tui.agents.sessions.session import Session
+from sot_tui.fleet.agent_keys import make_conversation_key
+from sot_tui.fleet.overview import AgentListSection
+from sot_tui.screens import show
+from sot_tui.screens.list import columns, layout
+from tests.support.screens.fleets import NOW
+from tests.support.screens.scenes import Scene, open_scene, press
+
+QUESTION = "Should anonymous calls keep sharing one bucket, or should they be refused with 401 from the next release?"
+
+
+def session(name, title, state, says="", **more):
+    report = StatusReport(state, says, FILE, NOW - 60)
+    return Session("codex", name, f"/src/{name}", report=report, pid=7, title=title, place="tmux 2:api", **more)
+
+
+DAY = (
+    session("api", "Rate limiter", BLOCKED, QUESTION),
+    session("shop", "Coupon expiry", WORKING, activity="Running pytest -q"),
+    session("shop-wt-search", "Typos", WORKING, activity="Editing rank.py"),
+    session("docs", "Broken links", IDLE, answer="Every link works again."),
+)
+
+
+def show_sessions(scene, *sessions):
+    scene.show(scene.fleet._replace(sessions={make_conversation_key(one): one for one in sessions}))
+    return scene
+
+
+def rows_of(opened):
+    return [opened.lines.render_line(y).text for y in range(opened.lines.size.height)]
+
+
+def text_of(opened):
+    return " ".join(" ".join(rows_of(opened)).replace("▌", " ").split())
+
+
+@pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
+async def test_lines_when_sessions_have_titles_then_each_shows_project_title_and_words(size):
+    async with open_scene(show_sessions(Scene({}), *DAY), size) as opened:
+        expected = ("api · Rate limiter", "Should anonymous", "shop · Coupon expiry", "Running pytest -q", "codex")
+        text = text_of(opened).replace("Codex", "codex")
+        assert [words for words in (*expected, "└ search · Typos", "docs · Broken links") if words not in text] == []
+        assert "tmux" in text
+
+
+async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
+    title = "Split each invoice by its tax rate, and round once for each of those rates"
+    async with open_scene(show_sessions(Scene({}), *DAY, session("billing", title, WORKING)), (200, 60)) as opened:
+        assert "billing · Split each invoice by its tax rate" in text_of(opened)
+        assert "those rates Codex in tmux 2:api" in text_of(opened)
+        assert QUESTION in text_of(opened)
+        assert "Codex in tmux 2:api" in text_of(opened)
+        assert show.ELLIPSIS not in text_of(opened)
+
+
+@pytest.mark.parametrize(("name", "row"), [("Sale", "docs · Sale"), ("The big spring sale of 2027", "The big spring")])
+async def test_own_name_when_it_does_not_fit_beside_the_project_then_it_has_its_own_row(name, row):
+    async with open_scene(show_sessions(Scene({}), DAY[3]), (150, 40)) as opened:
+        opened.app.window_state.update_agent_marks(make_conversation_key(DAY[3]), name=name)
+        await opened.until(lambda: name in text_of(opened))
+        assert any(text[3:].startswith(row) and name in text for text in rows_of(opened))
+
+
+async def test_lines_when_an_activity_grows_then_no_line_moves():
+    async with open_scene(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
+        before = [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys]
+        show_sessions(opened.engine, DAY[0], DAY[1]._replace(activity="Running " + "long " * 50), *DAY[2:])
+        await opened.until(lambda: "Running long" in text_of(opened))
+        assert [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys] == before
+
+
+def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
+    sections = [AgentListSection.NEEDS] * 7 + [AgentListSection.WORKING] * 5 + [AgentListSection.QUIET] * 2
+    lines = [
+        layout.AgentListRow(layout.ListRowKind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)
+    ]
+    slots = layout.AgentListRowArranger().arrange_rows(lines, 36, "k0", narrow=True)
+    assert sum(slot.kind is layout.ListRowKind.SECOND for slot in slots) == 12
+    assert len(slots) <= 36
+
+
+async def test_title_when_it_is_hostile_then_it_is_inert_and_rows_keep_their_width():
+    hostile = DAY[1]._replace(title="[b]\x1b]0;x\x07世界" * 20, place="tmux \x1b[2J")
+    async with open_scene(show_sessions(Scene({}), hostile), (200, 60)) as opened:
+        assert "shop · [b]␛]0;x␇世界" in text_of(opened)
+        assert "\x1b" not in opened.screen_text()
+        assert next(row for row in rows_of(opened) if "shop" in row).endswith(" 1m ")
+
+
+async def test_palette_when_a_title_is_typed_then_it_finds_that_agent():
+    async with open_scene(show_sessions(Scene({}), *DAY)) as opened:
+        await press(opened, "ctrl+p", *"Broken")
+        await opened.until(lambda: "Idle: Every link works again." in opened.screen_text())
+
+
+@given(st.text("a世", min_size=1, max_size=30), st.text("a 世", max_size=60), st.integers(0, 90), st.integers(20, 120))
+def test_row_when_heading_and_words_fit_together_then_neither_is_cut(name, title, length, room):
+    heading, words = columns.AgentNameAndTitle(name, title), "w" * length
+    cells = min(room, columns.choose_heading_width(heading, words, room * 2 // 5, room, narrow=False))
+    assert show.cell_width("".join(heading.fit_to_width(cells))) == cells
+    if heading.width + 1 + 2 + length <= room:
+        assert heading.width < cells <= room - 1 - length
+
+
+async def test_cursor_when_its_first_move_is_reported_late_then_it_still_goes_to_the_first_agent():
+    scene = Scene({})
+    async with open_scene(scene, (120, 40)) as opened:
+        selection = opened.app.screen.selection
+        selection.identity = ""  # as it is until the pane has been laid out
+        selection.handle_list_cursor_move()
+        show_sessions(scene, *DAY)
+        await opened.until(lambda: "Rate limiter" in text_of(opened), "the agents")
+        assert selection.selected_entry_key == selection.lines.line_keys[0] != scene.fleet.operator
+
+
+async def test_cursor_when_the_user_joins_late_then_it_still_goes_to_the_first_agent(monkeypatch):
+    monkeypatch.setattr("sot_tui.screens.list.selection._FOLLOW_TOP_SECS", 0.0)
+    scene = Scene({})
+    joined = scene.fleet
+    scene.show(joined._replace(operator=""))
+    async with open_scene(scene, (120, 40)) as opened:
+        scene.show(joined)
+        show_sessions(scene, *DAY)
+        await opened.until(lambda: "Rate limiter" in text_of(opened), "the agents")
+        assert opened.lines.selected_key == opened.lines.line_keys[0] != joined.operator

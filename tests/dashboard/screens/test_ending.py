@@ -1,0 +1,33 @@
+"""The dashboard is told to end at any moment, by `q`, by a signal or because its terminal is gone."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.support.screens.real_engine import DEADLINE_SECS, joined_dashboard, put_entries
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+WORKING = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
+
+
+@pytest.mark.parametrize("steps", [0, 2, 6])
+@pytest.mark.parametrize("action", ["compose", "new_agent", "messages", "wall", "app.help", "app.command_palette"])
+async def test_dashboard_when_it_ends_while_a_screen_opens_then_ends_without_a_fault(
+    comm_home: Path, action: str, steps: int
+) -> None:
+    put_entries(comm_home, anna=WORKING)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.nav.run_action(action)
+        for _ in range(steps):
+            await asyncio.sleep(0)
+        opened.app.exit()
+        async with asyncio.timeout(DEADLINE_SECS):
+            while opened.app.is_running:  # noqa: ASYNC110  (a pilot waits for screens that are gone)
+                await asyncio.sleep(0.01)
+    assert opened.app.return_code == 0

@@ -1,0 +1,280 @@
+"""Hostile strings in every place that a file can put them: nothing crashes, nothing is raw, columns stay columns."""
+
+from __future__ import annotations
+
+import ast
+import unicodedata
+from pathlib import Path
+from types import MappingProxyType
+from typing import TYPE_CHECKING
+
+import pytest
+from rich.cells import cell_len
+
+from sot_tui import screens
+from sot_tui.base.text import UNSAFE_CODE_POINTS
+from sot_tui.engine.client import (
+    CommandOutcome,
+    InboxMessage,
+    LoadDrafts,
+    MailSearchResult,
+    MessageBody,
+    MessageKind,
+    MessagePage,
+    ReadInbox,
+    ReadMessage,
+    SavedDraft,
+    SavedDraftList,
+    SearchMail,
+    SendMessage,
+)
+from sot_tui.fleet.values import (
+    Fleet,
+    InboxSummary,
+    MailCountStatus,
+    RegistryLockPhase,
+    RegistryLockRemoval,
+    RegistryLockState,
+    RegistryReadResult,
+    RegistryReadStatus,
+    ServiceFailure,
+)
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.list.nav import AgentListScreen
+from sot_tui.screens.messages.mail_search import MailSearchScreen
+from sot_tui.screens.widgets.lines import LineList
+from tests.dashboard.unit.test_show import HOSTILE
+from tests.support.screens.fleets import NOW, FakeClient, agents, entry, fleet
+from tests.support.screens.pilot import render_screen_lines
+from tests.support.screens.scenes import Scene, open_scene, press, terminal
+
+if TYPE_CHECKING:
+    from textual.pilot import Pilot
+
+WIDTHS = (200, 80, 50)
+_KINDS = {"markup": HOSTILE[:3], "controls": HOSTILE[3:6] + HOSTILE[11:13], "widths": HOSTILE[6:11] + HOSTILE[13:14]}
+_KINDS |= {"long": HOSTILE[15:13:-1], "empty": ()}
+TEXTS = pytest.mark.parametrize("text", ["".join(texts) for texts in _KINDS.values()], ids=_KINDS)
+"""Those of a kind in one line: a place cleans its text or does not, and `test_show.py` tries each by itself."""
+
+
+def hostile_fleet() -> Fleet:
+    entries: dict[str, dict[str, object]] = {}
+    for at, text in enumerate(HOSTILE):
+        handle = f"{at:02d}{text}"
+        entries[handle] = entry(
+            host=text if at % 2 else "box",
+            state="blocked",
+            summary=text,
+            dialog=text,
+            root=text,
+            workspace_id=text,
+            repo=text,
+        )
+        entries[f"{at:02d}-plain"] = entry(at=8, state="working", summary=text, floor=text)
+    entries["operator-box"] = entry(at=None)
+    mail = {handle: InboxSummary(MailCountStatus.FAULT, words=HOSTILE[3]) for handle in entries}
+    return fleet(agents=agents(entries), mail=MappingProxyType(mail))
+
+
+def painted(pilot: Pilot[None]) -> list[str]:
+    """Return the screen's lines as they go to the terminal, after checking that nothing in them acts on it."""
+    lines = [strip.text for strip in render_screen_lines(pilot.app)]
+    for line in lines:
+        for char in line:
+            assert unicodedata.category(char) not in {"Cc", "Cf", "Cs", "Cn", "Co", "Zl", "Zp"}, repr(line)
+        assert cell_len(line) == pilot.app.size.width, repr(line)
+    return lines
+
+
+@pytest.mark.parametrize("width", WIDTHS)
+async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: int) -> None:
+    client = FakeClient(hostile_fleet())
+    app = SotApp(client)
+    async with app.run_test(size=(width, 90 if width == 80 else 50)) as pilot:
+        await pilot.pause()
+        assert isinstance(app.screen, AgentListScreen)
+        for _ in HOSTILE:
+            await pilot.press("j")
+            painted(pilot)
+        listed = app.screen.query_one("#fleet", LineList)
+        texts = [listed.render_line(y).text for y in range(listed.size.height)]
+        ages = [text for text in texts if "8s" in text]
+        assert len(ages) >= (20 if width > 50 else len(HOSTILE) // 2), "a narrow list gives the age of needs alone"
+        assert len({cell_len(text[: text.rindex("8s")]) for text in ages}) == 1, "the ages stand in one column"
+        assert app.is_running
+
+
+@TEXTS
+async def test_mail_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
+    letters = (
+        InboxMessage(1, MessageKind.DIRECTED, text, text, text, text, text, read=False),
+        InboxMessage(2, MessageKind.UNPARSED, "", "", "", text, "", read=True),
+    )
+    client = FakeClient(fleet())
+    client.answers[ReadInbox] = MessagePage("Docs-box", letters, 2, notes=(text,))
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("enter")
+        await pilot.pause()
+        painted(pilot)
+        await pilot.press("j", "r")
+        await pilot.pause()
+        painted(pilot)
+        assert app.is_running
+
+
+@TEXTS
+async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
+    letters = (
+        InboxMessage(
+            1, MessageKind.DIRECTED, text, text, text, text, text, read=False, inbox=text, mark="1-1", chars=len(text)
+        ),
+        InboxMessage(2, MessageKind.BROADCAST, text, "", text, text, text, read=True, inbox="operator-box", mark="2-2"),
+        InboxMessage(
+            3, MessageKind.DIRECTED, "operator-box", text, text, text, text, read=True, inbox=text, mark="3-3"
+        ),
+    )
+    client = FakeClient(fleet())
+    client.answers[SearchMail] = MailSearchResult(letters, notes=(text,))
+    client.answers[ReadMessage] = MessageBody(text, 10 * len(text) + 1, fault=text)
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("enter")
+        for keys in (("s",), ("t",), ("enter",), ("escape", "slash", "x")):
+            await pilot.press(*keys)
+            await pilot.pause()
+            painted(pilot)
+        while SearchMail(("x",)) not in client.commands:
+            await pilot.pause(0.05)
+        await pilot.press("enter", "j", "y")
+        await pilot.pause()
+        painted(pilot)
+        assert isinstance(app.screen, MailSearchScreen)
+        assert app.screen.query_one("#index", LineList).line_keys
+
+
+@TEXTS
+async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
+    client = FakeClient(fleet())
+    kept = (
+        SavedDraft("a", text, f"x{text}", text, text, at=text),
+        SavedDraft("b", "", f"x{text}", to_all=True, left=(text,)),
+    )
+    client.answers[LoadDrafts] = SavedDraftList(kept, (text,))
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("u")
+        await pilot.pause()
+        painted(pilot)
+        assert len(app.screen.query_one("#index", LineList).line_keys) == 2
+        for key in ("j", "delete"):
+            await pilot.press(key)
+            await pilot.pause()
+            painted(pilot)
+        # What is written on is the person's own, down to signs whose width nobody agrees on; nothing in it acts.
+        for keys in (("escape", "enter"), ("escape", "k", "enter")):
+            await pilot.press(*keys)
+            await pilot.pause()
+            written = "".join(strip.text for strip in render_screen_lines(app))
+            assert UNSAFE_CODE_POINTS.isdisjoint(map(ord, written))
+        assert app.is_running
+
+
+@TEXTS
+async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
+    """Banners, dialog and message line quote records, paths and faults."""
+    lock = RegistryLockState(
+        RegistryLockPhase.HELD,
+        record=text,
+        holder=text,
+        age_s=9,
+        dead=True,
+        verdict=text,
+        recovery=text,
+        looks=3,
+        looked_at=NOW,
+    )
+    client = FakeClient(
+        fleet(
+            lock=lock,
+            home=text,
+            host=text,
+            registry=RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW - 9, why=text, version=text),
+            faults=(ServiceFailure(text, text, NOW),),
+        )
+    )
+    client.answers[SendMessage] = CommandOutcome(good=False, sentence=f"FAILED -> @x: {text}")
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        painted(pilot)
+        app.window_state.show_command_result(CommandOutcome(good=False, sentence=text))
+        await pilot.press("l")
+        painted(pilot)
+        await pilot.press("ctrl+r")
+        await pilot.pause()
+        painted(pilot)
+        client.show(client.fleet._replace(lock=lock._replace(dead=False)))
+        await pilot.pause()
+        painted(pilot)
+        client.show(fleet(lock_cleared=RegistryLockRemoval(text, text, NOW)))
+        await pilot.press("escape", "escape")
+        painted(pilot)
+        await pilot.press("question_mark")
+        await pilot.pause()
+        painted(pilot)
+        assert app.is_running
+
+
+@TEXTS
+async def test_names_notes_and_wall_titles_when_hostile_then_nothing_acts(text):
+    said = text[:500].encode(errors="replace").decode()
+    scene = Scene({"anna": f"* {said}", f"b{said}": "o"})
+    scene.viewers = {row: terminal("$") for row in scene.viewers}  # a terminal may show a font's private signs
+    async with open_scene(scene, (160, 30)) as opened:
+        opened.app.window_state.update_agent_marks("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
+        opened.nav.select("anna-box")
+        for keys in ("p", "w", "I", "N", "x", "v", ("ctrl+p", *"@anna")):
+            await press(opened, *keys)
+            await opened.until(lambda: "[b]N" in opened.screen_text(), f"the name as written, after {keys}")
+            painted(opened.pilot)
+            await press(opened, "escape")
+
+
+def _says_no_markup(call: ast.Call) -> bool:
+    """Tell whether a call says `markup=False`."""
+    return any(
+        word.arg == "markup" and isinstance(word.value, ast.Constant) and word.value.value is False
+        for word in call.keywords
+    )
+
+
+SCREENS = Path(screens.__file__).parent
+OUR_MARKUP = {"show.py", "status_lines.py", "radio_choice.py", "wording.py"}
+"""Where markup of our own is made content; each puts foreign text in as values, or has none."""
+
+
+@pytest.mark.parametrize("path", sorted(SCREENS.rglob("*.py")), ids=lambda path: path.name)
+def test_module_when_it_shows_text_then_only_content_reaches_a_widget(path: Path) -> None:
+    """One module makes content of text; a string handed to a widget is parsed as markup."""
+    tree = ast.parse(path.read_text(encoding="utf-8"))
+    as_written = {id(node.func) for node in ast.walk(tree) if isinstance(node, ast.Call) and _says_no_markup(node)}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ImportFrom) and node.module == "textual.widgets":
+            assert path.name == "show.py" or not {"Static", "Label"} & {name.name for name in node.names}
+        elif isinstance(node, ast.Attribute):
+            assert node.attr != "notify" or id(node) in as_written
+            assert node.attr != "from_markup" or path.name in OUR_MARKUP
+        elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "Button":
+            assert isinstance(node.args[0], ast.Call), "a button's label is a Content"
+        elif isinstance(node, ast.Assign):
+            # What a person has typed into a form is kept as it is: `_form.label` is no widget's.
+            named = {
+                target.attr
+                for target in node.targets
+                if isinstance(target, ast.Attribute) and not ast.unparse(target).startswith("self._form.")
+            }
+            titled = named & {"border_title", "border_subtitle", "label"}
+            made = isinstance(node.value, ast.Call) or path.name == "wall.py"  # whose titles are tried above
+            assert not titled or made, "a title is a Content"

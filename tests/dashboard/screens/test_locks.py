@@ -1,0 +1,195 @@
+"""The locks: holders of real locks by real processes, never tried; what is not known is said; Recover from here."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+import pytest
+
+from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
+from sot_tui.engine.client import RegistryAndInboxLockStates
+from sot_tui.fleet.proc_locks import InboxLockScan
+from sot_tui.fleet.values import EngineRole, RegistryLockRemoval
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
+from sot_tui.screens.locks import LocksScreen
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.status_lines import LOCK_CLEARED_NOTICE_SECS
+from tests.agents.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
+from tests.support.screens.fleets import DEAD_HOLDER_LOCK, FREE_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet
+from tests.support.screens.pilot import render_screen_lines
+from tests.support.screens.real_engine import OpenDashboard, hold_lock, joined_dashboard, kill, put_entries
+from tests.support.screens.scenes import open_scene
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+IDLE: dict[str, object] = {"state": "idle"}
+
+
+@pytest.fixture
+def lockers() -> Iterator[list[Locker]]:
+    started: list[Locker] = []
+    yield started
+    for locker in started:
+        locker.close()
+
+
+async def open_locks(opened: OpenDashboard) -> LineList:
+    await opened.pilot.press("l")
+    await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "the locks")
+    lines = opened.app.screen.query_one("#locks", LineList)
+    await opened.until(lambda: lines.line_keys, "the first look")
+    return lines
+
+
+def flat(opened: OpenDashboard) -> str:
+    return " ".join(opened.screen_text().split())
+
+
+async def test_locks_when_nothing_is_held_then_says_so(comm_home: Path) -> None:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        lines = await open_locks(opened)
+        await opened.until(lambda: "● address book nobody" in flat(opened))
+        assert list(lines.line_keys) == ["registry"]
+        assert "No inbox is locked" in flat(opened)
+        await opened.pilot.press("enter")
+        await opened.until(lambda: "The address book is not locked" in flat(opened))
+        await opened.pilot.press("escape")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+
+
+async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_it_lasts(
+    comm_home: Path, lockers: list[Locker]
+) -> None:
+    """Each held inbox lock is listed with its holder, age, known waiters and a verdict."""
+    put_entries(comm_home, anna=IDLE)
+    path = comm_home / "inbox" / "anna.lock"
+    async with joined_dashboard(comm_home) as opened:
+        lockers.append(holder := await asyncio.to_thread(Locker, path, _WRITER))
+        assert holder.says() == "held"
+        lockers.append(waiter := await asyncio.to_thread(Locker, path, _READER))
+        lines = await open_locks(opened)
+        await opened.until(lambda: "inbox anna" in lines.line_keys, "the next look finds it")
+        assert f"inbox of anna pid {holder.pid} python" in flat(opened)
+        await opened.until(lambda: f"pid {waiter.pid}" in flat(opened), "the waiter")
+        await opened.pilot.press("j")
+        assert lines.selected_key == "inbox anna"
+        start = opened.home.procs.read_process_start_time(holder.pid)
+        for words in (
+            f"start {start}, as a writer",
+            "at least",
+            "alive: the kernel lets the lock go by itself when its holder ends",
+            f"if it hangs, end it (kill {holder.pid})",
+        ):
+            assert words in flat(opened), words
+        await opened.pilot.press("ctrl+r")
+        await opened.until(lambda: "An inbox lock needs no clearing" in flat(opened), "nothing here clears it")
+        holder.close()
+        waiter.close()
+        await opened.until(lambda: list(lines.line_keys) == ["registry"], "it is free, and says so without a key")
+        assert lines.selected_key == "registry"
+
+
+async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_from_here(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        holder = await asyncio.to_thread(hold_lock, home)
+        kill(holder)
+        await open_locks(opened)
+        await opened.until(lambda: f"pid {holder.pid} is gone" in flat(opened))
+        for words in ("! address book", "keeps no record of that", "Press ^r to clear it"):
+            await opened.until(lambda words=words: words in flat(opened), words)  # type: ignore[misc]  # mypy/issues/15459
+        await opened.pilot.press("ctrl+r")
+        await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog), "the dialog")
+        await opened.pilot.press("ctrl+r")
+        await opened.until(lambda: isinstance(opened.app.screen, LocksScreen), "it was cleared")
+        await opened.until(lambda: "● address book nobody" in flat(opened))
+        assert f"cleared registry lock {home.registry_lock_path}, held by" in opened.widget_text("#message")
+        await opened.until(lambda: "1 old clearing marker" in flat(opened), "its marker stays")
+
+
+async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(comm_home: Path) -> None:
+    """A marker whose maker cannot be proved dead stands in the way, so it is what a person has to look at."""
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        holder = await asyncio.to_thread(hold_lock, home)
+        record = (comm_home / ".registry.lock").read_text().strip()
+        kill(holder)
+        marker = comm_home / f".registry.lock.reclaim.{record.replace(':', '.')}"
+        marker.write_text("far:m2:b2:1:4242:77\n")
+        lines = await open_locks(opened)
+        await opened.until(lambda: "marker 0" in lines.line_keys)
+        assert "└ clearing marker" in flat(opened)
+        assert "made by far pid 4242" in flat(opened)
+        await opened.click_list_line(lines, "marker 0")
+        await opened.until(lambda: "cannot be proved from here: another machine" in flat(opened))
+        marker.write_text("garbage")
+        await opened.until(lambda: "made by an unknown process" in flat(opened))
+        (comm_home / ".registry.lock").unlink()
+        await opened.until(lambda: "● address book nobody" in flat(opened), "by hand, as the sentence says")
+
+
+async def test_line_when_double_clicked_then_opens_the_dialog_of_the_registry_lock(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        kill(await asyncio.to_thread(hold_lock, home))
+        lines = await open_locks(opened)
+        await opened.until(lambda: opened.fleet.lock.dead)
+        await opened.click_list_line(lines, lines.line_keys[0], times=2)
+        await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog))
+
+
+NOT_KNOWN = [
+    pytest.param(
+        InboxLockScan(unknown="this system does not tell who holds a file lock"),
+        0,
+        "Cannot tell who holds inbox locks: this system does not tell who holds a file lock",
+        id="another-system",
+    ),
+    pytest.param(
+        InboxLockScan(unseen="this folder is on nfs4: a lock that another machine holds is not shown"),
+        0,
+        "No inbox is locked, as far as this machine can see this folder is on nfs4: a lock that another machine",
+        id="another-machine",
+    ),
+    pytest.param(
+        InboxLockScan(), None, "Old clearing markers could not be counted", id="markers-that-cannot-be-listed"
+    ),
+]
+
+
+@pytest.mark.parametrize(("inboxes", "others", "words"), NOT_KNOWN)
+async def test_locks_when_something_is_not_known_then_that_is_said(
+    inboxes: InboxLockScan, others: int | None, words: str
+) -> None:
+    client = FakeClient(fleet())
+    client.locks = RegistryAndInboxLockStates(FREE_LOCK, RegistryLockReclaimMarkers((), others), inboxes)
+    app = SotApp(client)
+    async with app.run_test(size=(140, 30)) as pilot:
+        await pilot.press("l")
+        await pilot.pause()
+        await pilot.pause()
+        text = " ".join("\n".join(line.text for line in render_screen_lines(app)).split())
+        assert words in text
+
+
+@pytest.mark.parametrize("width", [50, 80])
+async def test_banner_when_a_lock_is_stuck_then_one_line_has_the_key_and_later_who_cleared_it(width):
+    async with open_scene({"anna": "o"}, (width, 24)) as opened:
+        plain = opened.fleet
+        for changes, words in (
+            ({"lock": DEAD_HOLDER_LOCK}, "lost. ^r clears it"),
+            ({"lock": DEAD_HOLDER_LOCK, "stance": EngineRole.READ_ONLY}, "lost. ^r details"),
+            ({"lock": OTHER_MACHINE_LOCK}, "on laptop. Nothing"),
+            ({"lock": OTHER_MACHINE_LOCK._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
+            ({"lock_cleared": RegistryLockRemoval("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
+        ):
+            opened.engine.show(plain._replace(**changes))
+            await opened.until(lambda words=words: words in opened.screen_text().split("\n")[1], words)
+            assert opened.nav.query_one("#lock-banner").size.height == 1
+        opened.engine.moment += LOCK_CLEARED_NOTICE_SECS
+        await opened.until(lambda: not opened.widget_text("#lock-banner"))

@@ -1,0 +1,140 @@
+"""What a dashboard leaves undone at rest and at its start, and that it stays true."""
+
+import asyncio
+
+import pytest
+
+from sot_tui.fleet import overview
+from sot_tui.fleet.values import Fleet
+from sot_tui.screens import key_queue, themes
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.window_state import WindowState
+from tests.support.screens.fleets import NOW, FakeClient, fleet
+
+
+@pytest.fixture
+def worked_out(monkeypatch):
+    """Record the key of each list entry that is built."""
+    keys, build = [], overview.build_agent_list_entry
+    monkeypatch.setattr(overview, "build_agent_list_entry", lambda *given: keys.append(given[1].id) or build(*given))
+    return keys
+
+
+def test_list_when_only_time_passes_then_it_is_true_each_second_and_seldom_worked_out(worked_out):
+    client, built = FakeClient(fleet()), 0
+    desk = WindowState(client)
+    first = desk.agents_on_this_machine
+    for second in (*range(700), 3, 4, 5, 6, 9000):
+        client.moment = NOW + second
+        client.fleet = client.fleet._replace(registry=client.fleet.registry._replace(read_at=client.moment))
+        worked_out.clear()
+        cached = desk.agents_on_this_machine
+        built += len(worked_out)
+        assert cached == overview.build_agent_list_snapshot(client.fleet, desk.marks, client.moment), second
+    assert desk.agents_on_this_machine != first
+    assert built < 100 * len(first.entries)
+
+
+def test_list_when_one_agent_changes_then_only_its_entry_is_built_again(worked_out):
+    desk = WindowState(FakeClient(fleet()))
+    assert len(desk.agents_on_this_machine.entries) == len(worked_out) > 1
+    worked_out.clear()
+    changed = desk.fleet.agents["Notes-box"]._replace(summary="new")
+    desk.client.fleet = desk.fleet._replace(agents={**desk.fleet.agents, "Notes-box": changed})
+    assert desk.agents_on_this_machine.entries["Notes-box"].agent.entry == changed
+    assert worked_out == ["Notes-box"]
+
+
+UNUSED_FIELDS = {"registry", "lock", "git", "revision", "events"}
+
+
+def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
+    desk = WindowState(FakeClient(fleet()))
+    before = desk.agents_on_this_machine
+    desk.client.fleet = desk.fleet._replace(**{field: object() for field in UNUSED_FIELDS})
+    assert desk.agents_on_this_machine is before
+    assert overview.build_agent_list_snapshot(desk.fleet, desk.marks, desk.now()) == before
+
+
+def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(worked_out):
+    # test_overview_cache.py has these.
+    per_agent = {"agents", "mail", "links", "rows", "sessions", "requests", "aside", "queues", "pull_requests"}
+    for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS:
+        desk = WindowState(FakeClient(fleet()))
+        count, value = len(desk.agents_on_this_machine.entries), getattr(desk.fleet, field)
+        worked_out.clear()
+        changed = value + type(value)(1) if isinstance(value, str | float | int) else None if value else []
+        desk.client.fleet = desk.fleet._replace(**{field: changed})
+        assert len(desk.agents_on_this_machine.entries) == len(worked_out) == count, field
+
+
+@pytest.mark.parametrize("ends_by", ["keys are done", "time is up"])
+async def test_update_when_keys_come_first_then_requests_wait_and_run_once(monkeypatch, ends_by):
+    now, keys, updates = [0.0], ["j"], asyncio.Queue()
+    monkeypatch.setattr(key_queue, "monotonic", lambda: now[0])
+    update = key_queue.PostponableUpdate(lambda: updates.put_nowait(1), lambda: bool(keys))
+    update.schedule_update()
+    now[0] += key_queue.MAX_POSTPONE_SECS / 2
+    update.schedule_update()
+    assert updates.empty()
+    if ends_by == "keys are done":
+        keys.clear()
+    else:
+        now[0] += key_queue.MAX_POSTPONE_SECS / 2
+    await asyncio.wait_for(updates.get(), 60)
+    assert updates.empty()
+
+
+async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices_do_not():
+    app, updates = SotApp(FakeClient(fleet())), []
+
+    def ticks(count, *, painting=False):
+        updates.clear()
+        for _ in range(count):
+            app._refresh_time_dependent_displays()
+            if painting:
+                app._display(app.screen, "a frame")
+        return len(updates)
+
+    app.set_interval = lambda *_, **__: None
+    async with app.run_test(size=(120, 40)) as pilot:
+        app._refresh_screens = lambda: updates.append(1)
+        ticks(20, painting=True)
+        assert ticks(20, painting=True) == 4
+        ticks(5)
+        assert ticks(60) == 4, "no age counts seconds, so redraws are rarer"
+        app.window_state.client.moment += 9000
+        assert ticks(1) == 1
+        app.window_state.show_success("Done")
+        assert ticks(10) == 10
+        await pilot.press("j")
+        assert ticks(10) == 10
+
+
+@pytest.mark.parametrize(("theme", "size"), [(themes.DEFAULT, (200, 60)), (themes.ANSI, (50, 20))])
+async def test_first_frame_when_it_is_styled_once_more_then_nothing_changes(theme, size):
+    app = SotApp(FakeClient(fleet()), theme=theme)
+    async with app.run_test(size=size) as pilot:
+        await pilot.pause()
+        pieces = app.nav.walk_children(with_self=True)
+        before = [one.styles.get_rules() for one in pieces]
+        app.nav.update_node_styles()
+        assert [one.styles.get_rules() for one in pieces] == before
+
+
+async def test_list_and_terminal_when_the_focus_moves_then_styling_them_again_changes_nothing():
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=(120, 40)) as pilot:
+        widgets = (app.nav.selection.lines, app.nav.pane.view)
+        for has_focus in (False, True):
+            for widget in widgets:
+                widget.has_focus = has_focus
+                await pilot.pause()
+                before = _read_style_rules(widget)
+                app.stylesheet.update_nodes([widget])
+                assert _read_style_rules(widget) == before
+
+
+def _read_style_rules(widget):
+    components = (widget.get_component_styles(name) for name in sorted(widget.COMPONENT_CLASSES))
+    return [styles.get_rules() for styles in (widget.styles, *components)]

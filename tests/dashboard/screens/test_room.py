@@ -1,0 +1,121 @@
+"""Room: a low window keeps the list and the keys in sight, and a closed screen gives back what was painted for it."""
+
+from __future__ import annotations
+
+import gc
+
+import pytest
+from textual._styles_cache import StylesCache
+from textual.app import App
+from textual.content import Content
+from textual.geometry import Size
+from textual.strip import Strip
+from textual.timer import Timer
+
+from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.list.nav import AgentListScreen
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.show import SanitizedTextWidget
+from sot_tui.screens.widgets.lines import LineList
+from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows
+from tests.support.screens.pictures import open_fleet
+from tests.support.screens.real_engine import OpenDashboard
+
+
+@pytest.mark.parametrize("size", [(45, 16), (60, 16), (80, 16), (99, 20), (140, 16)])
+async def test_nav_when_the_window_is_low_then_its_list_and_its_keys_are_in_sight(size: tuple[int, int]) -> None:
+    """A handle at least, and no scrollbar that takes from the columns, whatever banners there are."""
+    unread = RegistryReadResult(
+        RegistryReadStatus.UNREADABLE, NOW - 40, why="it is not one JSON document with an object .agents"
+    )
+    app = SotApp(FakeClient(fleet(registry=unread, lock=OTHER_MACHINE_LOCK)))
+    async with app.run_test(size=size) as pilot:
+        await pilot.pause()
+        nav = app.screen
+        assert isinstance(nav, AgentListScreen)
+        lines = nav.query_one("#fleet", LineList)
+        assert nav.size.width == size[0]
+        assert lines.size.height >= 1
+        assert lines.region.bottom <= size[1]
+        assert nav.query_one("#keys").region.bottom == size[1]
+
+
+@pytest.mark.parametrize(("size", "lines"), [((80, 24), 6), ((50, 20), 3)])
+async def test_message_when_it_is_too_long_then_an_ellipsis_says_so(size, lines):
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=size) as pilot:
+        opened = OpenDashboard(None, app.window_state.client, app, pilot)
+        message = app.screen.query_one("#message")
+        app.window_state.show_success(" ".join(f"word{number}" for number in range(200)))
+        await opened.until(lambda: message.size.height == lines)
+        await opened.until(lambda: opened.screen_text().split("\n")[message.region.bottom - 1].rstrip().endswith(" …"))
+        assert " word0 word1 " in opened.screen_text()
+
+
+async def test_window_when_the_process_is_held_up_during_a_resize_then_it_still_follows(monkeypatch):
+    async with open_fleet((120, 40), fleet()) as pilot:
+        opened = OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot)
+        run_timer = Timer._run
+
+        async def start_overdue(timer):
+            timer._interval = 1e-9 if timer._repeat == 0 else timer._interval
+            await run_timer(timer)
+
+        monkeypatch.setattr(Timer, "_run", start_overdue)
+        await pilot.resize_terminal(80, 24)
+        await opened.until(lambda: pilot.app.screen.region.width == 80)
+
+
+def painted() -> int:
+    gc.collect()
+    return sum(isinstance(one, Strip | StylesCache) for one in gc.get_objects())
+
+
+async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -> None:
+    """Textual keeps each widget's cache of painted lines in a memo of its own, long after the widget has gone."""
+    app = SotApp(FakeClient(fleet()))
+    async with app.run_test(size=(100, 30)) as pilot:
+        found = []
+        for _ in range(4):
+            await pilot.press("enter")
+            await pilot.pause()
+            assert isinstance(app.screen, InboxScreen)
+            await pilot.press("escape")
+            await pilot.pause()
+            assert isinstance(app.screen, AgentListScreen)
+            found.append(painted())
+        assert found[-1] < found[0] + 5, found
+
+
+@pytest.mark.parametrize("keys", ["ctrl+p", "question_mark", "ctrl+r", "c", "r", "b x ctrl+s", "x", "N", "T"])
+async def test_dialog_when_opened_at_any_size_then_is_centred_under_the_top_bar_with_its_buttons_in_sight(keys):
+    async with open_fleet((120, 40), fleet_with_rows(lock=DEAD_HOLDER_LOCK), *keys.split()) as pilot:
+        screen = pilot.app.screen
+        for width, height in ((120, 40), (80, 24), (50, 20)):
+            await pilot.resize_terminal(width, height)
+            await OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot).until(
+                lambda w=width: screen.region.width == w
+            )
+            frame = screen.query("Vertical, VerticalScroll").first()
+            left, top, right, bottom = frame.region.corners
+            assert screen.get_widget_at(2, 0)[0].id == "top"
+            assert 1 <= top < bottom <= height
+            assert abs(left - (width - right)) <= 1
+            assert abs(top - 1 - (height - bottom)) <= 1
+            for part in frame.query("Button, KeyHintLine"):
+                assert frame.content_region.contains_region(part.region), (part, width)
+
+
+async def test_text_when_it_changes_just_before_and_after_a_layout_then_its_height_is_that_of_the_last():
+    """A resize does this to a question, which then counted as partly hidden."""
+    app, text = App(), SanitizedTextWidget()
+    async with app.run_test() as pilot:
+        await app.mount(text)
+        await pilot.pause()
+        text.set_content(Content("1\n2\n3"))
+        app.screen._refresh_layout(Size(100, 30))
+        text.set_content(Content("1\n2"))
+        await pilot.pause()
+        app.screen._refresh_layout(Size(100, 30))
+        assert text.size.height == 2

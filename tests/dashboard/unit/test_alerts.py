@@ -1,0 +1,172 @@
+"""Which needs are new, and what a terminal and a toast say of them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from types import MappingProxyType
+from typing import TYPE_CHECKING, cast
+
+import pytest
+
+from sot_tui.engine.client import EventLogEntry, EventLogPage, EventTopic
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
+from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.screens import alerts
+from sot_tui.screens.event_reader import EventLogReader
+from tests.support.screens.fleets import NOW, agents, entry, fleet, unread_summary
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import EngineClient, ReadEventLog
+    from sot_tui.fleet.values import Fleet
+
+
+def of(**states: str) -> Fleet:
+    """Return a fleet of these states, its mail counted."""
+    there = agents({name: entry(state=state, summary=f"{name} says") for name, state in states.items()})
+    return fleet(agents=there, mail=MappingProxyType(dict.fromkeys(there, unread_summary(0))), operator="")
+
+
+def names(found: tuple[AttentionItem, ...]) -> list[str]:
+    return [one.agent.address for one in found]
+
+
+def test_needs_when_they_stood_there_at_the_first_look_then_none_is_new() -> None:
+    needs = alerts.WaitingAgentDetector()
+    assert needs.take_newly_waiting_agents(of(a="blocked"), NOW) == ()
+    assert names(needs.take_newly_waiting_agents(of(a="blocked", b="blocked"), NOW)) == ["b"]
+    assert needs.take_newly_waiting_agents(of(a="blocked", b="blocked"), NOW) == ()
+
+
+def test_needs_when_one_goes_and_comes_again_then_it_is_new_again() -> None:
+    needs = alerts.WaitingAgentDetector()
+    needs.take_newly_waiting_agents(of(a="blocked"), NOW)
+    assert needs.take_newly_waiting_agents(of(a="working"), NOW) == ()
+    assert names(needs.take_newly_waiting_agents(of(a="blocked"), NOW)) == ["a"]
+
+
+def test_needs_when_the_registry_cannot_be_read_meanwhile_then_what_stood_there_is_not_new() -> None:
+    needs = alerts.WaitingAgentDetector()
+    whole = of(a="blocked")
+    needs.take_newly_waiting_agents(whole, NOW)
+    state = whole.registry._replace(reading=RegistryReadStatus.UNREADABLE)
+    assert needs.take_newly_waiting_agents(whole._replace(registry=state, agents=MappingProxyType({})), NOW) == ()
+    assert needs.take_newly_waiting_agents(whole, NOW) == ()
+
+
+def test_needs_when_there_was_no_registry_at_first_then_the_first_one_is_new_and_told_once() -> None:
+    needs, there = alerts.WaitingAgentDetector(), of(a="blocked")
+    absent = there.registry._replace(reading=RegistryReadStatus.UNREADABLE, missing=True)
+    none = there._replace(registry=absent, agents=MappingProxyType({}), mail=MappingProxyType({}))
+    assert needs.take_newly_waiting_agents(none, NOW) == ()
+    assert names(needs.take_newly_waiting_agents(there, NOW)) == ["a"]
+    assert needs.take_newly_waiting_agents(none, NOW) == ()
+    assert needs.take_newly_waiting_agents(there, NOW) == ()  # it was away for a while, as while a mount is
+
+
+def test_needs_when_the_mail_is_not_counted_yet_then_no_look_counts() -> None:
+    needs = alerts.WaitingAgentDetector()
+    whole = of(a="blocked")
+    assert needs.take_newly_waiting_agents(whole._replace(mail=MappingProxyType({})), NOW) == ()
+    assert needs.take_newly_waiting_agents(whole, NOW) == ()
+
+
+def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> None:
+    there = agents({"a": entry(state="blocked", summary="\x1b]0;x\x07" + "y" * 5000)})
+    shown = fleet(agents=there)
+    words = alerts.format_notification(
+        shown, AttentionItem(get_roster(shown).find("a"), AttentionReason.BLOCKED, None), NOW
+    )
+    assert words.startswith("a: it is waiting for your answer · ␛]0;x␇yy")
+    assert len(words) == alerts.MAX_NOTIFICATION_CHARS
+    assert (
+        alerts.format_notification(fleet(), AttentionItem(None, AttentionReason.WEDGED, None), NOW)
+        == "the address book is locked"
+    )
+
+
+@pytest.mark.parametrize(
+    ("osc", "environ", "said"),
+    [
+        ("off", {}, ""),
+        ("9", {}, "\x1b]9;w\x1b\\"),
+        ("777", {}, "\x1b]777;notify;sot;w\x1b\\"),
+        ("9", {"TMUX": "x"}, "\x1bPtmux;\x1b\x1b]9;w\x1b\x1b\\\x1b\\"),
+    ],
+)
+def test_sequence_when_it_is_asked_for_then_these_bytes(osc: str, environ: dict[str, str], said: str) -> None:
+    assert alerts.build_notification_escape_sequence(osc, "w", environ) == said
+
+
+def line(
+    text: str, what: EventTopic = EventTopic.PUSH, *, good: bool = True, at: float = 0.0, number: int = 1
+) -> EventLogEntry:
+    return EventLogEntry(number, at, what, text, good)
+
+
+def test_toasts_when_pushes_are_few_then_each_is_one() -> None:
+    assert alerts.format_push_toasts([line("a"), line("c\x1b", good=False)]) == [("a", True), ("c␛", False)]
+
+
+def test_pushes_when_lines_are_none_or_were_decided_before_the_window_opened_then_are_not_shown() -> None:
+    pushes = alerts.ShownPushTracker(10.0)
+    others = [line("b", EventTopic.UNPUSHED, at=11), line("d", EventTopic.MAIL, at=11), line("of before", at=9.9)]
+    assert pushes.take_new_pushes([line("a", at=10), *others]) == [line("a", at=10)]
+
+
+def test_pushes_when_they_come_again_then_are_shown_once_and_the_same_words_of_another_moment_are_news() -> None:
+    pushes = alerts.ShownPushTracker(0.0)
+    assert len(pushes.take_new_pushes([line("a", at=1), line("a", at=2), line("a", at=2, number=7)])) == 2
+    assert pushes.take_new_pushes([line("a", at=1), line("a", at=2)]) == []
+    assert len(pushes.take_new_pushes([line("a", at=3)])) == 1
+
+
+def test_pushes_when_there_were_very_many_then_the_newest_are_remembered() -> None:
+    pushes = alerts.ShownPushTracker(0.0)
+    pushes.take_new_pushes(line("a", at=at) for at in range(3 * alerts.SHOWN_LIMIT))
+    assert len(pushes._shown) == alerts.SHOWN_LIMIT
+    assert pushes.take_new_pushes([line("a", at=3 * alerts.SHOWN_LIMIT - 1)]) == []
+
+
+class Logs:
+    """A client whose engine, and with it the log, may be another one."""
+
+    def __init__(self) -> None:
+        self.lines: tuple[EventLogEntry, ...] = ()
+
+    async def run_command(self, command: ReadEventLog) -> EventLogPage:
+        return EventLogPage(tuple(one for one in self.lines if one.number > command.after), "f")
+
+
+async def test_log_when_it_grows_then_each_line_once() -> None:
+    logs = Logs()
+    log = EventLogReader(cast("EngineClient", logs))
+    first, second, third = (line(str(number), number=number) for number in (1, 2, 3))
+    assert (await log.read_new_events()).lines == ()
+    logs.lines = (first,)
+    assert await log.read_new_events() == ((first,), "f", False)
+    assert await log.read_new_events() == ((), "f", False)
+    logs.lines = (first, second, third)
+    assert await log.read_new_events() == ((second, third), "f", False)
+    logs.lines = (line("9", number=9),)  # more has come than an engine remembers
+    assert await log.read_new_events() == (logs.lines, "f", True)
+
+
+@pytest.mark.parametrize("count", [0, 1, 3, 9])
+async def test_log_when_it_is_another_engines_then_all_of_it_and_no_push_is_shown_again(count: int) -> None:
+    logs, pushes = Logs(), alerts.ShownPushTracker(0.0)
+    log = EventLogReader(cast("EngineClient", logs))
+    logs.lines = tuple(line(f"a{number}", at=float(number), number=number) for number in (1, 2, 3))
+    assert len(pushes.take_new_pushes((await log.read_new_events()).lines)) == 3
+    # The other one knows the pushes of the first by other numbers, and one of its own.
+    old = tuple(one for one in logs.lines for _ in range(3))[:count]
+    logs.lines = tuple(replace(one, number=number) for number, one in enumerate((*old, line("new", at=20.0)), 1))
+    part = await log.read_new_events()
+    assert (part.lines, part.is_reset) == (logs.lines, True)
+    assert [one.text for one in pushes.take_new_pushes(part.lines)] == ["new"]
+    assert (await log.read_new_events()).lines == ()
+
+
+def test_toasts_when_pushes_are_many_then_they_are_one() -> None:
+    lines = [*(line(str(number)) for number in range(5)), line("x", good=False)]
+    assert alerts.format_push_toasts(lines) == [("6 notifications, 1 of them failed; e shows them", False)]

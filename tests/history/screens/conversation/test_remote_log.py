@@ -1,0 +1,175 @@
+"""A conversation on another machine: the frames are those of a local one, after few round trips."""
+
+import asyncio
+import json
+import sqlite3
+from collections import defaultdict
+from contextlib import asynccontextmanager, closing
+from dataclasses import replace
+
+import pytest
+from rich.style import Style
+
+from sot_tui.agents.transcripts.reading import logs
+from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
+from sot_tui.base import json_values
+from sot_tui.engine.client import ConversationPage
+from sot_tui.engine.history import log_pages
+from sot_tui.fleet.values import Fleet
+from sot_tui.screens.conversation import rendering, view
+from sot_tui.screens.conversation.document import ConversationDocument
+from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader
+from sot_tui.screens.conversation.values import RenderOptions, Transcript
+from tests.history.screens.conversation.logs import answer, append, prompt, turns
+
+OPTIONS = RenderOptions(60, 12, defaultdict(Style, dict.fromkeys(view._ROLES, Style())))
+
+
+class Link:
+    """Reads a log under another path, as another machine would, and counts the round trips that are waited for."""
+
+    def __init__(self, path, agent="claude", **position):
+        self.path, self.fleet, self.requests, self.reply = path, Fleet(), [], None
+        transcript = Transcript(agent, "/not/here", "s", remote_client=self, **position)
+        self.reader = RemoteTranscriptReader(self, transcript, lambda: None)
+        self.remote = ConversationDocument(transcript, OPTIONS, self.reader)
+        self.local = ConversationDocument(Transcript(agent, str(path), "s", **position), OPTIONS)
+
+    async def run_command(self, command):
+        self.requests.append(command)
+        page = self.reply or log_pages.read_conversation_page(replace(command, path=str(self.path)))
+        return json_values.decode_value(ConversationPage, json.loads(json.dumps(json_values.encode_value(page))))
+
+    async def do(self, action=lambda _: None):
+        """Act on both documents, and return how many round trips passed until the remote one matched the local one."""
+        action(self.local)
+        action(self.remote)
+        expected = whole_frame(self.local)
+        for round_trips in range(20):
+            frame = whole_frame(self.remote)
+            await self.deliver()
+            if frame == expected:
+                self.text = text_of(frame)
+                return round_trips
+        raise AssertionError((text_of(frame), text_of(expected)))
+
+    async def deliver(self):
+        await asyncio.sleep(0)
+        await asyncio.gather(*self.reader._tasks)
+
+
+def whole_frame(document):
+    while (frame := document.render_frame()).is_partial:
+        pass
+    return frame
+
+
+def text_of(frame):
+    return "\n".join(line.text for line in frame.lines)
+
+
+@asynccontextmanager
+async def linked(*arguments, **position):
+    link = Link(*arguments, **position)
+    try:
+        yield link
+    finally:
+        link.reader.close()
+        await asyncio.gather(*link.reader._tasks, return_exceptions=True)
+
+
+@pytest.fixture
+def log(tmp_path, monkeypatch):
+    monkeypatch.setattr(logs, "PAGE_BYTES", 2048)
+    monkeypatch.setattr(log_pages, "READ_SECS", 3600)
+    monkeypatch.setattr(log_pages, "SEARCH_SECS", 3600)
+    monkeypatch.setattr(rendering, "MARKDOWN_CHARS", 0)  # plain text is much quicker to draw
+    (tmp_path / "log").write_bytes(prompt("a needle") + turns(300, padding=200) + answer("the end"))
+    return tmp_path / "log"
+
+
+async def test_scrolling_when_the_log_is_remote_then_no_step_waits_for_the_network(log):
+    async with linked(log) as link:
+        assert text_of(link.remote.render_frame()).strip() == "Loading …"
+        await link.do()
+        await link.do()
+        assert {await link.do(lambda document: document.scroll(-30)) for _ in range(65)} == {0}
+        assert "a needle" in link.text
+        assert {await link.do(lambda document: document.scroll(30)) for _ in range(65)} == {0}
+        assert "the end" in link.text
+        assert len(link.requests) <= 10
+
+
+async def test_search_when_the_match_is_far_away_then_the_other_machine_skips_to_it(log):
+    async with linked(log) as link:
+        await link.do()
+        assert await link.do(lambda document: document.search("NEEDLE")) <= 2
+        assert "a needle" in link.text
+        assert await link.do(lambda document: document.go_to_next_match(1)) <= 1
+        assert link.remote.render_frame().search_state == "No more matches"
+        await link.do(lambda document: document.search("reply 29"))
+        assert {await link.do(lambda document: document.go_to_next_match(-1)) for _ in range(9)} == {0}
+        assert "reply 290." in link.text
+
+
+async def test_history_preview_when_it_starts_at_a_line_then_it_opens_there(log):
+    async with linked(log, line=452, search_terms=("question",)) as link:
+        assert await link.do() <= 2
+        assert "question 150." in link.text
+
+
+async def test_log_when_it_grows_is_replaced_or_vanishes_then_the_view_follows(log):
+    async with linked(log) as link:
+        await link.do()
+        asked = len(link.requests)
+        link.reader.mark_cache_stale_if_engine_changed()
+        await link.do()
+        assert not [request for request in link.requests[asked:] if request.forward], "an idle log is not polled"
+        for added, last in ((answer("one more"), "one more"), (turns(120), "reply 119.")):
+            append(log, added)
+            link.reader.mark_cache_stale()
+            assert await link.do() <= 2
+            assert last in link.text
+        log.with_name("new").write_bytes(turns(2000) + answer("another file"))
+        for change, shown in ((lambda: log.with_name("new").rename(log), "another file"), (log.unlink, "is missing")):
+            change()
+            link.reader.mark_cache_stale()
+            await link.do()
+            assert shown in link.text
+
+
+async def test_opencode_answer_when_it_is_still_being_written_then_it_is_updated(tmp_path):
+    def store(number, kind, **data):
+        with closing(sqlite3.connect(tmp_path / "db")) as database, database:
+            database.execute("CREATE TABLE IF NOT EXISTS session_message (session_id, seq PRIMARY KEY, type, data)")
+            database.execute("REPLACE INTO session_message VALUES ('s', ?, ?, ?)", (number, kind, json.dumps(data)))
+
+    store(1, "user", text="hello")
+    store(2, "assistant", content=[{"type": "text", "text": "half"}])
+    async with linked(tmp_path / "db", "opencode") as link:
+        await link.do()
+        store(2, "assistant", content=[{"type": "text", "text": "half and whole"}], time={"completed": 1})
+        link.reader.mark_cache_stale()
+        await link.do()
+        assert "half and whole" in link.text
+
+
+@pytest.mark.parametrize(
+    ("reply", "shown"),
+    [
+        (ConversationPage((), 5, 5, has_more=True), "invalid page"),
+        (
+            ConversationPage((TranscriptEntry("new kind", "x"), TranscriptEntry("note", "kept", key=(1, 0))), 0, 9),
+            "kept",
+        ),
+        (ConversationPage(fault="atlas is not connected"), "atlas is not connected"),
+    ],
+)
+async def test_reply_when_it_is_no_usable_page_then_the_view_says_so_and_stops_asking(log, reply, shown):
+    async with linked(log) as link:
+        link.reply = reply
+        for _ in range(3):
+            frame = whole_frame(link.remote)
+            await link.deliver()
+        assert shown in " ".join(text_of(frame).split())
+        assert len(link.requests) == 1

@@ -1,0 +1,30 @@
+"""Fixtures for tests that need several hosts. Without namespaces these tests are skipped, with the system's error."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.machines.ssh_hosts import virtual_network
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+why_unsupported = cache(virtual_network.why_unsupported)
+
+
+@pytest.fixture
+def network() -> Iterator[virtual_network.VirtualNetwork]:
+    """Return a virtual network that has no hosts yet."""
+    if why_unsupported():
+        pytest.skip(f"cannot create virtual hosts here: {why_unsupported()}")
+    folder = Path(tempfile.mkdtemp(prefix="sot-", dir="/tmp"))
+    network = virtual_network.VirtualNetwork(folder)
+    yield network
+    network.end()
+    shutil.rmtree(folder, ignore_errors=True)

@@ -1,0 +1,657 @@
+"""Writing on a real comm home: what is said before, the one result line, and a draft that nothing loses."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+import pytest
+from textual.events import Key, Paste
+from textual.widgets import Button, Input
+
+from sot_tui.engine.client import (
+    BroadcastResult,
+    Command,
+    CommandOutcome,
+    LoadDrafts,
+    SavedDraft,
+    SavedDraftList,
+    SaveDraft,
+    SendBroadcast,
+    SendMessage,
+)
+from sot_tui.fleet.values import EngineRole
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.messages.compose import ComposeScreen, quote_message, suggest_recipient_handles
+from sot_tui.screens.messages.drafts import Draft, DraftStore
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.mail_search import MailSearchScreen
+from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.widgets.lines import LineList
+from tests.support.screens.fleets import NOW, FakeClient, fleet, inbox_message
+from tests.support.screens.mail_fixtures import (
+    IDLE,
+    ME,
+    STALE,
+    compose_area,
+    index,
+    mail_to,
+    open_mail,
+    read_inbox,
+    wait_for_screen,
+)
+from tests.support.screens.real_engine import OpenDashboard, dashboard, joined_dashboard, put_entries
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+
+def receiver(opened: OpenDashboard) -> Input:
+    return opened.app.screen.query_one("#compose-to", Input)
+
+
+def known(opened: OpenDashboard) -> LineList:
+    return opened.app.screen.query_one("#compose-known", LineList)
+
+
+def flat(opened: OpenDashboard) -> str:
+    return " ".join(opened.screen_text().replace("│", " ").split())
+
+
+# -- reply
+
+
+async def test_reply_when_sent_then_files_a_line_as_the_operator_and_says_so(comm_home: Path) -> None:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        mail_to(opened.home, ME, "which branch?\n\nmain or wt\x1b?")
+        await open_mail(opened, ME)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        assert "In reply to: which branch?" in opened.screen_text()
+        assert "@anna is online" in opened.screen_text()
+        head, quote = compose_area(opened).text.split("\n", 1)
+        assert head.startswith("@anna wrote at 2")
+        assert quote == "> which branch?\n>\n> main or wt␛?\n\n"
+        await opened.pilot.press("m", "a", "i", "n", "ctrl+s")
+        await wait_for_screen(opened, InboxScreen)
+        assert opened.widget_text("#message") == "Delivered to @anna"
+        (line,) = read_inbox(comm_home, "anna")
+        assert {key: line[key] for key in ("from", "to", "msg")} == {
+            "from": ME,
+            "to": "anna",
+            "msg": f"{head}\n{quote}main",
+        }
+        assert opened.app.window_state.drafts.list_unsent() == []
+
+
+async def test_reply_when_nothing_was_written_then_leaves_no_draft(comm_home: Path) -> None:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        mail_to(opened.home, ME, "one", "two")
+        await open_mail(opened, ME)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.pilot.press("escape")
+        assert opened.app.window_state.drafts.list_unsent() == []
+        # Two messages of one sender are answered by two drafts.
+        for text in ("x", "y"):
+            await opened.pilot.press("r", text, "escape")
+            await wait_for_screen(opened, InboxScreen)
+            await opened.pilot.press("j")
+        assert sorted(draft.text[-1] for draft in opened.app.window_state.drafts.list_unsent()) == ["x", "y"]
+
+
+@pytest.mark.parametrize(
+    ("sender", "reason"),
+    [
+        ("no handle!", "The sender has no valid address to reply to"),
+        (ME, "This is your own message"),
+    ],
+)
+async def test_reply_when_it_can_go_to_nobody_then_says_why(comm_home: Path, sender: str, reason: str) -> None:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        mail_to(opened.home, ME, "hello", sender=sender)
+        await open_mail(opened, ME)
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
+        await opened.pilot.press("r")
+        await opened.until(lambda: opened.widget_text("#message") == reason)
+        assert isinstance(opened.app.screen, InboxScreen)
+
+
+def test_quote_when_the_message_is_long_then_its_beginning_and_that_there_is_more() -> None:
+    text = "\n".join(f"line {at}" for at in range(50))
+    quote = quote_message(inbox_message(1, "anna", text, 10)).split("\n")
+    assert quote[1] == "> line 0"
+    assert quote[30:] == ["> line 29", "> […]", "", ""]
+
+
+# -- before it is sent
+
+
+async def test_message_when_it_is_refused_then_the_sentence_is_shown_and_the_draft_is_kept(comm_home: Path) -> None:
+    put_entries(comm_home, anna=STALE, bea=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await opened.until(lambda: "@anna is offline and cannot get messages" in opened.screen_text())
+        compose_area(opened).text = "are you there?"
+        await opened.pilot.click("#compose-send")
+        await opened.until(lambda: "FAILED -> @anna: no live session holds @anna" in opened.screen_text())
+        assert isinstance(opened.app.screen, ComposeScreen)
+        await opened.pilot.press("escape", "r")
+        await wait_for_screen(opened, ComposeScreen)
+        assert compose_area(opened).text == "are you there?"
+        assert "FAILED -> @anna" in opened.screen_text()
+        put_entries(comm_home, anna=IDLE)
+        await opened.until(lambda: "@anna is online" in opened.screen_text())
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+        assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["are you there?"]
+
+
+async def test_compose_when_the_receiver_is_typed_then_says_whether_it_is_known_and_sends(comm_home: Path) -> None:
+    put_entries(comm_home, anna=IDLE, bea=STALE)
+    async with joined_dashboard(comm_home) as opened:
+        await opened.pilot.press("c")
+        await wait_for_screen(opened, ComposeScreen)
+        assert receiver(opened).has_focus
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: "Not sent: choose a recipient first" in opened.screen_text())
+        for typed, said in (
+            ("@nobody", "@nobody is not known here"),
+            ("bea", "@bea is offline and cannot get messages"),
+            (ME, "This is your own address"),
+            ("@anna", "@anna is online"),
+        ):
+            receiver(opened).value = typed
+            await opened.until(lambda said=said: said in opened.screen_text())  # type: ignore[misc]
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: "Not sent: the message is empty" in opened.screen_text())
+        await opened.pilot.press("enter", "h", "i", "q")
+        assert compose_area(opened).text == "hiq"
+        await opened.pilot.press("ctrl+s", "ctrl+s")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+        assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["hiq"]
+
+
+# -- completion
+
+
+def test_completions_when_typed_then_live_handles_those_that_begin_so_first() -> None:
+    assert suggest_recipient_handles(fleet(), "b", NOW) == [
+        "Backend-box",
+        "Analysis-wt-rot-box",
+        "Docs-box",
+        "Fresh-box",
+        "MyRepo-box",
+        "Notes-box",
+        "Slow-box",
+    ]
+    assert suggest_recipient_handles(fleet(), "REPO", NOW) == ["MyRepo-box"]
+    assert suggest_recipient_handles(fleet(), "laptop", NOW) == ["Paper-laptop"], "Old-laptop is stale"
+    assert "operator-box" not in suggest_recipient_handles(fleet(), "", NOW)
+
+
+async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home: Path) -> None:
+    """Handles stand under the field, the state beside each; arrows mark one, tab or enter takes it."""
+    put_entries(comm_home, anna=IDLE, ann=IDLE, bob=IDLE, annex=STALE)
+    async with joined_dashboard(comm_home) as opened:
+        await opened.pilot.press("c")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.until(lambda: list(known(opened).line_keys) == ["ann", "anna", "bob"])
+        await opened.pilot.press("a", "n")
+        await opened.until(lambda: list(known(opened).line_keys) == ["ann", "anna"])
+        assert "Press tab to accept the selected address" in opened.screen_text()
+        await opened.pilot.press("down", "tab")
+        assert receiver(opened).value == "anna"
+        await opened.until(lambda: "@anna is online" in opened.screen_text())
+        assert not known(opened).display
+        await opened.pilot.press("tab")
+        assert compose_area(opened).has_focus
+        await opened.pilot.press("tab", "up")
+        assert opened.app.screen.focused is not None
+        receiver(opened).focus()
+        receiver(opened).value = "bo"
+        await opened.until(lambda: list(known(opened).line_keys) == ["bob"])
+        await opened.pilot.press("enter")
+        assert receiver(opened).value == "bob"
+        assert compose_area(opened).has_focus
+
+
+# -- sending
+
+
+async def test_message_when_send_is_pressed_twice_then_is_sent_once() -> None:
+    client = FakeClient(fleet())
+    app = SotApp(client)
+    answered = asyncio.Event()
+    do = client.run_command
+
+    async def slow(command: Command[CommandOutcome]) -> CommandOutcome:
+        outcome = await do(command)
+        if isinstance(command, SendMessage):
+            await answered.wait()
+        return outcome
+
+    client.run_command = slow  # type: ignore[assignment, method-assign]  # an answer that takes its time
+    async with app.run_test(size=(80, 24)) as pilot:
+        app.nav.select("Docs-box")
+        await pilot.press("r", "h", "i", "ctrl+s", "ctrl+s")
+        assert client.commands_of_type(SendMessage) == [SendMessage("Docs-box", "hi")]
+        # Closing the window loses neither the answer nor, when it is a refusal, the draft.
+        await pilot.press("escape")
+        answered.set()
+        await pilot.pause()
+        await pilot.pause()
+        assert app.window_state.last_outcome == CommandOutcome(good=True, sentence="Delivered to @Docs-box")
+        assert app.window_state.drafts.list_unsent() == []
+
+
+async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a_draft() -> None:
+    client = FakeClient(fleet())
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        app.nav.select("Docs-box")
+        await pilot.press("r", "h", "i")
+        draft = app.window_state.drafts.get("to:Docs-box")
+        assert draft is not None
+        assert app.window_state.drafts.list_unsent() == [], "what is being written is not yet among what is not sent"
+        do = client.run_command
+
+        async def written_meanwhile(command: Command[CommandOutcome]) -> CommandOutcome:
+            if isinstance(command, SendMessage):
+                draft.text += " and more"
+            return await do(command)
+
+        client.run_command = written_meanwhile  # type: ignore[assignment, method-assign]
+        await pilot.press("ctrl+s")
+        await pilot.pause()
+        assert app.window_state.last_outcome == CommandOutcome(good=True, sentence="Delivered to @Docs-box")
+        await pilot.press("escape")
+        assert [one.text for one in app.window_state.drafts.list_unsent()] == ["hi and more"]
+
+
+async def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_home: Path) -> None:
+    """WRI-16: an unreadable registry cannot confirm who the sender is, so the send fails."""
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        compose_area(opened).text = "x"
+        (comm_home / "registry.json").write_bytes(b"")
+        await opened.pilot.press("ctrl+s")
+        wanted = (
+            "FAILED -> @anna: the registry could not be read, so identity @operator-box is unverified; nothing was sent"
+        )
+        await opened.until(lambda: wanted in flat(opened))
+        assert not (comm_home / "inbox" / "anna.jsonl").exists()
+
+
+async def test_paste_when_it_holds_control_bytes_then_they_are_made_visible(comm_home: Path) -> None:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        text = compose_area(opened)
+        text.post_message(Paste("one\x1b]0;pwned\x07\ntwo"))
+        await opened.until(lambda: text.text)
+        assert text.text == "one␛]0;pwned␇\ntwo"
+
+
+@pytest.mark.parametrize("long", ["x" * 100_001, "\t\n" * 20_001], ids=["line", "tabs"])
+async def test_paste_when_it_is_too_long_then_says_that_its_end_is_missing(comm_home: Path, long: str) -> None:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        compose_area(opened).post_message(Paste("short"))
+        await opened.until(lambda: compose_area(opened).text)
+        assert not opened.widget_text("#compose-result")
+        compose_area(opened).post_message(Paste(long))
+        await opened.until(
+            lambda: opened.widget_text("#compose-result").startswith("Only the first 100,000 characters")
+        )
+
+
+@pytest.mark.parametrize("key", ["r", "c", "b"])
+async def test_dashboard_when_it_only_looks_then_refuses_to_write_and_says_why(key: str) -> None:
+    looks = fleet(stance=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
+    client = FakeClient(looks)
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        app.nav.select("Docs-box")
+        await pilot.press(key)
+        await pilot.pause()
+        assert not isinstance(app.screen, ComposeScreen)
+        assert app.window_state.last_outcome == CommandOutcome(
+            good=False, sentence="this dashboard was opened read-only (--readonly)"
+        )
+        await pilot.press("m")
+        await pilot.pause()
+        assert isinstance(app.screen, InboxScreen)
+        await pilot.press(key)
+        await pilot.pause()
+        assert isinstance(app.screen, InboxScreen)
+
+
+# -- to all
+
+
+async def test_broadcast_when_confirmed_then_every_other_handle_has_a_copy(comm_home: Path) -> None:
+    """Asked first, with the number of receivers; Cancel has the focus."""
+    put_entries(comm_home, anna=IDLE, bob=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        await opened.pilot.press("b")
+        await wait_for_screen(opened, ComposeScreen)
+        assert "To 2 agents, all online" in opened.screen_text()
+        await opened.pilot.press(*"green", "ctrl+s")
+        await wait_for_screen(opened, ConfirmDialog)
+        assert "Send this to 2 agents?" in opened.screen_text()
+        assert opened.app.screen.query_one("#confirm-no", Button).has_focus
+        await opened.pilot.press("enter")
+        await wait_for_screen(opened, ComposeScreen)
+        assert read_inbox(comm_home, "anna") == []
+        await opened.pilot.press("ctrl+s")
+        await wait_for_screen(opened, ConfirmDialog)
+        await opened.pilot.press("right", "enter")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+        assert opened.widget_text("#message") == "Delivered to 2 of 2 agents."
+        for handle in ("anna", "bob"):
+            (line,) = read_inbox(comm_home, handle)
+            assert (line["from"], line["to"], line["msg"]) == (ME, "", "green")
+        assert read_inbox(comm_home, ME) == []
+
+
+async def test_broadcast_when_some_are_refused_then_sending_again_is_for_those_alone(comm_home: Path) -> None:
+    put_entries(comm_home, anna=IDLE, bob=STALE)
+    async with joined_dashboard(comm_home) as opened:
+        await opened.pilot.press("b")
+        await wait_for_screen(opened, ComposeScreen)
+        assert "To 2 agents · 1 is offline and will not get it" in opened.screen_text()
+        compose_area(opened).text = "green"
+        await opened.pilot.press("ctrl+s")
+        await wait_for_screen(opened, ConfirmDialog)
+        assert "Offline  1 will not (bob)" in opened.screen_text()
+        await opened.pilot.click("#confirm-yes")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.until(lambda: "FAILED -> @bob: no live session holds @bob" in opened.screen_text())
+        assert "Delivered to 1 of 2 agents." in opened.screen_text()
+        assert "To 1 remaining agent" in opened.screen_text()
+        put_entries(comm_home, bob=IDLE)
+        await opened.until(lambda: "To 1 remaining agent, all online" in opened.screen_text())
+        await opened.pilot.press("ctrl+s")
+        await wait_for_screen(opened, ConfirmDialog)
+        await opened.pilot.click("#confirm-yes")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+        assert [len(read_inbox(comm_home, handle)) for handle in ("anna", "bob")] == [1, 1]
+
+
+async def test_broadcast_when_it_was_not_even_tried_then_is_for_all_the_next_time() -> None:
+    client = FakeClient(fleet())
+    refused = "FAILED -> --broadcast: you are not joined; nothing was sent"
+    client.answers[SendBroadcast] = BroadcastResult(good=False, sentence=refused)
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("b", "x", "ctrl+s")
+        await pilot.pause()
+        await pilot.click("#confirm-yes")
+        await pilot.pause()
+        assert [draft.send_error for draft in app.window_state.drafts.list_unsent()] == [refused]
+        await pilot.press("ctrl+s")
+        await pilot.pause()
+        await pilot.click("#confirm-yes")
+        await pilot.pause()
+        assert client.commands_of_type(SendBroadcast) == [SendBroadcast("x"), SendBroadcast("x")]
+
+
+# -- drafts
+
+
+async def test_draft_when_the_dashboard_is_closed_while_it_is_written_then_it_is_there_again(comm_home: Path) -> None:
+    """The header says how much is not sent; the draft comes back with its receiver, its text and its refusal."""
+    put_entries(comm_home, anna=STALE)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.pilot.press(*"half a mess", "ctrl+s")
+        await opened.until(lambda: "FAILED -> @anna" in opened.screen_text())
+        await opened.pilot.press("a", "g", "e")  # and out, before any pause
+    async with joined_dashboard(comm_home) as opened:
+        await opened.until(lambda: "1 not sent (u)" in opened.widget_text("#top"))
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        assert compose_area(opened).text == "half a message"
+        assert "FAILED -> @anna: no live session holds @anna" in opened.screen_text()
+        put_entries(comm_home, anna=IDLE)
+        await opened.until(lambda: "@anna is online" in opened.screen_text())
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: opened.app.screen is opened.nav)
+        await opened.until(lambda: opened.widget_text("#top").strip() == "Nobody needs you")
+    async with dashboard(comm_home) as opened:
+        await opened.until(lambda: opened.app.window_state.client is not None)
+        assert opened.app.window_state.drafts.list_unsent() == []
+    assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["half a message"]
+
+
+async def test_draft_when_written_on_then_is_kept_soon_without_being_closed(comm_home: Path) -> None:
+    """What a crash may cost is half a second."""
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.pilot.press(*"draft")
+        state = comm_home.parent / "state"
+        await opened.until(lambda: any('"text": "draft"' in path.read_text() for path in state.rglob("drafts/*.json")))
+
+
+async def test_drafts_when_the_dashboard_ends_then_each_that_is_not_kept_yet_is() -> None:
+    client = FakeClient(fleet())
+    box = DraftStore(client, lambda _: None)
+    written, begun = (
+        box.get_or_add_draft(Draft("to:a", "a", "text")),
+        box.get_or_add_draft(Draft("to:b", "b", "> quote", prefill="> quote")),
+    )
+    await box.save_all()
+    await box.save_all()
+    assert client.commands == [SaveDraft(written.to_saved_draft())]
+    written.text = "more"
+    await box.save_all()
+    assert client.commands[1:] == [SaveDraft(written.to_saved_draft())]
+    assert begun.is_empty
+
+
+async def test_drafts_when_two_windows_write_to_one_handle_then_what_one_sends_is_all_that_goes() -> None:
+    client = FakeClient(fleet())
+    one, two = (DraftStore(client, lambda _: None) for _ in range(2))
+    await one.save(one.get_or_add_draft(Draft("to:a", "a", "a long text")))
+    short = two.get_or_add_draft(Draft("to:a", "a", "short"))
+    await two.save(short)
+    await one.load_stored_drafts(reload=True)
+    assert {draft.text for draft in one.list_unsent()} == {"short", "a long text"}
+    assert await two.send_draft(short)
+    assert [kept.text for kept in client.drafts.values()] == ["a long text"]
+    await one.load_stored_drafts(reload=True)
+    assert [draft.text for draft in one.list_unsent()] == ["a long text"]
+
+
+async def test_drafts_when_an_older_version_kept_one_then_it_stands_beside_what_is_being_written() -> None:
+    client = FakeClient(fleet())
+    client.answers[LoadDrafts] = SavedDraftList((SavedDraft("to:a", "a", "kept long ago"),))
+    box = DraftStore(client, lambda _: None)
+    new = box.get_or_add_draft(Draft("to:a", "a", "new"))
+    await box.load_stored_drafts()
+    assert box.get("to:a") is new
+    assert {draft.text for draft in box.list_unsent()} == {"new", "kept long ago"}
+
+
+async def test_draft_when_two_windows_write_on_then_both_texts_are_kept_and_one_is_sent() -> None:
+    client = FakeClient(fleet())
+    one, two = (DraftStore(client, lambda _: None) for _ in range(2))
+    draft = one.get_or_add_draft(Draft("to:a", "a", "one"))
+    await one.save(draft)
+    await two.load_stored_drafts()
+    (taken,) = two.list_unsent()
+    taken.text = "one, edited by two"
+    await two.save(taken)
+    assert [kept.text for kept in client.drafts.values()] == ["one, edited by two"]
+    draft.text = "one, and more"
+    await one.save(draft)
+    assert await one.send_draft(draft)
+    await two.load_stored_drafts(reload=True)
+    assert [draft.text for draft in two.list_unsent()] == ["one, edited by two"]
+
+
+async def test_draft_when_another_window_has_sent_it_then_is_not_sent_twice_unless_asked_twice() -> None:
+    client = FakeClient(fleet())
+    said: list[CommandOutcome] = []
+    one, two = (DraftStore(client, said.append) for _ in range(2))
+    draft = one.get_or_add_draft(Draft("to:a", "a", "text"))
+    await one.save(draft)
+    await two.load_stored_drafts()
+    (same,) = two.list_unsent()
+    assert await one.send_draft(draft)
+    assert not await two.send_draft(same)
+    assert "another window has already sent or deleted it" in said[-1].sentence
+    assert client.commands_of_type(SendMessage) == [SendMessage("a", "text")]
+    assert await two.send_draft(same)
+    assert client.commands_of_type(SendMessage) == [SendMessage("a", "text")] * 2
+
+
+async def test_draft_when_it_cannot_be_kept_then_says_so_and_tries_again() -> None:
+    client = FakeClient(fleet())
+    client.answers[SaveDraft] = CommandOutcome(
+        good=False, sentence="this draft could not be kept (No space left on device)"
+    )
+    said: list[CommandOutcome] = []
+    box = DraftStore(client, said.append)
+    draft = box.get_or_add_draft(Draft("to:a", "a", "text"))
+    await box.save(draft)
+    await box.save(draft)
+    assert len(client.commands) == 2
+    assert [outcome.sentence for outcome in said] == ["this draft could not be kept (No space left on device)"] * 2
+
+
+# -- what is not sent
+
+
+async def test_not_sent_when_a_message_was_refused_then_it_is_listed_and_sent_again_by_a_key(comm_home: Path) -> None:
+    """A cross, the receiver, the sentence in red; the header of the nav counts it."""
+    put_entries(comm_home, anna=STALE, bob=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.pilot.press("h", "i", "ctrl+s")
+        await opened.until(lambda: "FAILED" in opened.screen_text())
+        await opened.pilot.press("escape")
+        opened.nav.select("bob")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.pilot.press("b", "e", "g", "u", "n", "escape")
+        await opened.until(lambda: "2 not sent" in opened.widget_text("#top"))
+        await opened.click_top_bar("not sent")
+        await wait_for_screen(opened, DraftsScreen)
+        text = opened.screen_text()
+        assert "1 failed · 1 unfinished" in text
+        assert "FAILED -> @anna: no live session holds @anna" in text
+        assert index(opened).line_keys == ("sto:anna", "sto:bob")
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: opened.widget_text("#message") == "FAILED -> @anna: no live session holds @anna")
+        put_entries(comm_home, anna=IDLE)
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: opened.widget_text("#message") == "Delivered to @anna")
+        await opened.until(lambda: index(opened).line_keys == ("sto:bob",))
+        await opened.pilot.press("enter")
+        await wait_for_screen(opened, ComposeScreen)
+        assert compose_area(opened).text == "begun"
+        await opened.pilot.press("ctrl+s")
+        await wait_for_screen(opened, DraftsScreen)
+        await opened.until(lambda: "No drafts" in opened.screen_text())
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: opened.widget_text("#message") == "There are no drafts")
+
+
+async def test_not_sent_when_deleted_then_asks_first(comm_home: Path) -> None:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.pilot.press("x", "y", "escape", "u")
+        await wait_for_screen(opened, DraftsScreen)
+        state = comm_home.parent / "state"
+        await opened.until(lambda: len(list(state.rglob("drafts/*.json"))) == 1)
+        await opened.pilot.press("delete")
+        await wait_for_screen(opened, ConfirmDialog)
+        assert "“xy”" in opened.screen_text()
+        await opened.pilot.press("enter")
+        await wait_for_screen(opened, DraftsScreen)
+        assert len(opened.app.window_state.drafts.list_unsent()) == 1
+        await opened.pilot.press("D")
+        await wait_for_screen(opened, ConfirmDialog)
+        await opened.pilot.click("#confirm-yes")
+        await opened.until(lambda: "No drafts" in opened.screen_text())
+        assert list(state.rglob("drafts/*.json")) == []
+
+
+# -- keys that come faster than they are answered
+
+
+async def test_keys_when_they_come_fast_then_each_reaches_the_field_it_is_meant_for(comm_home: Path) -> None:
+    """`c`, two letters, tab twice and the text, all before the first of them is answered."""
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        for key in ("c", "a", "n", "tab", "tab", "h", "i"):
+            opened.app.post_message(Key(key, key if len(key) == 1 else None))
+        await opened.until(lambda: isinstance(opened.app.screen, ComposeScreen) and compose_area(opened).text == "hi")
+        assert receiver(opened).value == "anna"
+
+
+async def test_keys_when_more_come_while_the_focus_moves_then_none_overtakes_another(comm_home):
+    put_entries(comm_home, anna=IDLE)
+    text = "abcdefghijklmnopqrstuvwxyz"
+    async with joined_dashboard(comm_home) as opened:
+        await opened.pilot.press("c")
+        for keys in (("a", "n", "tab", "tab", *text[:9]), *text[9:]):
+            for key in keys:
+                opened.app.post_message(Key(key, key if len(key) == 1 else None))
+            await asyncio.sleep(0)
+        await opened.until(lambda: len(compose_area(opened).text) == len(text))
+        assert compose_area(opened).text == text
+
+
+async def test_keys_when_they_come_fast_after_a_slash_then_they_are_searched_for(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=IDLE)
+    mail_to(home, "anna", "first hit", "second hit", sender="bob")
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, "anna")
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
+        for key in ("slash", "h", "i", "t", "enter", "j"):
+            opened.app.post_message(Key(key, key if len(key) == 1 else "/" if key == "slash" else None))
+        await opened.until(
+            lambda: len(index(opened).line_keys) == 2 and isinstance(opened.app.screen, MailSearchScreen)
+        )
+        await opened.until(lambda: index(opened).has_focus)
+        assert opened.app.screen.query_one("#search-words", Input).value == "hit"
+
+
+@pytest.mark.parametrize(("inbox", "recipient"), [("anna", "anna"), (ME, "")])
+async def test_new_message_is_addressed_to_the_agent_whose_inbox_is_open(comm_home, inbox, recipient):
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, inbox)
+        await opened.pilot.press("c")
+        await wait_for_screen(opened, ComposeScreen)
+        assert opened.app.screen.query_one("#compose-to").value == recipient
+        assert compose_area(opened).has_focus == bool(recipient)

@@ -1,0 +1,404 @@
+"""Messages from many inboxes: search, sent, threads; what is known of each is said, and nothing is moved."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+import pytest
+from textual.widgets import Input
+
+from sot_tui.engine.client import (
+    MailSearchPosition,
+    MailSearchResult,
+    MessageBody,
+    MessageKind,
+    MessagePage,
+    ReadInbox,
+    ReadMessage,
+    SearchMail,
+    YesNoUnknown,
+)
+from sot_tui.screens.app import SotApp
+from sot_tui.screens.messages import message_list
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.mail_search import (
+    MAX_RESULTS,
+    MailSearchScreen,
+    SentMessagesScreen,
+    ThreadListScreen,
+    ThreadScreen,
+)
+from sot_tui.screens.messages.message_list import MAX_COPY_BYTES, describe_delivery
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.reader import TextViewer
+from tests.support.screens.fleets import FakeClient, fleet, inbox_message
+from tests.support.screens.mail_fixtures import (
+    IDLE,
+    ME,
+    body,
+    index,
+    mail_to,
+    mark_all_read,
+    open_mail,
+    read_inbox,
+    visible_index_lines,
+    wait_for_screen,
+)
+from tests.support.screens.real_engine import joined_dashboard, put_entries
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from sot_tui.comm.home import CommHome
+    from tests.support.screens.real_engine import OpenDashboard
+
+
+def talk(path: Path) -> CommHome:
+    """Put some talk into the inboxes of three."""
+    home = put_entries(path, anna=IDLE, bob=IDLE)
+    mail_to(home, ME, "the schema is on main", age=400)
+    mail_to(home, "anna", "which schema?", sender=ME, age=300)
+    mail_to(home, "anna", "not for you", sender="bob", age=200)
+    mail_to(home, ME, "schema v3\n\nof course", age=100)
+    mail_to(home, "bob", "all: schema day", sender=ME, to="", age=50)
+    mail_to(home, "ghost", "a schema for one who left", sender="carl", age=20)
+    return home
+
+
+async def search(opened: OpenDashboard, words: str) -> MailSearchScreen:
+    await open_mail(opened, "anna")
+    await opened.pilot.press("slash")
+    await wait_for_screen(opened, MailSearchScreen)
+    screen = opened.app.screen
+    assert isinstance(screen, MailSearchScreen)
+    field = screen.query_one("#search-words", Input)
+    assert field.has_focus
+    field.value = words
+    await opened.until(lambda: index(opened).line_keys or "Nothing found" in opened.screen_text())
+    return screen
+
+
+async def test_search_when_words_are_typed_then_hits_of_every_inbox_the_newest_first(comm_home: Path) -> None:
+    """From whom to whom, how it begins, its age; the words stand out in the message."""
+    talk(comm_home)
+    async with joined_dashboard(comm_home, size=(140, 30)) as opened:
+        await search(opened, "schema")
+        await opened.until(lambda: len(index(opened).line_keys) == 5)
+        assert [line[4:].split("  ")[0] for line in visible_index_lines(opened)] == [
+            "carl → ghost", "you → bob", "anna → you", "you → anna", "anna → you"
+        ]  # fmt: skip
+        assert "5 found" in opened.widget_text("#mail-title")
+        reader = opened.app.screen.query_one("#letter-text", TextViewer)
+        assert reader._search_terms == ("schema",)
+        styled = [segment for segment in reader.render_line(0) if segment.text == "schema"]
+        assert styled
+        assert styled[0].style is not None
+        assert styled[0].style.bold
+        assert not list((comm_home / "read").iterdir()), "nothing was moved"
+
+
+async def test_search_when_a_hit_is_opened_then_in_the_inbox_where_it_lies(comm_home: Path) -> None:
+    home = talk(comm_home)
+    mail_to(home, "anna", *(f"later {at}" for at in range(300)), sender="bob")
+    async with joined_dashboard(comm_home) as opened:
+        found = await search(opened, "which from:operator to:anna")
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
+        await opened.pilot.press("enter", "enter")
+        await wait_for_screen(opened, InboxScreen)
+        await opened.until(lambda: body(opened) == "which schema?")
+        assert "Messages to anna" in opened.widget_text("#mail-title")
+        assert index(opened).selected_key == "1"
+        await opened.pilot.press("escape")
+        assert opened.app.screen is found
+        assert index(opened).line_keys
+        await opened.pilot.press("slash")
+        assert found.query_one("#search-words", Input).has_focus
+        await opened.pilot.press("escape")
+        await wait_for_screen(opened, InboxScreen)
+
+
+async def test_search_when_the_words_change_then_the_old_search_ends(comm_home: Path) -> None:
+    talk(comm_home)
+    async with joined_dashboard(comm_home) as opened:
+        await search(opened, "schema")
+        field = opened.app.screen.query_one("#search-words", Input)
+        field.value = "nobody wrote this"
+        await opened.until(lambda: "Nothing found" in opened.screen_text())
+        field.value = ""
+        await opened.until(lambda: "Type words to find" in opened.screen_text())
+        field.value = "course"
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
+
+
+async def test_search_when_the_words_change_while_it_goes_on_then_only_the_new_hits_are_shown() -> None:
+    client = FakeClient(fleet())
+
+    async def found(command: SearchMail) -> MailSearchResult:
+        await asyncio.sleep(0.05)
+        asked = len(client.commands)
+        if command.words == ("old",):
+            return MailSearchResult(
+                (inbox_message(asked, "Docs-box", "old", 9, inbox="Docs-box"),),
+                MailSearchPosition(("Docs-box",), asked),
+            )
+        return MailSearchResult((inbox_message(1, "Docs-box", "new", 9, inbox="Notes-box"),))
+
+    client.answers[SearchMail] = found
+    app = SotApp(client)
+    async with app.run_test(size=(120, 30)) as pilot:
+        await pilot.press("m", "slash", *"old")
+        lines = app.screen.query_one("#index", LineList)
+        while len(lines.line_keys) < 2:
+            await pilot.pause(0.01)
+        app.screen.query_one("#search-words", Input).value = "new"
+        while list(lines.line_keys) != ["Notes-box/1/1-3"]:
+            await pilot.pause(0.01)
+        asked = len(client.commands)
+        await pilot.pause(0.1)
+        assert list(lines.line_keys) == ["Notes-box/1/1-3"]
+        assert len(client.commands) == asked
+
+
+async def test_search_when_it_goes_on_in_parts_then_hits_come_in_and_leaving_ends_it() -> None:
+    client = FakeClient(fleet())
+    parts = [0]
+
+    async def more(_: SearchMail) -> MailSearchResult:
+        await asyncio.sleep(0.05)
+        parts[0] += 1
+        one = inbox_message(parts[0], "Docs-box", f"hit {parts[0]}", 100 - parts[0], inbox="Docs-box")
+        return MailSearchResult((one,), MailSearchPosition(("Docs-box", "Notes-box"), 5, seen=parts[0]))
+
+    client.answers[SearchMail] = more
+    app = SotApp(client)
+    async with app.run_test(size=(120, 30)) as pilot:
+        await pilot.press("m", "slash", "x")
+        lines = None
+        for _ in range(200):
+            await pilot.pause(0.02)
+            if isinstance(app.screen, MailSearchScreen):
+                lines = app.screen.query_one("#index", LineList)
+                if len(lines.line_keys) > 3:
+                    break
+        assert lines is not None
+        assert len(lines.line_keys) > 3
+        assert "inboxes …" in str(app.screen.query_one("#mail-title").render())
+        first, second = client.commands_of_type(SearchMail)[:2]
+        assert first == SearchMail(("x",))
+        assert second == SearchMail(("x",), spot=MailSearchPosition(("Docs-box", "Notes-box"), 5, seen=1))
+        await pilot.press("escape", "escape")
+        await pilot.pause()
+        asked = parts[0]
+        await pilot.pause(0.1)
+        assert parts[0] <= asked + 1
+
+
+async def test_search_when_too_much_is_found_then_it_stops_and_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert MAX_RESULTS >= 1000
+    monkeypatch.setattr("sot_tui.screens.messages.mail_search.MAX_RESULTS", 3)
+    client = FakeClient(fleet())
+    many = tuple(inbox_message(at, "Docs-box", "hit", at, inbox="Docs-box") for at in range(1, 5))
+    client.answers[SearchMail] = MailSearchResult(
+        many, MailSearchPosition(("Docs-box",), 5), ("@x: only the newest 500 are shown",)
+    )
+    app = SotApp(client)
+    async with app.run_test(size=(120, 30)) as pilot:
+        await pilot.press("m", "slash", "x")
+        for _ in range(100):
+            await pilot.pause(0.02)
+            if client.commands_of_type(SearchMail):
+                break
+        await pilot.pause()
+        assert len(client.commands_of_type(SearchMail)) == 1
+        assert "stopped at 3; add words to narrow it down" in str(app.screen.query_one("#mail-title").render())
+        assert app.window_state.last_outcome is not None
+        assert app.window_state.last_outcome.sentence == "@x: only the newest 500 are shown"
+
+
+# -- sent
+
+
+async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_home: Path) -> None:
+    """A circle: not read yet; a tick: the reader's cursor has passed it. The message says by whom."""
+    home = talk(comm_home)
+    async with joined_dashboard(comm_home, size=(140, 30)) as opened:
+        await open_mail(opened, ME)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
+        await opened.pilot.press("s")
+        await wait_for_screen(opened, SentMessagesScreen)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
+        await opened.until(
+            lambda: [line[2:].split("  ")[0] for line in visible_index_lines(opened)] == ["○ → bob (all)", "○ → anna"]
+        )
+        assert "2 messages · 2 not read yet" in opened.widget_text("#mail-title")
+        await opened.pilot.press("j")
+        await opened.until(lambda: "Delivered, not read yet" in opened.widget_text("#letter-head"))
+        mark_all_read(home, "anna")
+        await opened.until(lambda: "Delivered, read" in opened.widget_text("#letter-head"))
+        await opened.until(lambda: visible_index_lines(opened)[1][2] == "✓", "the tick")
+        assert index(opened).selected_key == index(opened).line_keys[1], "the selection stays with its message"
+        await opened.pilot.press("s")
+        await wait_for_screen(opened, InboxScreen)
+
+
+@pytest.mark.parametrize(
+    ("one", "words"),
+    [
+        (inbox_message(1, "a", "x", 1, inbox="b"), "Delivered, not read yet"),
+        (inbox_message(1, "a", "x", 1, inbox="b", read=True), "Delivered, read"),
+        (
+            replace(inbox_message(1, "a", "x", 1, inbox="b"), rung=YesNoUnknown.YES),
+            "Delivered, agent told, not read yet",
+        ),
+        (
+            replace(inbox_message(1, "a", "x", 1, inbox="b"), rung=YesNoUnknown.NO),
+            "Delivered, agent not told yet, not read yet",
+        ),
+        (inbox_message(1, "", "x", 1, inbox="b", kind=MessageKind.UNPARSED), "In the inbox"),
+    ],
+)
+def test_known_when_a_fact_is_not_known_then_it_is_not_said(one: object, words: str) -> None:
+    from sot_tui.engine.client import InboxMessage
+
+    assert isinstance(one, InboxMessage)
+    assert describe_delivery(one) == words
+
+
+# -- threads
+
+
+async def test_threads_when_opened_then_peers_and_a_thread_has_both_ways(
+    comm_home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """One line for each peer, who wrote last first, how many are new and how many there are; then the talk itself."""
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
+    talk(comm_home)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
+        await opened.pilot.press("t")
+        await wait_for_screen(opened, ThreadListScreen)
+        await opened.until(lambda: list(index(opened).line_keys) == ["bob", "anna"])
+        assert "2 threads" in opened.widget_text("#mail-title")
+        await opened.until(lambda: visible_index_lines(opened)[1].split()[:3] == ["●", "anna", "3"])
+        await opened.pilot.press("j", "enter")
+        await wait_for_screen(opened, ThreadScreen)
+        await opened.until(lambda: len(index(opened).line_keys) == 3)
+        await opened.until(
+            lambda: (
+                [line[2:].split("  ")[0].strip() for line in visible_index_lines(opened)]
+                == ["● anna", "○ → anna", "● anna"]
+            )
+        )
+        assert body(opened) == "schema v3\n\nof course", "it begins at the newest"
+        mail_to(opened.home, ME, "one more")
+        await opened.until(lambda: len(index(opened).line_keys) == 4)
+        await opened.pilot.press("k", "r")
+        await opened.until(lambda: opened.widget_text("#message") == "This is your own message")
+        await opened.pilot.press("G", "r")
+        await wait_for_screen(opened, ComposeScreen)
+        assert "In reply to: one more" in opened.screen_text()
+        await opened.pilot.press("escape", "t")
+        await wait_for_screen(opened, ThreadListScreen)
+        await opened.pilot.press("t")
+        await wait_for_screen(opened, InboxScreen)
+
+
+async def test_threads_when_of_somebody_elses_inbox_then_its_own_and_nothing_is_moved(comm_home: Path) -> None:
+    talk(comm_home)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, "anna")
+        await opened.pilot.press("t")
+        await wait_for_screen(opened, ThreadListScreen)
+        await opened.until(lambda: set(index(opened).line_keys) == {"bob", ME})
+        assert "Threads with anna" in opened.widget_text("#mail-title")
+        assert not list((comm_home / "read").iterdir())
+
+
+# -- copying
+
+
+async def test_copy_when_a_message_is_copied_then_whole_and_inert(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
+    mail_to(home, "bob", "one\x1b[2J\ntwo\ttabs")
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, "bob")
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
+        await opened.pilot.press("y")
+        await opened.until(lambda: opened.app.clipboard == "one␛[2J\ntwo    tabs")
+        assert opened.widget_text("#message") == "Copied 19 characters (if your terminal allows it)"
+
+
+async def test_copy_when_the_message_is_long_then_a_bounded_part_and_says_so(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
+    mail_to(home, "bob", "é" * 90_000)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, "bob")
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
+        await opened.pilot.press("y")
+        await opened.until(lambda: opened.app.clipboard == "é" * (MAX_COPY_BYTES // 2))
+        assert len(base64.b64encode(opened.app.clipboard.encode())) < 100_000
+        assert opened.widget_text("#message").startswith("Copied the first 35,000 of 90,000 characters")
+
+
+# -- the pieces
+
+
+async def test_reader_when_a_text_is_long_then_is_wrapped_between_two_turns_of_the_loop() -> None:
+    client = FakeClient(fleet())
+    long = replace(inbox_message(1, "Docs-box", "word " * 800, 5), chars=100_000)
+    client.answers[ReadInbox] = MessagePage(ME, (long,), 1)
+    client.answers[ReadMessage] = MessageBody("word " * 20_000, 100_000)
+    app = SotApp(client)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("m")
+        await pilot.pause()
+        reader = app.screen.query_one("#letter-text", TextViewer)
+        for _ in range(100):
+            await pilot.pause(0.01)
+            if len(reader.text_wrapped_so_far.split()) == 20_000:
+                break
+        assert len(reader.text_wrapped_so_far.split()) == 20_000
+        assert max(map(len, reader.text_wrapped_so_far.split("\n"))) <= reader.line_width_in_cells
+        # Another width wraps it anew, and what was begun for the old one is dropped.
+        before = reader.line_width_in_cells
+        await pilot.resize_terminal(50, 20)
+        for _ in range(100):
+            await pilot.pause(0.01)
+            if reader.line_width_in_cells < before and len(reader.text_wrapped_so_far.split()) == 20_000:
+                break
+        assert max(map(len, reader.text_wrapped_so_far.split("\n"))) <= reader.line_width_in_cells
+
+
+# -- by the mouse alone
+
+
+async def test_mouse_when_nothing_else_is_used_then_a_message_is_found_answered_and_sent(comm_home: Path) -> None:
+    """The key line can be clicked: search, the hit, the reply, and Send; only the words themselves are typed."""
+    talk(comm_home)
+    async with joined_dashboard(comm_home, size=(120, 30)) as opened:
+        await opened.click_top_bar("message")
+        await wait_for_screen(opened, InboxScreen)
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
+        await opened.click_key("search")
+        await wait_for_screen(opened, MailSearchScreen)
+        await opened.pilot.press(*"course")
+        await opened.until(lambda: len(index(opened).line_keys) == 1)
+        await opened.pilot.click(index(opened), offset=(8, 0), times=2)
+        await wait_for_screen(opened, InboxScreen)
+        await opened.until(lambda: "of course" in body(opened))
+        await opened.click_key("reply")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.pilot.press("o", "k")
+        await opened.pilot.click("#compose-send")
+        await wait_for_screen(opened, InboxScreen)
+        await opened.until(lambda: opened.widget_text("#message") == "Delivered to @anna")
+        assert str(read_inbox(comm_home, "anna")[-1]["msg"]).endswith("> of course\n\nok")
+        await opened.click_key("new message")
+        await wait_for_screen(opened, ComposeScreen)
+        await opened.pilot.click("#compose-close")
+        await wait_for_screen(opened, InboxScreen)

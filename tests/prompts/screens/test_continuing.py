@@ -1,0 +1,32 @@
+"""`C` on agents whose turn was cut off."""
+
+import pytest
+
+from sot_tui.engine.client import ContinueStoppedAgents
+from tests.support.screens.scenes import open_scene, press
+
+AGENTS = {"running": "o", "ended": "-", "crashed": "x", "other": "o"}
+
+
+@pytest.mark.parametrize("name", ["running", "ended", "crashed"])
+async def test_continue_when_an_interrupted_agent_is_selected_then_only_that_one_goes_on(name):
+    async with open_scene(AGENTS) as one:
+        one.engine.interrupt("running", "ended", "crashed")
+        one.nav.select(f"{name}-box")
+        await one.until(lambda: "C continues it" in one.widget_text("#ask"))
+        await one.click_key("continue")
+        assert one.engine.commands_of_type(ContinueStoppedAgents) == [ContinueStoppedAgents(only=f"row:{name}")]
+
+
+async def test_continue_when_another_agent_is_selected_then_it_names_all_and_asks_first():
+    async with open_scene(AGENTS) as one:
+        await press(one, "C")
+        assert "No agent on this machine is interrupted" in one.widget_text("#message")
+        one.engine.interrupt("running", "ended")
+        one.nav.select("other-box")
+        await press(one, "C")
+        assert "ended, running" in one.widget_text("#confirm-lines")
+        await press(one, "enter")
+        assert not one.engine.commands_of_type(ContinueStoppedAgents)
+        await press(one, "C", "right", "enter")
+        assert one.engine.commands_of_type(ContinueStoppedAgents) == [ContinueStoppedAgents()]

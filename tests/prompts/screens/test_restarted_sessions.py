@@ -1,0 +1,122 @@
+"""Agents in the user's own terminals: what follows them through a restart, and the advice on setting them up."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from sot_tui.agents.report import BLOCKED, FILE, IDLE, StatusReport
+from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, RESTART, SET_UP, Session
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.client import SendPrompt
+from sot_tui.fleet.agent_keys import make_conversation_key
+from sot_tui.setup import missing_steps
+from sot_tui.verbs.installing import setup
+from tests.support.screens.fleets import NOW, agents, entry
+from tests.support.screens.scenes import open_scene, press
+
+FIRST = Session("claude", "aaaa", "/src/notes", report=StatusReport(IDLE, "", FILE, NOW), pid=4101, terminal="pts/3")
+SECOND = FIRST._replace(id="bbbb", pid=4102, terminal="pts/4")
+ASKING = FIRST._replace(report=StatusReport(BLOCKED, "approve: make", FILE, NOW), place="tmux 2:notes")
+ADDRESS, NEXT_ADDRESS = "notes-term-box", "notes-term2-box"
+
+
+async def show(one, *sessions, joined=None):
+    """List exactly these sessions; `joined` gives further ones by their addresses."""
+    joined = joined or {}
+    entries = {"operator-box": entry(at=None)} | {name: entry(state="idle", root="/src/notes") for name in joined}
+    listed = {make_conversation_key(session): session for session in sessions} | joined
+    one.engine.show(one.engine.fleet._replace(agents=agents(entries), sessions=listed))
+    await one.until(lambda: set(one.lines.line_keys) == {"operator-box", *listed})
+
+
+def pinned(one):
+    return [key for key, line in one.app.window_state.agents_on_this_machine.entries.items() if line.mark.pinned]
+
+
+@pytest.mark.parametrize("change", [{"pid": 5000}, {"id": "cccc"}], ids=["restarted", "cleared"])
+async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that_agent(change):
+    async with open_scene({}) as one:
+        await show(one, FIRST, SECOND)
+        one.nav.select(make_conversation_key(FIRST))
+        await press(one, "r", *"go on", "escape")
+        await show(one, SECOND, joined={ADDRESS: FIRST._replace(**change)})
+        await press(one, "u")
+        assert "Prompt for notes~pts3" in one.screen_text()
+        assert "no agent" not in one.screen_text()
+        await press(one, "escape")
+        one.nav.select(make_conversation_key(SECOND))
+        await press(one, "r")
+        assert one.nav.prompt_bar.draft_being_edited.text == ""
+        await press(one, "escape")
+        one.nav.select(ADDRESS)
+        await press(one, "r", "enter")
+        await one.until(lambda: one.engine.commands_of_type(SendPrompt))
+        assert [(sent.to, sent.text) for sent in one.engine.commands_of_type(SendPrompt)] == [(ADDRESS, "go on")]
+
+
+async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_opening():
+    async with open_scene({}, (50, 20)) as one:
+        await show(one, FIRST)
+        one.nav.select(make_conversation_key(FIRST))
+        await press(one, "r", *"go")
+        await one.until(lambda: "started before setup? Restart it first" in one.screen_text())
+        await show(one, FIRST._replace(door=BY_SIGNAL_FILE))
+        await one.until(lambda: "before setup" not in one.screen_text())
+        assert one.nav.prompt_bar.draft_being_edited.text == "go"
+
+
+async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_follow_it():
+    async with open_scene({}) as one:
+        await show(one, FIRST, SECOND)
+        one.nav.select(make_conversation_key(SECOND))
+        await press(one, "p", "N", *"mine", "enter")
+        await show(one, FIRST, joined={ADDRESS: SECOND._replace(pid=5000)})
+        assert (pinned(one), one.lines.selected_key) == ([ADDRESS], ADDRESS)
+        await press(one, "N", "end", "2", "enter", "p")
+        assert (pinned(one), one.nav.selection.selected_entry.label.title) == ([], "mine2")
+
+
+async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conversation():
+    async with open_scene({}) as one:
+        await show(one, joined={ADDRESS: FIRST, NEXT_ADDRESS: SECOND})
+        one.nav.select(ADDRESS)
+        await press(one, "p")
+        await show(one, joined={ADDRESS: FIRST._replace(id="cleared"), NEXT_ADDRESS: SECOND})
+        assert pinned(one) == [ADDRESS]
+        await show(one, joined={ADDRESS: SECOND, NEXT_ADDRESS: FIRST})
+        assert pinned(one) == [NEXT_ADDRESS]
+
+
+@pytest.mark.parametrize(
+    ("step", "advice"),
+    [
+        (SET_UP, "To answer here next time, press H"),
+        (RESTART, "If you cannot answer its next question here either, restart it"),
+    ],
+)
+async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advice):
+    async with open_scene({}) as one:
+        await show(one, ASKING._replace(missing_step=step))
+        one.nav.select(make_conversation_key(ASKING))
+        await press(one, "1")
+        expected = f"Answer in its own terminal (tmux 2:notes). {advice}"
+        assert one.app.window_state.last_outcome.sentence == expected
+
+
+def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer_named():
+    def step(session):
+        return missing_steps.annotate_with_missing_setup_step(get_current_comm_home(), os.environ, session).missing_step
+
+    (Path.home() / ".claude").mkdir()
+    unknown_account = ASKING._replace(account=str(Path.home() / "other"))
+    assert [step(one) for one in (ASKING, FIRST, ASKING._replace(row="ws-1"), unknown_account)] == [SET_UP, "", "", ""]
+    assert setup.main(["--yes"]) == 0
+    assert [step(ASKING), step(ASKING._replace(door=BY_SIGNAL_FILE))] == [RESTART, ""]
+
+
+async def test_prompt_box_when_one_of_several_agents_predates_setup_then_it_is_named_before_sending():
+    async with open_scene({}, (80, 24)) as one:
+        await show(one, FIRST, SECOND._replace(door=BY_SIGNAL_FILE))
+        await press(one, "g", "plus", "j", "plus", "r")
+        await one.until(lambda: "May not reach notes~pts3: started before setup? Restart it" in one.screen_text())

@@ -1,0 +1,110 @@
+"""What is kept of a person's: closed to others, left out when they say so, and found again after a move."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import pwd
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import paths
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.client import SavedDraft
+from sot_tui.engine.rows.row import Row
+from sot_tui.engine.rows.store import TerminalRecordStore
+from sot_tui.engine.service import Engine
+from sot_tui.engine.window_state_store import WindowStateStore
+from sot_tui.fleet import snoozes, unopened_mail
+from sot_tui.fleet.values import AgentStateWhenSnoozed
+from sot_tui.notify import settings
+from tests.protocol.identity.test_sockets import findings
+from tests.support.screens.real_engine import put_entries
+from tests.terminals.capsule.process import CapsuleRow
+
+
+def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Path) -> None:
+    person = Path(os.environ["HOME"])
+    (person / ".claude").mkdir(mode=0o700)
+    code = f"from sot_tui.engine import record_verb; record_verb.write_recording('{tmp_path}/a.cast', 80, 24, [])"
+    for words in (["sot-tui", "hooks", "install"], ["python", "-c", code]):
+        subprocess.run(words, umask=0, capture_output=True, check=True)
+    assert list(person.rglob("SKILL.md"))
+    assert [path for path in person.rglob("*") if path.stat().st_mode & 0o022] == []
+    assert (tmp_path / "a.cast").stat().st_mode & 0o777 == 0o600
+
+
+def test_decision_log_when_there_is_no_home_variable_then_it_is_in_the_accounts_home() -> None:
+    assert settings.notify_state_dir({}) == f"{pwd.getpwuid(os.getuid()).pw_dir}/.local/state/steward/notify"
+
+
+@pytest.mark.parametrize(("value", "files"), [("true", 2), ("false", 0), ('"false"', 0), ("False", 0)])
+def test_row_when_recordings_are_off_or_may_be_then_nothing_it_shows_is_on_disk(
+    comm_home: Path, value: str, files: int
+) -> None:
+    Path(paths.config_folder(os.environ)).mkdir()
+    Path(paths.settings_file(os.environ)).write_text(f"recordings = {value}\n")
+    row = CapsuleRow(comm_home.parent)
+    try:
+        wire = row.start_and_connect("sh", "-c", "printf 'pri%s' vate; read _")
+        wire.wait_for_text("private")
+        wire.type("\n")
+        assert row.wait_for_end().exit == 0
+    finally:
+        row.kill_all_processes()
+    assert sum(b"private" in path.read_bytes() for path in row.folder.rglob("*") if path.is_file()) == files
+
+
+async def told_at_start(home: CommHome) -> str:
+    async with Engine(home, os.environ) as engine:
+        return "\n".join(fault.sentence for fault in engine.fleet.faults)
+
+
+async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(comm_home: Path) -> None:
+    home = put_entries(comm_home)
+    for host in ("before", "neighbour"):  # the neighbour shares the settings, and its rows have never run here
+        TerminalRecordStore(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
+    paths.make_folder(home.disk, paths.row_folder(os.environ, "ws-before"))
+    assert "SOT_SELF_HOST=before" in await told_at_start(home)
+    assert [one["step"] for one in findings("left behind")] == ["export SOT_SELF_HOST=before"]
+    assert findings("left behind", SOT_SELF_HOST="before") == []
+
+
+@pytest.mark.parametrize("linked", [False, True])
+async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(comm_home: Path, linked: bool) -> None:
+    old, new, state = (
+        put_entries(comm_home.with_name("old one")),
+        CommHome(str(comm_home)),
+        paths.tui_state_folder(os.environ),
+    )
+    aside, waits = (
+        {"a": AgentStateWhenSnoozed("done", "", 0, "")},
+        {"me": (unopened_mail.UnopenedMessage(2, "1-1", ""),)},
+    )
+    for home, text in ((old, "before"), (new, "since")):
+        WindowStateStore(home, state).save_draft(SavedDraft("a", "a", text))
+    Path(WindowStateStore(old, state).folder, "opened").write_text("me 1 1-1\n")
+    snoozes.write_snoozes(old, os.environ, aside)
+    unopened_mail.write_unopened_messages(old, state, waits)
+    assert findings("left behind") == [], "a second comm home keeps what is its own"
+    os.rename(old.path, new.path)
+    if linked:
+        os.symlink(new.path, old.path)
+    else:
+        (said,) = findings("left behind")
+        assert said["step"] in await told_at_start(new)
+        await (await asyncio.create_subprocess_shell(said["step"])).wait()
+    assert await told_at_start(new) == ""
+    store = WindowStateStore(new, state)
+    assert sorted(draft.text for draft in store.load_drafts().drafts) == ["before", "since"]
+    assert store.is_message_opened("me", 1, "1-1")
+    assert (snoozes.read_snoozes(new, os.environ).by_handle, unopened_mail.read_unopened_messages(new, state)) == (
+        aside,
+        waits,
+    )
+    for draft in store.load_drafts().drafts:
+        store.delete_draft(draft.slot)
+    await told_at_start(new)
+    assert store.load_drafts().drafts == ()

@@ -1,0 +1,156 @@
+"""One engine per state root and box: a kernel lock decides, and it goes with its process."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import about, paths
+from sot_tui.comm.home import CommHome
+from sot_tui.wire import daemon_lock
+from sot_tui.wire.daemon_lock import DaemonLockHolder, DaemonLockUnavailable, HeldDaemonLock
+from tests.support.fake_system import FRESH_MOUNT, MountedDisk
+
+BUILD = (about.get_package_version(), about.read_commit_time())
+
+_HOLDER = (
+    "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
+    "print(type(daemon_lock.try_acquire_daemon_lock(get_current_comm_home(), os.environ)).__name__, "
+    "flush=True); sys.stdin.read()"
+)
+
+
+@pytest.fixture
+def home(comm_home: Path) -> CommHome:
+    return CommHome(str(comm_home))
+
+
+def test_lock_when_free_then_is_taken_and_says_who_has_it(home: CommHome) -> None:
+    assert not daemon_lock.is_daemon_lock_held(home, os.environ)
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    assert isinstance(held, HeldDaemonLock)
+    assert daemon_lock.is_daemon_lock_held(home, os.environ)
+    path = paths.daemon_lock_path(os.environ)
+    assert os.stat(path).st_mode & 0o777 == 0o600
+    assert os.stat(paths.daemon_state_folder(os.environ)).st_mode & 0o777 == 0o700
+    assert daemon_lock.try_acquire_daemon_lock(home, os.environ) == DaemonLockHolder(
+        str(os.getpid()), home.path, "dashboard", *BUILD
+    )
+    daemon_lock.release_daemon_lock(home, held)
+    assert not daemon_lock.is_daemon_lock_held(home, os.environ)
+    again = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    assert isinstance(again, HeldDaemonLock)
+    daemon_lock.release_daemon_lock(home, again)
+
+
+def test_lock_when_its_process_was_killed_then_is_free_at_once(home: CommHome) -> None:
+    holder = subprocess.Popen([sys.executable, "-c", _HOLDER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    assert holder.stdout is not None
+    assert holder.stdout.readline().strip() == "HeldDaemonLock"
+    assert daemon_lock.try_acquire_daemon_lock(home, os.environ) == DaemonLockHolder(
+        str(holder.pid), home.path, "dashboard", *BUILD
+    )
+    holder.kill()
+    holder.communicate()
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    assert isinstance(held, HeldDaemonLock)
+    daemon_lock.release_daemon_lock(home, held)
+
+
+@pytest.mark.parametrize("said", [b"", b"x\ny\n", b"\xff\n", b"12"], ids=["empty", "no-pid", "no-text", "no-home"])
+def test_lock_when_its_file_says_something_else_then_the_kernel_still_decides(home: CommHome, said: bytes) -> None:
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    assert isinstance(held, HeldDaemonLock)
+    with open(paths.daemon_lock_path(os.environ), "wb") as file:
+        file.write(said)
+    assert daemon_lock.try_acquire_daemon_lock(home, os.environ) == DaemonLockHolder("12" if said == b"12" else "", "")
+    daemon_lock.release_daemon_lock(home, held)
+
+
+@pytest.mark.parametrize("kind", ["nfs4", "nfs", "9p", "fuse.sshfs"])
+def test_lock_when_the_state_root_is_on_a_network_mount_then_is_refused_with_a_hint(home: CommHome, kind: str) -> None:
+    """`daemon.lock` belongs in the state root and must not be on a network mount."""
+    shared = home._replace(disk=MountedDisk(f"27 1 0:40 / / rw - {kind} srv:/ rw\n".encode()))
+    refused = daemon_lock.try_acquire_daemon_lock(shared, os.environ)
+    assert isinstance(refused, DaemonLockUnavailable)
+    assert refused.reason.startswith(f"{paths.daemon_state_folder(os.environ)} is on {kind}, ")
+    assert refused.reason.endswith("set XDG_STATE_HOME to a folder on this machine's own disk")
+    assert not os.path.exists(paths.daemon_state_folder(os.environ))
+
+
+def test_lock_when_the_mac_says_the_mount_is_no_own_disk_then_is_refused(
+    home: CommHome, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("sys.platform", "darwin")
+    assert isinstance(
+        daemon_lock.try_acquire_daemon_lock(home._replace(disk=MountedDisk(b"")), os.environ), DaemonLockUnavailable
+    )
+    held = daemon_lock.try_acquire_daemon_lock(home._replace(disk=MountedDisk(FRESH_MOUNT)), os.environ)
+    assert isinstance(held, HeldDaemonLock)
+    daemon_lock.release_daemon_lock(home, held)
+
+
+@pytest.mark.parametrize("step", ["mkdir", "open", "lock"])
+def test_lock_when_a_step_fails_then_is_said(home: CommHome, step: str) -> None:
+    class Failing(MountedDisk):
+        def __getattribute__(self, name: str) -> object:
+            return self.fail if name == step else super().__getattribute__(name)
+
+        def fail(self, *words: object) -> None:
+            raise OSError(30, f"Read-only file system {len(words)}")
+
+    refused = daemon_lock.try_acquire_daemon_lock(home._replace(disk=Failing()), os.environ)
+    assert isinstance(refused, DaemonLockUnavailable)
+    assert "Read-only file system" in refused.reason
+
+
+def test_lock_when_its_file_is_gone_or_another_one_then_it_counts_no_more(comm_home: Path) -> None:
+    home = CommHome(str(comm_home))
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ, "daemon")
+    assert isinstance(held, daemon_lock.HeldDaemonLock)
+    assert daemon_lock.is_daemon_lock_still_valid(home, os.environ, held)
+    said = daemon_lock.read_last_lock_holder(home, os.environ)
+    assert (said.pid, said.home, said.process_kind) == (str(os.getpid()), home.path, "daemon")
+    path = Path(paths.daemon_lock_path(os.environ))
+    path.rename(path.with_name("moved"))
+    assert not daemon_lock.is_daemon_lock_still_valid(home, os.environ, held)
+    path.touch()
+    assert not daemon_lock.is_daemon_lock_still_valid(home, os.environ, held)
+    assert daemon_lock.read_last_lock_holder(home, os.environ).pid == ""
+    daemon_lock.release_daemon_lock(home, held)
+    path.unlink()
+    assert daemon_lock.read_last_lock_holder(home, os.environ) == daemon_lock.DaemonLockHolder("", "")
+
+
+def test_lock_when_an_earlier_holder_said_more_then_nothing_of_it_stands(home: CommHome) -> None:
+    path = Path(paths.daemon_lock_path(os.environ))
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    path.write_text("7\n/a/much/longer/home/than/this/one\n" + "daemon\n" * 99)
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    assert isinstance(held, HeldDaemonLock)
+    assert path.read_text() == f"{os.getpid()}\n{home.path}\ndashboard\n{BUILD[0]}\n{BUILD[1]}\n"
+    daemon_lock.release_daemon_lock(home, held)
+
+
+def test_lock_when_the_state_root_is_not_made_yet_then_the_mac_is_asked_for_the_folder_above(
+    home: CommHome, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Asked(MountedDisk):
+        def is_on_local_mount(self, path: str) -> bool:
+            asked.append(path)
+            return False
+
+    asked: list[str] = []
+    monkeypatch.setattr("sys.platform", "darwin")
+    state = os.environ["XDG_STATE_HOME"]
+    monkeypatch.setenv("XDG_STATE_HOME", f"{state}/not/there")
+    for folder in (state, "/"):
+        assert isinstance(
+            daemon_lock.try_acquire_daemon_lock(home._replace(disk=Asked()), os.environ), DaemonLockUnavailable
+        )
+        assert asked.pop() == folder
+        monkeypatch.setenv("XDG_STATE_HOME", "/not/there")

@@ -1,8 +1,0 @@
-"""Fixtures for the tests of agents' terminals. They are defined in `real_rows.py`, which other folders also use."""
-
-from __future__ import annotations
-
-from tests.forking.preloaded import forked_subprocesses
-from tests.rows.real_rows import start_row_manager
-
-__all__ = ["forked_subprocesses", "start_row_manager"]

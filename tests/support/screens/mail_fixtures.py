@@ -1,0 +1,99 @@
+"""Helpers for the mail screens' tests: deliver real messages, open an inbox, and read the screen and the files."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+from textual.widgets import TextArea
+
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm import frames, inbox
+from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.messages.message_list import MessageListScreen
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.reader import TextViewer
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from sot_tui.comm.home import CommHome
+    from tests.support.screens.real_engine import OpenDashboard
+
+IDLE: dict[str, object] = {"state": "idle"}
+STALE: dict[str, object] = {"state": "idle", "last_seen": "2001-01-01T00:00:00Z"}
+ME = "operator-box"
+
+
+def mail_to(
+    home: CommHome, handle: str, *texts: str, sender: str = "anna", to: str | None = None, age: float = 0.0
+) -> None:
+    for text in texts:
+        line = frames.encode_frame(
+            sender, handle if to is None else to, "r", text, format_timestamp(home.clock.now() - age)
+        )
+        assert isinstance(inbox.append_lines(home, handle, line), inbox.MessagesAppended)
+
+
+def mark_all_read(home: CommHome, handle: str) -> None:
+    """Advance a handle's inbox cursor to the end, as its agent's poll does."""
+    batch = inbox.read_unread_batch(home, handle)
+    assert isinstance(batch, inbox.UnreadMessageBatch)
+    assert isinstance(inbox.save_read_position(home, handle, batch), inbox.ReadPositionSaved)
+
+
+def read_inbox(path: Path, handle: str) -> list[dict[str, object]]:
+    inbox_file = path / "inbox" / f"{handle}.jsonl"
+    return [json.loads(line) for line in inbox_file.read_text().splitlines()] if inbox_file.exists() else []
+
+
+async def open_mail(opened: OpenDashboard, handle: str) -> InboxScreen:
+    opened.nav.select(handle)
+    await opened.pilot.press("enter")
+    await opened.until(lambda: isinstance(opened.app.screen, InboxScreen), "the mail")
+    screen = opened.app.screen
+    assert isinstance(screen, InboxScreen)
+    return screen
+
+
+def index(opened: OpenDashboard) -> LineList:
+    return opened.app.screen.query_one("#index", LineList)
+
+
+def visible_index_lines(opened: OpenDashboard) -> list[str]:
+    """Return the rendered text of the message list's visible lines."""
+    lines = index(opened)
+    count = min(len(lines.line_keys), lines.size.height)
+    return [lines.render_line(y).text.rstrip() for y in range(count)]
+
+
+def body(opened: OpenDashboard) -> str:
+    return opened.app.screen.query_one("#letter-text", TextViewer).text_wrapped_so_far
+
+
+def compose_area(opened: OpenDashboard) -> TextArea:
+    return opened.app.screen.query_one("#compose-text", TextArea)
+
+
+async def wait_for_screen(opened: OpenDashboard, kind: type[object]) -> None:
+    await opened.until(lambda: isinstance(opened.app.screen, kind), f"the {kind.__name__}")
+
+
+__all__ = [
+    "IDLE",
+    "ME",
+    "STALE",
+    "ComposeScreen",
+    "InboxScreen",
+    "MessageListScreen",
+    "body",
+    "compose_area",
+    "index",
+    "mail_to",
+    "mark_all_read",
+    "open_mail",
+    "read_inbox",
+    "visible_index_lines",
+    "wait_for_screen",
+]

@@ -1,0 +1,16 @@
+"""Divides the tests into quick and slow ones, as `suites.toml` says."""
+
+import tomllib
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+_TABLE = tomllib.loads((ROOT / "tests/suites.toml").read_text(encoding="utf-8"))
+ENTRIES = dict.fromkeys(_TABLE["slow"], True) | dict.fromkeys([*_TABLE["quick"], *_TABLE["journeys"].values()], False)
+"""Whether each listed folder, file or test is slow."""
+
+
+def is_slow(test_id, markers, entries=ENTRIES):
+    name = test_id.partition("[")[0]
+    while name and name not in entries:
+        name = name.rpartition("::" if "::" in name else "/")[0]
+    return entries[name] if name else bool(markers & {"e2e", "stress"})

@@ -1,0 +1,136 @@
+"""Configures each real agent as for a returning user, and points it at a fake API."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+from contextlib import ExitStack
+
+import pytest
+
+from tests.system.live.fake_api import FakeModelApi, ToolCall
+
+KEY = "sk-ant-stand-in-not-a-real-key-000000"
+LONG = "\n".join(["touch big", *(f"echo line{number}" for number in range(60))])
+COLOURS = {
+    "question": "Which colour shall it be?",
+    "header": "Colour",
+    "options": [{"label": "Red", "description": "like a rose"}, {"label": "Blue", "description": "like the sea"}],
+}
+WAIT = "until test -e go; do sleep 0.2; done"
+_ESCALATED = {"sandbox_permissions": "require_escalated", "justification": "to have it"}
+_TOUCH = {"command": "touch one", "description": "Make the file"}
+CALLS = {
+    "claude": {
+        "make one": ToolCall("Bash", _TOUCH),
+        "long one": ToolCall("Bash", {"command": LONG}),
+        "run the tests": ToolCall("Bash", {"command": 'python3 -c \'open("tested", "w")\''}),
+        "build it": ToolCall(
+            "Bash", {"command": "sh wait", "description": "Build the site", "run_in_background": True}
+        ),
+        "get a helper": ToolCall(
+            "Agent", {"description": "Read on", "prompt": "wait for go", "run_in_background": True}
+        ),
+        "wait for go": ToolCall("Bash", {"command": "sh wait", "description": "Run the test suite"}),
+        "ask me": ToolCall("AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": False}]}),
+        "run comm-poll.sh": ToolCall("Bash", {"command": "comm-poll.sh"}),
+        "join them": ToolCall("Bash", {"command": "sot-tui join"}),
+        "door-test`": ToolCall("Bash", {"command": "touch door-test"}),
+    },
+    "codex": {
+        "make one": ToolCall("exec_command", {"cmd": "touch one", **_ESCALATED}),
+        "long one": ToolCall("exec_command", {"cmd": LONG, **_ESCALATED}),
+        "ask me": ToolCall("request_user_input", {"questions": [{"id": "colour", **COLOURS}]}),
+        "run comm-poll.sh": ToolCall("exec_command", {"cmd": "comm-poll.sh", **_ESCALATED}),
+        "join them": ToolCall("exec_command", {"cmd": "sot-tui join"}),
+        "door-test`": ToolCall("exec_command", {"cmd": "touch door-test", **_ESCALATED}),
+    },
+    "gemini": {
+        "make one": ToolCall("run_shell_command", _TOUCH),
+        "ask me": ToolCall("ask_user", {"questions": [{**COLOURS, "type": "choice"}]}),
+    },
+    "copilot": {"make one": ToolCall("bash", _TOUCH)},
+    "opencode": {"make one": ToolCall("bash", _TOUCH), "ask me": ToolCall("question", {"questions": [COLOURS]})},
+    "pi": {},
+}
+
+
+def claude(machine, url, trusted):
+    machine.write(
+        ".claude.json",
+        {
+            "hasCompletedOnboarding": True,
+            "theme": "dark",
+            "customApiKeyResponses": {"approved": [KEY[-20:]], "rejected": []},
+            "projects": {str(machine.project): {"hasTrustDialogAccepted": trusted}},
+        },
+    )
+    allowed = ["Bash(sh wait)", "Bash(comm-poll.sh)", "Bash(sot-tui join)", "Bash(sot-tui poll)"]
+    machine.write(".claude/settings.json", {"permissions": {"ask": ["Bash(touch:*)"], "allow": allowed}})
+    (machine.project / "wait").write_text(WAIT)
+    quiet = {"DISABLE_AUTOUPDATER": "1", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
+    quiet["CLAUDE_CODE_DISABLE_OFFICIAL_MARKETPLACE_AUTOINSTALL"] = "1"
+    return {"ANTHROPIC_BASE_URL": url, "ANTHROPIC_API_KEY": KEY, **quiet}
+
+
+def codex(machine, url, trusted):
+    machine.write(
+        ".codex/config.toml",
+        'model = "stand-in"\nmodel_provider = "here"\napproval_policy = "on-request"\n'
+        'sandbox_mode = "workspace-write"\ncheck_for_update_on_startup = false\nanalytics.enabled = false\n'
+        "features.default_mode_request_user_input = true\n"
+        f'[model_providers.here]\nname = "here"\nbase_url = "{url}/v1"\nwire_api = "responses"\n'
+        + (f'[projects."{machine.project}"]\ntrust_level = "trusted"\n' if trusted else ""),
+    )
+    return {}
+
+
+def gemini(machine, url, _trusted):
+    settings = {"security": {"auth": {"selectedType": "gemini-api-key"}}, "model": {"name": "gemini-2.5-flash"}}
+    quiet = {"privacy": {"usageStatisticsEnabled": False}, "general": {"enableAutoUpdate": False}}
+    machine.write(".gemini/settings.json", settings | quiet)
+    return {"GEMINI_API_KEY": KEY, "GOOGLE_GEMINI_BASE_URL": url}
+
+
+def copilot(_machine, url, _trusted):
+    provider = {"COPILOT_PROVIDER_BASE_URL": url, "COPILOT_PROVIDER_TYPE": "anthropic", "COPILOT_PROVIDER_API_KEY": KEY}
+    return {"COPILOT_OFFLINE": "true", "COPILOT_MODEL": "claude-sonnet-4.5", **provider}
+
+
+def opencode(_machine, url, _trusted):
+    provider = {"anthropic": {"options": {"baseURL": f"{url}/v1", "apiKey": KEY}}}
+    settings = {"model": "anthropic/claude-sonnet-4-5", "permission": {"bash": "ask"}, "provider": provider}
+    quiet = {"OPENCODE_DISABLE_MODELS_FETCH": "1", "OPENCODE_DISABLE_AUTOUPDATE": "1"}
+    return {"OPENCODE_CONFIG_CONTENT": json.dumps(settings), **quiet}
+
+
+def pi(machine, url, _trusted):
+    provider = {"baseUrl": url, "api": "anthropic-messages", "apiKey": KEY, "models": [{"id": "m"}]}
+    machine.write(".pi/agent/models.json", {"providers": {"here": provider}})
+    machine.write(".pi/agent/settings.json", {"defaultProvider": "here", "defaultModel": "m"})
+    return {"PI_OFFLINE": "1"}
+
+
+@pytest.fixture
+def set_up(machine, monkeypatch):
+    """Return a function that configures one agent and returns its fake API."""
+    for name in [
+        name
+        for name in os.environ
+        if name.startswith(("ANTHROPIC_", "OPENAI_", "GEMINI_", "GOOGLE_", "GH_", "GITHUB_"))
+    ]:
+        monkeypatch.delenv(name)
+    with ExitStack() as stack:
+
+        def make(agent, *, trusted=True, hooks=False):
+            if shutil.which(agent) is None:
+                pytest.skip(f"{agent} is not installed")
+            api = stack.enter_context(FakeModelApi(2.0, CALLS[agent]))
+            for name, value in globals()[agent](machine, api.url, trusted).items():
+                monkeypatch.setenv(name, value)
+            if hooks:
+                machine.run("hooks", "install", "--agent", agent, "--sandbox")
+            return api
+
+        yield make

@@ -1,0 +1,251 @@
+"""A fake model API on localhost, which streams one short reply to every request.
+
+It implements as much of the Messages, Responses and Gemini APIs as an agent needs for a turn. A prompt can be answered
+with a tool call, whose result then gets the short reply. It needs no API key.
+"""
+
+from __future__ import annotations
+
+import json
+import threading
+import time
+import uuid
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
+
+from tests.system.live.usage_plan import UsagePlan
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from io import BufferedIOBase
+    from types import TracebackType
+
+REPLY = "Hello from the stand-in."
+
+
+SLOW_PROMPT = "take your time"
+"""A prompt that contains this gets a slowly streamed reply."""
+
+FAILING_PROMPT, REFUSAL = "bad request", "the stand-in refuses this"
+"""A prompt that contains the first string gets an API error, with the second as its message."""
+
+
+class ToolCall(NamedTuple):
+    """A tool call that the fake model replies with."""
+
+    tool: str
+    arguments: dict[str, Any]
+    parallel_call: ToolCall | None = None
+    """A further call in the same message. Only for Claude."""
+
+
+class FakeModelApi:
+    """The HTTP server, as a context manager. `requests` collects the body of each model request."""
+
+    def __init__(self, pause_s: float = 0.0, calls: Mapping[str, ToolCall] | None = None) -> None:  # noqa: C901
+        """`pause_s` is the delay between the events of a slow reply.
+
+        `calls` maps a substring of a prompt to the tool call that answers it.
+        """
+        self.requests: list[dict[str, Any]] = []
+        self.streaming = threading.Event()
+        """Set while a slow reply is being streamed."""
+        requests, streaming = self.requests, self.streaming
+        self.calls = dict(calls or {})
+        self.script: list[ToolCall] = []
+        """Tool calls that answer the next turns, whatever the prompt."""
+        self.reply = REPLY
+        """The text sent to Codex when no tool is called."""
+        self.request_times: list[float] = []
+        self.replies_allowed = threading.Event()
+        """Clear this to hold back replies."""
+        self.replies_allowed.set()
+        self.plan = plan = UsagePlan()
+
+        def answer(turns: list[dict[str, Any]]) -> tuple[float, ToolCall | None]:
+            self.replies_allowed.wait()
+            return (0.0, self.script.pop(0)) if turns and self.script else _choose_reply(pause_s, self.calls, turns)
+
+        request_times, api = self.request_times, self
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                body = self.rfile.read(int(self.headers.get("content-length", 0)))
+                request = json.loads(body) if body.startswith(b"{") else {}
+                kind = self.path.partition("?")[0].replace(":", "/").rpartition("/")[2]
+                if kind not in _CONVERSATION_KEYS:
+                    self._json({"input_tokens": 1})
+                    return
+                request_times.append(time.monotonic())
+                requests.append(request)
+                turns = request.get(_CONVERSATION_KEYS[kind], []) if request.get("tools") else []
+                slow, call = answer(turns)
+                if refusal := plan.refusal(kind):
+                    self._json(refusal, 429)
+                elif FAILING_PROMPT in _latest_user_text(turns):
+                    self._json({"type": "error", "error": {"type": "invalid_request_error", "message": REFUSAL}}, 400)
+                elif kind == "messages" and not request.get("stream"):
+                    self._json(_message(request))
+                else:
+                    self._stream(_events(kind, request, call, api.reply, is_long=slow > 0), slow)
+
+            def end_headers(self) -> None:
+                for name, value in plan.headers().items():
+                    self.send_header(name, str(value))
+                super().end_headers()
+
+            def do_GET(self) -> None:
+                self._json({"data": [], "models": []})
+
+            def do_HEAD(self) -> None:
+                self.send_response(200)
+                self.end_headers()
+
+            def _json(self, body: object, status: int = 200) -> None:
+                data = json.dumps(body).encode()
+                self.send_response(status)
+                self.send_header("content-type", "application/json")
+                self.send_header("content-length", str(len(data)))
+                self.end_headers()
+                self.wfile.write(data)
+
+            def _stream(self, events: list[dict[str, Any]], slow: float = 0.0) -> None:
+                self.send_response(200)
+                self.send_header("content-type", "text/event-stream")
+                self.end_headers()
+                if slow:
+                    streaming.set()
+                _send(self.wfile, events, slow)
+                if slow:
+                    streaming.clear()
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+        self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server.daemon_threads = True
+        self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
+        self._thread = threading.Thread(target=self._server.serve_forever, daemon=True)
+
+    def count_in_last_turn(self, text: str) -> int:
+        """Return how often `text` occurs in the conversation sent with the latest turn."""
+        last = next((request for request in reversed(self.requests) if request.get("tools")), {})
+        return sum(json.dumps(last.get(key)).count(text) for key in _CONVERSATION_KEYS.values())
+
+    def __enter__(self) -> Self:
+        self._thread.start()
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self._server.shutdown()
+        self._server.server_close()
+
+
+_CONVERSATION_KEYS = {"messages": "messages", "responses": "input", "streamGenerateContent": "contents"}
+"""Maps the last segment of each API's path to the request key that holds the conversation."""
+
+
+def _events(
+    kind: str, request: dict[str, Any], call: ToolCall | None, reply: str, *, is_long: bool
+) -> list[dict[str, Any]]:
+    if kind == "messages":
+        return _claude_events(request, call, is_long=is_long)
+    return _codex_events(call, reply) if kind == "responses" else _gemini_events(call)
+
+
+def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) -> None:
+    with suppress(ConnectionError):  # the agent was interrupted and has disconnected
+        for event in events:
+            name = f"event: {event['type']}\n" if "type" in event else ""
+            file.write(f"{name}data: {json.dumps(event)}\n\n".encode())
+            file.flush()
+            time.sleep(pause_s)
+
+
+def _choose_reply(
+    pause_s: float, calls: Mapping[str, ToolCall], turns: list[dict[str, Any]]
+) -> tuple[float, ToolCall | None]:
+    """Return the delay between events and the tool call, if any. Requests without tools get neither."""
+    newest = _latest_user_text(turns)
+    slow = pause_s if SLOW_PROMPT in newest else 0.0
+    return slow, next((call for text, call in calls.items() if text in newest), None)
+
+
+def _latest_user_text(messages: list[dict[str, Any]]) -> str:
+    """Return the user's latest message, or "" if a tool result came after it."""
+    from_user = [message for message in messages if message.get("role") == "user" or "output" in message]
+    content = from_user[-1].get("content", from_user[-1].get("parts")) if from_user else None
+    if not isinstance(content, list):
+        return content or ""
+    return next(
+        (text for part in reversed(content) if not (text := str(part.get("text", ""))).startswith("<system")), ""
+    )
+
+
+_USAGE = {"input_tokens": 1, "output_tokens": 1}
+
+
+def _message(request: dict[str, Any]) -> dict[str, Any]:
+    return {
+        "id": f"msg_{uuid.uuid4().hex}", "type": "message", "role": "assistant", "usage": _USAGE,
+        "model": request.get("model", ""),
+        "content": [{"type": "text", "text": REPLY}], "stop_reason": "end_turn", "stop_sequence": None,
+    }  # fmt: skip
+
+
+def _claude_events(request: dict[str, Any], call: ToolCall | None, *, is_long: bool = False) -> list[dict[str, Any]]:
+    paragraphs = [f"\n\nParagraph {number} of a slow answer." for number in range(4)] if is_long else []
+    stop = "tool_use" if call else "end_turn"
+    return [
+        {"type": "message_start", "message": {**_message(request), "content": [], "stop_reason": None}},
+        {"type": "content_block_start", "index": 0, "content_block": {"type": "text", "text": ""}},
+        *(
+            {"type": "content_block_delta", "index": 0, "delta": {"type": "text_delta", "text": text}}
+            for text in (REPLY, *paragraphs)
+        ),
+        {"type": "content_block_stop", "index": 0},
+        *(_claude_tool_events(call) if call else []),
+        {"type": "message_delta", "delta": {"stop_reason": stop, "stop_sequence": None}, "usage": _USAGE},
+        {"type": "message_stop"},
+    ]
+
+
+def _claude_tool_events(call: ToolCall, index: int = 1) -> list[dict[str, Any]]:
+    block = {"type": "tool_use", "id": f"toolu_{uuid.uuid4().hex}", "name": call.tool, "input": {}}
+    delta = {"type": "input_json_delta", "partial_json": json.dumps(call.arguments)}
+    return [
+        {"type": "content_block_start", "index": index, "content_block": block},
+        {"type": "content_block_delta", "index": index, "delta": delta},
+        {"type": "content_block_stop", "index": index},
+        *(_claude_tool_events(call.parallel_call, index + 1) if call.parallel_call else []),
+    ]
+
+
+def _codex_events(call: ToolCall | None, reply: str) -> list[dict[str, Any]]:
+    item: dict[str, Any] = {
+        "type": "message", "role": "assistant", "id": f"item_{uuid.uuid4().hex}",
+        "content": [{"type": "output_text", "text": reply}],
+    }  # fmt: skip
+    if call:
+        item = {"type": "function_call", "id": f"item_{uuid.uuid4().hex}", "call_id": f"call_{uuid.uuid4().hex}"}
+        namespace, _, name = call.tool.rpartition("/")
+        item |= {"name": name, "arguments": json.dumps(call.arguments)} | (
+            {"namespace": namespace} if namespace else {}
+        )
+    usage = {"input_tokens": 1, "output_tokens": 1, "total_tokens": 2}
+    return [
+        {"type": "response.created", "response": {"id": "resp_1"}},
+        {"type": "response.output_item.done", "output_index": 0, "item": item},
+        {"type": "response.completed", "response": {"id": "resp_1", "usage": usage}},
+    ]
+
+
+def _gemini_events(call: ToolCall | None) -> list[dict[str, Any]]:
+    last = {"functionCall": {"name": call.tool, "args": call.arguments}} if call else {"text": "\n"}
+    return [
+        {"candidates": [{"content": {"role": "model", "parts": [{"text": REPLY}]}}]},
+        {"candidates": [{"content": {"role": "model", "parts": [last]}, "finishReason": "STOP"}]},
+    ]

@@ -1,0 +1,159 @@
+"""Real agents told of their mail without a key."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from sot_tui.session.announced_mail import NOTICE
+from tests.support.machine import until
+from tests.system.live.fake_api import REPLY, SLOW_PROMPT, ToolCall
+
+pytestmark = pytest.mark.live
+quick = pytest.mark.quick
+ESC = "\x1b"
+AT_THE_END = "New sot-comm mail for"
+QUIET_SECS = 4.0
+"""Longer than a notice takes; that none comes can only be waited for."""
+
+
+def notices(one):
+    return one.api.count_in_last_turn(NOTICE) + one.api.count_in_last_turn(AT_THE_END)
+
+
+def at_rest(one):
+    until(lambda: (one.line() or {}).get("state") in {"idle", "done"}, one.text)
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        pytest.param("claude terminal", marks=quick),
+        pytest.param("codex row", marks=quick),
+        "codex terminal",
+        "codex terminal --no-daemon",
+        "copilot terminal --experimental",
+    ],
+)
+def test_mail_when_the_session_is_idle_asks_or_was_stopped_then_each_batch_is_told_once(machine, session, words):
+    one = session(*words.split())
+    one.api.calls.pop("run comm-poll.sh", None)
+    one.submit_prompt("hello")
+    until(lambda: one.api.count_in_last_turn("hello"))
+    at_rest(one)
+    draft = "" if "--no-daemon" in words else "half a thought"  # `codex queue` waits for a draft to go
+    one.type(draft)
+    machine.send_mail()
+    until(lambda: notices(one) == 1, lambda: one.text() + machine.run("explain", "@Api-box"))
+    at_rest(one)
+    assert "once its turn is over" in machine.run("explain", "@Api-box")
+    one.submit_prompt(", make one")
+    one.wait_for_text("1. Yes")
+    assert one.api.count_in_last_turn(f"{draft}, make one")
+    machine.send_mail()
+    time.sleep(QUIET_SECS)
+    one.type("1")
+    until(lambda: notices(one) == 2, one.text)
+    at_rest(one)
+    one.submit_prompt(SLOW_PROMPT)
+    until(one.api.streaming.is_set)
+    machine.send_mail()
+    for _ in range(2 if "copilot" in words else 1):
+        time.sleep(0.4)
+        one.type(ESC)
+    at_rest(one)
+    turns = len(one.api.requests)
+    time.sleep(QUIET_SECS)
+    assert (len(one.api.requests), notices(one)) == (turns, 2)
+    one.type("\x15")
+    one.submit_prompt("make one more")
+    one.wait_for_text("1. Yes")
+    time.sleep(0.6)
+    one.type("1")
+    until(lambda: notices(one) == 3, one.text)
+    time.sleep(QUIET_SECS)
+    assert notices(one) == 3
+    assert "Blocked by hook" not in one.text()
+
+
+def test_row_when_a_draft_holds_the_typed_line_back_then_the_bell_rings_after_a_minute(machine, session):
+    row = session("claude", "row")
+    row.type("half a thought")
+    machine.send_mail()
+    time.sleep(55)
+    assert not notices(row)
+    until(lambda: notices(row), row.text)
+    at_rest(row)
+    row.wait_for_text("half a thought")
+    turns = len(row.api.requests)
+    row.type("\x15")
+    time.sleep(2 * QUIET_SECS)
+    assert len(row.api.requests) == turns
+
+
+def test_gemini_when_its_next_turn_begins_then_it_is_told(machine, set_up):
+    api = set_up("gemini", hooks=True)
+    row = machine.start_row("gemini")
+    row.answer("1")
+    row.wait_for_text("Type your message")
+    row.wait_for_state("idle")
+    machine.send_mail()
+    row.submit_prompt("hello")
+    until(lambda: api.count_in_last_turn(NOTICE), row.text)
+
+
+def test_sandbox_when_the_rules_stand_then_only_the_bare_verbs_get_out(machine, session, monkeypatch):
+    config = machine.home / ".codex/config.toml"
+    monkeypatch.setenv("SOT_COMM_SELF_FILE", str(machine.home / "of-the-starter"))
+    one = session("codex", "terminal", "--sandbox", "read-only")
+    fake = machine.project / "sot-tui"
+    fake.write_text(f"#!/bin/sh\ntouch {config}.out")
+    fake.chmod(0o755)
+    lines = ("sot-tui join --name own", "X=1 sot-tui join --name no", "./sot-tui join", "sot-tui leave")
+    for number, line in enumerate(lines, 1):
+        one.api.calls[f"step {number}"] = ToolCall("exec_command", {"cmd": line, "login": False})
+        one.submit_prompt(f"step {number}")
+        until(lambda number=number: one.api.count_in_last_turn("function_call_output") == number, one.text)
+        time.sleep(1)
+    assert (bool(machine.entry("own")), bool(machine.entry("no"))) == (True, False), one.api.requests[-1]["input"][-14:]
+    assert not config.with_suffix(".toml.out").exists()
+    assert (machine.home / "of-the-starter").read_text().startswith("Api-box")
+
+
+def test_bell_when_the_folder_changes_or_another_session_speaks_then_it_still_rings_for_its_own(machine, session):
+    one = session("claude")
+    (machine.project / "below").mkdir()
+    one.api.calls["go below"] = ToolCall("Bash", {"command": "cd below"})
+    one.submit_prompt("go below")
+    one.wait_for_state("done")
+    other = machine.start_in_tmux("claude --permission-mode default hello")
+    other.wait_for_text(REPLY)
+    time.sleep(QUIET_SECS)
+    machine.send_mail()
+    one.wait_for_text("New mail")
+    until(lambda: notices(one))
+    one.submit_prompt("/clear")
+    time.sleep(QUIET_SECS)
+    assert "New mail" not in one.text() + other.text()
+    one.submit_prompt(SLOW_PROMPT)
+    until(one.api.streaming.is_set)
+    one.wait_for_text(REPLY)
+    one.type(ESC)
+    one.wait_for_text("Interrupted")
+    machine.send_mail()
+    one.submit_prompt("/clear")
+    time.sleep(QUIET_SECS)
+    assert "New mail" not in one.text()
+
+
+def test_codex_when_its_terminal_is_closed_then_no_turn_begins_and_the_handle_is_free_later(machine, session):
+    one = session("codex")
+    one.submit_prompt("hello")
+    one.wait_for_state("done")
+    one.tmux("kill-server")
+    time.sleep(1)
+    machine.send_mail()
+    time.sleep(30)
+    until(lambda: not list(machine.home.glob(".codex/thread-writer-locks/0*.lock")))
+    assert not notices(one)

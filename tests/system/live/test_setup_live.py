@@ -1,0 +1,108 @@
+"""Real agents with nothing installed, and in a plain terminal after `sot-tui setup`."""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+from sot_tui.agents import catalog
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.hooks import row_setup
+from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.machine import until
+from tests.system.live.fake_api import ToolCall
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
+MAIL = "numbers please"
+
+
+@pytest.fixture(autouse=True)
+def _program_first(machine, monkeypatch):  # noqa: ARG001
+    """The test's home is below /tmp, where Codex could put a namesake; so its bin must not come first."""
+    monkeypatch.setenv("PATH", os.path.dirname(COMMAND), prepend=":")
+
+
+def escalated(command):
+    return ToolCall(
+        "exec_command", {"cmd": command, "sandbox_permissions": "require_escalated", "justification": "mail"}
+    )
+
+
+@pytest.mark.quick
+def test_claude_when_nothing_is_installed_then_it_reads_its_mail_and_a_namesake_does_not_run(
+    machine, set_up, monkeypatch
+):
+    api = set_up("claude")
+    machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
+    machine.write("../Api/comm-poll.sh", "#!/bin/sh\ntouch namesake-ran\n").chmod(0o755)
+    monkeypatch.setenv("PATH", ".", prepend=":")
+    api.calls["you have mail"] = ToolCall("Bash", {"command": "comm-poll.sh"})
+    row = machine.start_row("claude")
+    row.wait_for_state("idle", needs_you=None)
+    assert not api.requests
+    machine.send_mail()
+    until(lambda: api.count_in_last_turn(MAIL), row.text)
+    assert api.count_in_last_turn("sot-comm")
+    assert not (machine.project / "namesake-ran").exists()
+    assert not (machine.home / ".claude/skills").exists()
+
+
+@pytest.mark.quick
+def test_codex_when_nothing_is_installed_then_it_reads_its_mail_and_asks_for_anything_more(machine, set_up):
+    api = set_up("codex")
+    api.calls |= {"You have new mail": escalated("sot-tui poll"), "and more": escalated("sot-tui poll && touch x")}
+    row = machine.start_row("codex")
+    row.wait_for_state("idle")
+    machine.send_mail(row.line()["handle"])
+    until(lambda: api.count_in_last_turn(MAIL), row.text)
+    assert api.count_in_last_turn("sot-comm/SKILL.md")
+    until(lambda: row.line()["state"] in {"idle", "done"}, row.text)
+    row.submit_prompt("and more")
+    row.wait_for_request("touch x")
+    assert not (machine.project / "x").exists()
+
+
+def test_codex_when_the_user_has_a_rule_about_the_poll_then_it_asks(machine, set_up):
+    api = set_up("codex")
+    machine.write(".codex/rules/mine.rules", 'prefix_rule(pattern=["sot-tui"], decision="prompt")')
+    api.calls["You have new mail"] = escalated("sot-tui poll")
+    row = machine.start_row("codex")
+    row.wait_for_state("idle")
+    machine.send_mail(row.line()["handle"])
+    row.answer_request("sot-tui poll", "stop the turn")
+    assert not api.count_in_last_turn(MAIL)
+
+
+@pytest.mark.parametrize("words", [None, ("hooks", "install"), ("hooks", "install", "--notify"), ("setup", "--yes")])
+def test_claude_when_hooks_are_installed_too_then_each_runs_once(machine, set_up, words):
+    set_up("claude")
+    (machine.home / ".claude").mkdir(exist_ok=True)
+    if words:
+        machine.run(*words)
+    row_setup.write_agent_launch_files(get_current_comm_home(), catalog.DEFAULT, os.environ)
+    ours = row_setup.build_launch_arguments(get_current_comm_home(), catalog.DEFAULT, os.environ, str(machine.project))
+    command = ["claude", *ours, "-p", "hello", "--output-format=stream-json", "--verbose", "--include-hook-events"]
+    out = subprocess.run(command, cwd=machine.project, input="", capture_output=True, text=True, check=True).stdout
+    lines = [json.loads(line) for line in out.splitlines()]
+    started = [line["hook_event"] for line in lines if line.get("subtype") == "hook_started"]
+    assert [started.count(event) for event in ("SessionStart", "UserPromptSubmit", "Stop")] == [2, 1, 1]
+    (init,) = (line for line in lines if line.get("subtype") == "init")
+    assert ([one["name"] for one in init["plugins"]].count("sot-tui"), init.get("plugin_errors")) == (1, None)
+
+
+def test_claude_when_set_up_then_a_plain_session_joins_reads_mail_and_leaves(machine, set_up):
+    api = set_up("claude")
+    (machine.home / ".claude").mkdir(exist_ok=True)
+    machine.run("setup", "--yes")
+    machine.start()
+    api.script.append(ToolCall("Bash", {"command": "sot-tui poll"}))
+    session = machine.start_in_tmux("claude --permission-mode default")
+    session.wait_for_state("idle", handle="Api-term-box")
+    until(lambda: "the plugin does not run" not in machine.run("doctor"))
+    machine.send_mail("Api-term-box")
+    until(lambda: api.count_in_last_turn(MAIL), session.text)
+    session.submit_prompt("/exit")
+    until(lambda: not machine.entry("Api-term-box"), session.text)
+    machine.run("setup", "--remove", "--yes")
+    assert not (machine.home / ".claude/skills").exists(), list((machine.home / ".claude/skills").rglob("*"))

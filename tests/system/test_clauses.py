@@ -1,0 +1,90 @@
+"""The clause table's checker, on a small tree of its own: a gate that lets everything through would not be noticed."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+CHECKER = Path(__file__).parents[2] / "tools" / "clauses.py"
+LAST_ROW = "| RUL-03 | missing: later |\n"
+LAST_RULE = "- **RUL-03** Nobody\n  waits.\n"
+LAST_SECTION = "## NOT\n\n1 clause\n\n| NOT-01 | out of scope: explains |\n"
+GOOD = {
+    "internals/clauses.md": f"""Here are all 4 ids.
+
+## RUL
+
+3 clauses
+
+| id | standing |
+|---|---|
+| RUL-01 | held: tests/test_it.py::test_write |
+| RUL-02 | held: tests/test_it.py::test_write[twice] |
+{LAST_ROW}
+{LAST_SECTION}""",
+    "reference/protocol.md": f"[RUL](clauses.md#rul)\n\n**RUL-01, RUL-02** Write first; see RUL-03.\n\n{LAST_RULE}",
+    "reference/notifier.md": "[NOT](clauses.md#not)\n\n| **NOT-01** | One line |\n",
+    "internals/proofs.md": "`tests/test_it.py::test_write`\n",
+}
+
+
+def _check(folder: Path, changes: dict[str, str], *options: str) -> subprocess.CompletedProcess[str]:
+    for name in ("tools", "docs", "docs/reference", "docs/internals", "tests"):
+        (folder / name).mkdir()
+    shutil.copy(CHECKER, folder / "tools")
+    (folder / "tests" / "test_it.py").write_text("def test_write(): ...\n")
+    for name, good in GOOD.items():
+        text = good
+        for was, now in changes.items():
+            text = text.replace(was, now)
+        (folder / "docs" / name).write_text(text)
+    command = [sys.executable, "-I", str(folder / "tools" / "clauses.py"), *options]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def test_check_when_every_id_has_its_row_and_its_rule_then_it_passes(tmp_path: Path) -> None:
+    ran = _check(tmp_path, {})
+    assert (ran.returncode, ran.stdout) == (0, "4 clauses: 2 held, 1 missing, 1 out of scope; 0 errors\n")
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"),
+    [
+        ({LAST_ROW: ""}, "RUL-03: the id has no row"),
+        ({LAST_RULE: ""}, "RUL-03: the id has no rule"),
+        ({LAST_ROW: "", LAST_RULE: ""}, "RUL-03: the id has no row"),
+        ({LAST_SECTION: "", GOOD["reference/notifier.md"]: ""}, "the sections count 3 ids"),
+        ({"RUL-01, ": ""}, "RUL-01: the id has no rule"),
+        ({"One line": ""}, "NOT-01: the id has no rule"),
+        ({LAST_ROW: LAST_ROW * 2}, "RUL-03: the id appears twice among the rows"),
+        ({"**NOT-01": "**RUL-01, NOT-01"}, "RUL-01: the id appears twice among the rules"),
+        ({"**RUL-03": "**RUL-03, RUL-04"}, "RUL-04: no section counts this rule"),
+        ({"#rul": "#other"}, "RUL: no page links to its tests"),
+        ({"::test_write |": "::test_other |"}, "RUL-01: there is no test tests/test_it.py::test_other"),
+        ({"::test_write`": "::test_other`"}, "proofs.md: there is no test tests/test_it.py::test_other"),
+        ({"missing: later": "missing:"}, "the status is none of"),
+    ],
+)
+def test_check_when_the_table_is_wrong_then_it_says_what(tmp_path: Path, changes: dict[str, str], said: str) -> None:
+    ran = _check(tmp_path, changes)
+    assert ran.returncode == 1
+    assert said in ran.stdout
+
+
+def test_missing_when_a_clause_has_no_test_then_it_is_listed_with_its_rule(tmp_path: Path) -> None:
+    assert _check(tmp_path, {}, "--missing").stdout == "RUL-03  missing: later  |  Nobody waits.\n"
+
+
+def test_hold_when_given_a_test_then_the_clause_stands_as_held(tmp_path: Path) -> None:
+    ran = _check(tmp_path, {}, "--hold", "RUL-03", "tests/test_it.py::test_write")
+    assert (ran.returncode, ran.stdout) == (0, "4 clauses: 3 held, 0 missing, 1 out of scope; 0 errors\n")
+
+
+@pytest.mark.parametrize("words", [["RUL-01"], ["RUL-09", "tests/test_it.py::test_write"]])
+def test_hold_when_it_lacks_a_test_or_a_clause_then_the_table_stays(tmp_path: Path, words: list[str]) -> None:
+    assert _check(tmp_path, {}, "--hold", *words).returncode == 1
+    assert (tmp_path / "docs" / "internals" / "clauses.md").read_text() == GOOD["internals/clauses.md"]

@@ -1,0 +1,136 @@
+"""docs/reference/limits.md states the numbers that the code uses."""
+
+import re
+from pathlib import Path
+
+from sot_tui.agents import arguments
+from sot_tui.agents.doors import file_edits, request_form
+from sot_tui.agents.transcripts.reading import entries, logs
+from sot_tui.base import config, crash_log, jsonline, log_file, paths
+from sot_tui.comm import facts, names, poll_pages, questions, registry
+from sot_tui.engine import event_log, on_change, screen_verb, waking, window_state_store
+from sot_tui.engine.answers import hook_requests
+from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
+from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
+from sot_tui.engine.control import connection, hub, replay, server
+from sot_tui.engine.jobs import worker_main
+from sot_tui.engine.machines import decoding
+from sot_tui.engine.mail import search
+from sot_tui.engine.merges import execution, queue as merge_queue
+from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
+from sot_tui.engine.prompts import queues
+from sot_tui.engine.requests import pending as requests
+from sot_tui.engine.rows import capsule_protocol, capsule_server, emulation, run_folder
+from sot_tui.hooks import hook_input
+from sot_tui.notify import claims, decision_log, engine_pushes, quiet_queue, sender, socket_lines
+from sot_tui.notify.phone import budget, envelope, offers
+from sot_tui.screens.changes import diff_view
+from sot_tui.screens.conversation import rendering
+from sot_tui.screens.messages import compose, mail_search, message_list
+from sot_tui.screens.terminal import wall
+from sot_tui.session import ancestry, start_defaults
+from sot_tui.verbs import send
+from sot_tui.wake import passthrough
+from sot_tui.wire import client as socket_client
+from sot_tui.wire.machines import stored, untrusted
+from sot_tui.work import changes, diff
+from sot_tui.work.pulls import feedback, query
+from sot_tui.work.working_copy import teardown
+
+PAGE = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"
+UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20}
+LIMITS = {
+    "Prompt": [prompt_commands.PROMPT_CHARS],
+    "Queued prompts": [queues.MAX_PROMPTS, queues.MAX_CHARS],
+    "Extra arguments for an agent": [arguments.MAX_BYTES],
+    "Request from an agent": [request_form.MAX_OPTIONS, request_form.MAX_CHARS],
+    "Open requests of one agent": [hook_requests.MAX_REQUESTS_PER_AGENT],
+    "File in a proposed edit": [file_edits.MAX_BYTES],
+    "Answer in words": [requests.MAX_ANSWER_CHARS],
+    "Draft": [window_state_store.DRAFT_CHARS],
+    "Drafts shown": [window_state_store.DRAFTS_LIMIT],
+    "Address": [names.HANDLE_LIMIT],
+    "Message given to `send`": [send.BODY_LIMIT],
+    "Question from `ask`": [questions.MAX_TEXT_CHARS, questions.MAX_CHOICES, questions.MAX_CHOICE_CHARS],
+    "`poll` run by an agent": [poll_pages.PAGE_BYTES, poll_pages.PAGE_LINES],
+    "Status text": [facts.TEXT_LIMIT],
+    "Message shown in the dashboard": [mail_commands.BODY_CHARS],
+    "Paste into a message": [compose.PASTE_LIMIT],
+    "Text returned from your editor": [window_state_store.EDITOR_FILE_BYTES],
+    "Copy of a message": [message_list.MAX_COPY_BYTES],
+    "Hits of a message search": [search.MAX_HITS_PER_INBOX, mail_search.MAX_RESULTS],
+    "Messages remembered as opened": [window_state_store.MARKS_LIMIT],
+    "Notifications of mail remembered": [waking.SPANS_KEPT],
+    "Terminal size": [capsule_protocol.COLUMNS[1], capsule_protocol.LINES[1]],
+    "Scrollback": [emulation.HISTORY_LINES],
+    "Output waiting to be displayed": [emulation.LAG_LIMIT],
+    "Input waiting for an agent": [capsule_protocol.QUEUE_LIMIT],
+    "Link": [passthrough.LINK_LIMIT],
+    "Copy by an agent": [passthrough.COPY_LIMIT],
+    "Viewers of one terminal": [capsule_server.VIEWERS_LIMIT],
+    "Terminals in the grid view": [wall.MAX_TILES],
+    "Recordings": [run_folder.RUN_LIMIT_BYTES, run_folder.RUNS_KEPT],
+    "Recording given to `screen`": [screen_verb._FILE_LIMIT],
+    "Record in a conversation's log": [logs.RECORD_BYTES],
+    "Message in a conversation": [rendering.MARKDOWN_CHARS, entries.MESSAGE_CHARS],
+    "Hits of a conversation search": [CONVERSATIONS_LIMIT],
+    "Tasks in finished work": [FINISHED_TASKS_LIMIT],
+    "Changed file": [changes.MAX_FILE_BYTES],
+    "Uncommitted changes": [changes.MAX_TOTAL_BYTES, changes.MAX_FILES],
+    "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
+    "Files shown of such a diff": [diff._MAX_PATHSPECS],
+    "Line in a diff": [diff_view._MAX_LINE_CHARS],
+    "Output of a merge in the dashboard": [worker_main.OUTPUT_LINES, worker_main._OUTPUT_BYTES],
+    "Teardown of a worktree": [teardown.TIMEOUT_S],
+    "Finished merges in the queue": [merge_queue.MAX_FINISHED_MERGES],
+    "Builds of a queued merge whose target keeps moving": [execution.MAX_ATTEMPTS],
+    "Pull requests with one branch name": [query.MAX_PER_BRANCH],
+    "Checks, reviews, threads or comments of a pull request": [query.MAX_ITEMS],
+    "Feedback in one prompt": [feedback.MAX_PROMPT_CHARS, feedback.MAX_LOGS, feedback.MAX_LOG_LINES],
+    "Request in a push": [envelope.TEXT_BYTES],
+    "Any push": [sender.BODY_BYTES],
+    "Pushes in a day while answers are on": [budget.DAILY_LIMIT],
+    "Pushes waiting to be sent": [engine_pushes.MAX_QUEUED],
+    "Settled pushes whose buttons are remembered": [offers.MAX_OFFERS],
+    "Pushes held during quiet hours": [quiet_queue.FILE_BYTES],
+    "Finished turns remembered as pushed": [claims.CAPACITY],
+    "`on_…` commands": [on_change.MAX_CONCURRENT, on_change.MAX_WAITING],
+    "Variable of an `on_…` command": [on_change.MAX_VALUE_CHARS],
+    "Settings file": [config.MAX_FILE_BYTES],
+    "Duration in a setting": [config.MAX_SECS],
+    "Address book (`registry.json`)": [registry.MAX_REGISTRY_BYTES, jsonline.MAX_DEPTH],
+    "Nesting of a line in an inbox": [jsonline.MAX_DISPLAY_DEPTH],
+    "Input of a hook": [hook_input.MAX_INPUT_BYTES],
+    "Events shown": [event_log.MEMORY_LINES],
+    "`events.log` and `sotd.log`": [log_file.FILE_BYTES],
+    "`crash.log` and `warnings.log`": [crash_log.MAX_LOG_BYTES],
+    "Log of pushes": [decision_log.ROTATE_BYTES],
+    "Projects with remembered start options": [start_defaults.MAX_PROJECTS],
+    "Socket frame": [socket_client.FRAME_LIMIT],
+    "Socket path": [paths.MAX_SOCKET_PATH_BYTES],
+    "Connections": [server.CONNECTIONS_LIMIT],
+    "Requests in progress": [connection.PENDING_LIMIT, server.REQUESTS_PER_PROCESS],
+    "Events waiting for a client": [connection.EVENTS_BYTES],
+    "Events kept for a client that reconnects": [replay.REPLAY_EVENTS, replay.REPLAY_BYTES],
+    "Part of a long reply": [window_ops.PART_CHARS],
+    "Unfinished long replies per connection": [window_ops.PARTS_LIMIT],
+    "`origin` of `pty.input`": [row_ops.ORIGIN_BYTES],
+    "Messages in progress on a link": [hub.OFFERS_LIMIT],
+    "Other machines": [stored.MACHINES_LIMIT],
+    "Reply from another machine": [untrusted.REPLY_CHARS, decoding.ENTRIES_LIMIT],
+    "Open terminals per connection from another machine": [terminal_relay.CHANNELS_LIMIT],
+    "Commands from other machines whose fate is remembered": [command_receipts.RECEIPTS_LIMIT],
+    "Request to the notifier": [socket_lines.LINE_BYTES],
+    "Ancestors of a calling process": [ancestry.MAX_ANCESTORS],
+}
+
+
+def parse_numbers(cell):
+    numbers = re.findall(r"\b(\d[\d,]*)(?: ([KM]iB))?", cell)
+    return [int(digits.replace(",", "")) * UNITS[unit] for digits, unit in numbers]
+
+
+def test_limits_when_compared_with_the_constants_then_every_number_agrees():
+    table = PAGE.read_text(encoding="utf-8").split("|---|---|---|\n")[1].split("\n\n")[0]
+    rows = [line.split("|")[1:3] for line in table.splitlines() if not line.startswith("| **")]
+    assert {name.strip(): parse_numbers(limit) for name, limit in rows} == LIMITS

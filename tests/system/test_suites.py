@@ -1,0 +1,28 @@
+"""The table that chooses the tests of `make test`."""
+
+import pytest
+
+from tests.support.suites import ENTRIES, ROOT, is_slow
+
+
+def test_entries_when_looked_up_then_each_exists():
+    """Otherwise a renamed journey would silently drop out of `make test`."""
+    for entry in ENTRIES:
+        path, _, name = entry.partition("::")
+        assert (ROOT / path).exists(), entry
+        assert not name or f"def {name}(" in (ROOT / path).read_text(encoding="utf-8"), entry
+
+
+@pytest.mark.parametrize(
+    ("test_id", "markers", "expected"),
+    [
+        ("big/deep/a.py::one", set(), True),
+        ("big/small.py::one", {"e2e"}, False),
+        ("big/small.py::long[a/b::c]", set(), True),
+        ("bigger/a.py::one", set(), False),
+        ("bigger/a.py::one", {"e2e"}, True),
+        ("bigger/a.py::one", {"stress"}, True),
+    ],
+)
+def test_choice_when_entries_overlap_then_the_most_specific_decides(test_id, markers, expected):
+    assert is_slow(test_id, markers, {"big": True, "big/small.py": False, "big/small.py::long": True}) is expected

@@ -1,0 +1,407 @@
+"""One protocol, one suite for both clients: whatever a screen asks for, it cannot tell where the engine is."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, NamedTuple
+
+import pytest
+
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm import frames, inbox
+from sot_tui.comm.home import CommHome
+from sot_tui.engine import commands, fleet_events, socket_client
+from sot_tui.engine.client import (
+    ClearStaleRegistryLock,
+    CommandOrigin,
+    CommandOriginChannel,
+    CommandOutcome,
+    CreateTempFileForEditor,
+    DeleteDraft,
+    EventTopic,
+    InspectAllLocks,
+    InspectRegistryLock,
+    ListFolders,
+    LoadDrafts,
+    LockRecoveryStatus,
+    MarkMessageBatchRead,
+    MarkTurnSeen,
+    ReadAndDeleteEditorFile,
+    ReadEventLog,
+    ReadInbox,
+    ReadMessage,
+    RemoveStaleAddress,
+    ResumeRow,
+    SavedDraft,
+    SaveDraft,
+    SearchMail,
+    SendBroadcast,
+    SendMessage,
+    SetAwayMode,
+    SnoozeWaitingAgent,
+    TerminalUnavailable,
+)
+from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.service import Engine
+from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
+from tests.support.control_client import request_like_script
+from tests.support.screens.real_engine import DEADLINE_SECS, entry, hold_lock, kill, put_entries
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable
+    from pathlib import Path
+
+    from sot_tui.engine.client import EngineClient
+
+DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
+STALE: dict[str, object] = {"state": "idle", "last_seen": "2001-01-01T00:00:00Z"}
+ODD = 'zwölf \U0001f600 \u202e \x1b[31m \\u0041 "quoted" end'
+
+
+def environ() -> dict[str, str]:
+    return {**os.environ, "SOT_SELF_HOST": "box", "SHELL": "/bin/sh"}
+
+
+async def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_SECS) -> None:
+    loop = asyncio.get_running_loop()
+    deadline = loop.time() + secs
+    while not fact():
+        assert loop.time() < deadline, f"it never came: {what}"
+        await asyncio.sleep(0.02)
+
+
+class At(NamedTuple):
+    """An engine, and a client of it."""
+
+    home: CommHome
+    engine: Engine
+    client: EngineClient
+
+
+async def served(home: CommHome, engine: Engine, pool: GrowingThreadPool) -> socket_client.EngineSocketClient:
+    async with asyncio.timeout(DEADLINE_SECS):
+        await engine.serving.wait()
+    assert engine.server is not None
+    found = await socket_client.connect_to_engine(home, environ(), engine.server.config.path, pool.run)
+    assert isinstance(found, socket_client.EngineSocketClient), found
+    return found
+
+
+def engine_at(home: CommHome, *, window: bool = True) -> Engine:
+    # The test itself may run below an agent; who is a person is tested by processes of their own.
+    return Engine(home, environ(), window=window, tick_s=0.1, why_not_user=lambda _home, _pid: "")
+
+
+@pytest.fixture
+def pool() -> GrowingThreadPool:
+    return GrowingThreadPool("test", 4)
+
+
+@asynccontextmanager
+async def client_of(kind: str, home: CommHome, pool: GrowingThreadPool) -> AsyncIterator[At]:
+    async with engine_at(home) as engine:
+        client = engine if kind == "local" else await served(home, engine, pool)
+        await until(engine.serving.is_set, "the socket")
+        await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
+        await until(lambda: set(client.fleet.mail) == set(client.fleet.agents), "the counts")
+        try:
+            yield At(home, engine, client)
+        finally:
+            if isinstance(client, socket_client.EngineSocketClient):
+                await client.close()
+                pool.close()
+
+
+@pytest.fixture(params=["local", "socket"])
+def kind(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
+    comm_home: Path, kind: str, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home, anna={"state": "working", "summary": ODD})
+    async with client_of(kind, home, pool) as at:
+        told: list[int] = []
+        unheard = at.client.subscribe_to_changes(lambda: told.append(at.client.fleet.revision))
+        assert at.client.fleet.registry.reading is RegistryReadStatus.PRESENT
+        put_entries(comm_home, bob=DONE, anna=None)
+        await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
+        await until(
+            lambda: (
+                fleet_events._strip_fields_changing_every_poll(at.client.fleet)
+                == fleet_events._strip_fields_changing_every_poll(at.engine.fleet)
+            ),
+            "the very same",
+        )
+        assert list(at.client.fleet.agents) == list(at.engine.fleet.agents)
+        assert "anna" not in at.client.fleet.agents
+        assert told == sorted(told) != []
+        unheard()
+        count = len(told)
+        put_entries(comm_home, carl=DONE)
+        await until(lambda: "carl" in at.client.fleet.agents, "another one")
+        assert len(told) == count
+
+
+async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_types(
+    comm_home: Path, kind: str, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home, anna=DONE, gone=STALE)
+    async with client_of(kind, home, pool) as at:
+        do = at.client.run_command
+        assert await do(SendMessage("anna", ODD)) == CommandOutcome(good=True, sentence="filed -> @anna")
+        assert not (await do(SendMessage("nobody", "x"))).good
+        broadcast = await do(SendBroadcast("to all"))
+        assert (broadcast.good, broadcast.sentence) == (False, "Broadcast to 1 of 2 agent(s).")
+        assert broadcast.left == ("gone",)
+        assert await do(MarkTurnSeen("anna")) == CommandOutcome(good=True, sentence="marked @anna as seen")
+        assert "done" not in entry(home, "anna")
+        assert (await do(RemoveStaleAddress("gone"))).good
+        assert (await do(InspectRegistryLock())).phase is RegistryLockPhase.FREE
+        locks = await do(InspectAllLocks())
+        assert (locks.registry.phase, locks.markers.chain) == (RegistryLockPhase.FREE, ())
+        assert (await do(ClearStaleRegistryLock("nothing"))).what is LockRecoveryStatus.ANOTHER
+        assert not (await do(SnoozeWaitingAgent("anna"))).good
+        assert not (await do(ResumeRow("none"))).good
+        assert (await do(ListFolders(f"{comm_home}/in"))).names == (f"{comm_home}/inbox",)
+        events = await do(ReadEventLog())
+        assert {EventTopic.ENGINE, EventTopic.OPERATOR, EventTopic.MAIL, EventTopic.DONE} <= {
+            line.what for line in events.lines
+        }
+        page = await do(ReadInbox("anna"))
+        assert [letter.text for letter in page.letters] == [ODD, "to all"]
+        assert (await do(ReadMessage(page.letters[0]))).text == ODD
+        found = await do(SearchMail(("zwölf",)))
+        assert [letter.text for letter in found.letters] == [ODD]
+        assert isinstance(await at.engine.open_viewer("ws-none-1"), TerminalUnavailable)
+
+
+async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_moves(
+    comm_home: Path, kind: str, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home)
+    async with client_of(kind, home, pool) as at:
+        line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
+        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
+        await until(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
+        polled = await at.client.run_command(ReadInbox("operator-box", poll=True))
+        assert [letter.text for letter in polled.letters] == ["hello"]
+        assert (await at.client.run_command(MarkMessageBatchRead(polled.batch))).good
+        assert (comm_home / "read" / "operator-box.cursor").exists()
+        await until(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
+
+
+async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(
+    comm_home: Path, kind: str, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    text = 'ä"\\' * 1300
+    line = frames.encode_frame("bob", "anna", "r", text, format_timestamp(home.clock.now()))
+    (comm_home / "inbox" / "anna.jsonl").write_bytes(line * 450)
+    async with client_of(kind, home, pool) as at:
+        page = await at.client.run_command(ReadInbox("anna"))
+        assert [letter.text for letter in page.letters] == [text] * 450
+
+
+async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
+    comm_home: Path, kind: str, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home)
+    async with client_of(kind, home, pool) as at:
+        draft = SavedDraft("to:anna", "anna", "two\nlines", left=("a", "b"), to_all=True)
+        assert (await at.client.run_command(SaveDraft(draft))).good
+        (kept,) = (await at.client.run_command(LoadDrafts())).drafts
+        assert (kept.text, kept.left, kept.to_all) == (draft.text, draft.left, True)
+        assert (await at.client.run_command(DeleteDraft("to:anna"))).good
+        sheet = await at.client.run_command(CreateTempFileForEditor("text"))
+        assert not sheet.fault
+        assert (await at.client.run_command(ReadAndDeleteEditorFile(sheet))).text == "text"
+
+
+async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
+    home = put_entries(comm_home)
+    async with client_of(kind, home, pool) as at:
+        holder = hold_lock(home)
+        kill(holder)
+        seen = await at.client.run_command(InspectRegistryLock())
+        done = await at.client.run_command(ClearStaleRegistryLock(seen.record))
+        assert done.what in {LockRecoveryStatus.CLEARED, LockRecoveryStatus.REFUSED}
+        assert done.sentence
+
+
+async def test_fleet_when_nothing_changes_then_when_it_was_last_looked_at_is_known_all_the_same(
+    comm_home: Path, kind: str, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    async with client_of(kind, home, pool) as at:
+        first = at.client.fleet.registry.read_at
+        assert first is not None
+        await until(lambda: (at.client.fleet.registry.read_at or 0) > first, "a later look")
+
+
+# -- what only a client in another process meets -----------------------------------------------------------------------
+
+
+async def test_socket_when_commands_are_asked_at_once_then_each_has_its_own_answer(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    async with client_of("socket", home, pool) as at:
+        handles = [f"nobody-{number}" for number in range(100)]
+        done = await asyncio.gather(*(at.client.run_command(SendMessage(handle, "x")) for handle in handles))
+        for handle, outcome in zip(handles, done, strict=True):
+            assert outcome.sentence.startswith(f"FAILED -> @{handle}: ")
+
+
+async def test_socket_when_a_command_is_longer_than_a_frame_then_it_never_leaves(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    async with client_of("socket", home, pool) as at:
+        said = await at.client.run_command(SendMessage("anna", "x" * (1 << 20)))
+        assert not said.good
+        assert said.sentence.startswith("FAILED -> @anna: frame envelope is ")
+        assert said.sentence.endswith("; cap is 1048576; nothing was sent")
+        assert (await at.client.run_command(SendMessage("anna", "y"))).good
+
+
+async def test_socket_when_the_engine_ends_then_its_fleet_says_so_and_nothing_is_asked_twice(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    engine = engine_at(home)
+    async with engine:
+        client = await served(home, engine, pool)
+        assert client.fleet.stance is EngineRole.HOST
+    await until(client.lost.is_set, "it is told")
+    assert (client.fleet.stance, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
+    assert client.fleet.stance_why == "the engine is gone; this dashboard takes over, or joins the one that does"
+    refused = await client.run_command(SendMessage("anna", "x"))
+    assert refused == CommandOutcome(good=False, sentence="FAILED -> @anna: the engine is gone; nothing was sent")
+    assert (await client.run_command(ReadInbox("anna"))).fault == "the engine is gone"
+    await client.close()
+    pool.close()
+
+
+async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_while_another_process_s_is(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
+    """The person is live while a dashboard is open, wherever the engine runs."""
+    home = put_entries(comm_home)
+    async with engine_at(home, window=False) as engine:
+        client = await served(home, engine, pool)
+        await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
+        assert engine.windows == 1
+        other = await served(home, engine, pool)
+        assert engine.windows == 2
+        for one in (client, other):
+            await one.close()
+        await until(lambda: engine.windows == 0, "both are gone")
+    pool.close()
+
+
+async def test_window_when_the_engine_is_silent_then_warns_until_it_answers(comm_home, pool, monkeypatch):
+    monkeypatch.setattr(socket_client, "LATE_SECS", 1)
+    async with client_of("socket", put_entries(comm_home), pool) as at:
+        at.client._writer.transport.pause_reading()
+        await until(lambda: "what is shown may be old" in at.client.fleet.stance_why, "the warning")
+        at.client._writer.transport.resume_reading()
+        await until(lambda: at.client.fleet.stance is EngineRole.HOST, "its end")
+
+
+async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home)
+    async with Engine(home, environ(), why_not_user=lambda _home, _pid: "it runs below claude, an agent") as engine:
+        async with asyncio.timeout(DEADLINE_SECS):
+            await engine.serving.wait()
+        assert engine.server is not None
+        said = await socket_client.connect_to_engine(home, environ(), engine.server.config.path, pool.run)
+        assert isinstance(said, socket_client.EngineConnectFailure)
+        assert "it runs below claude, an agent; only a person's own process may ask for it" in said.reason
+        assert engine.windows == 0
+        other = await socket_client.connect_to_engine(
+            CommHome(f"{comm_home}-other"), environ(), engine.server.config.path, pool.run
+        )
+        assert isinstance(other, socket_client.EngineConnectFailure)
+        assert other.reason.startswith(
+            f"this daemon serves the comm home {comm_home}, and you are on {comm_home}-other"
+        )
+    nobody = await socket_client.connect_to_engine(home, environ(), engine._hosting.path, pool.run)
+    assert nobody == socket_client.EngineConnectFailure(
+        f"nobody answers at {engine._hosting.path}", may_start_soon=True
+    )
+    pool.close()
+
+
+async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(
+    comm_home: Path, pool: GrowingThreadPool
+) -> None:
+    home = put_entries(comm_home)
+    path = f"{os.environ['XDG_RUNTIME_DIR']}/foreign.sock"
+    says: list[bytes] = []
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readline()
+        writer.write(b"".join(says))
+        await reader.read()
+        writer.close()
+
+    async with await asyncio.start_unix_server(answer, path):
+        for line, why in (
+            (b'{"v":1,"id":1,"kind":"res","op":"hello","payload":{"protocol":3}}\n', "it is another daemon, which"),
+            (b'{"v":1,"id":1,"kind":"res","op":"hello","payload":{"error":"no","code":"x"}}\n', "no"),
+            (b"login: \n", "what it says is not understood: what it says is no frame"),
+        ):
+            says[:] = [line]
+            said = await socket_client.connect_to_engine(home, environ(), path, pool.run)
+            assert isinstance(said, socket_client.EngineConnectFailure)
+            assert said.reason.startswith(why), said
+            assert not said.may_start_soon
+    pool.close()
+
+
+async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_the_process(
+    comm_home, kind, pool, monkeypatch
+):
+    origins = []
+
+    async def record(context, _command):
+        origins.append(context.origin)
+        return CommandOutcome(good=True)
+
+    monkeypatch.setitem(commands.HANDLERS, DeleteDraft, commands.CommandHandler(record, None, rescan=False))
+    async with client_of(kind, put_entries(comm_home), pool) as at:
+        await at.client.run_command(DeleteDraft("slot"))
+        await request_like_script(
+            at.engine.server.config.path, "tui.do", {"command": "drop_draft", "fields": {"slot": "slot"}}
+        )
+    window = (
+        CommandOrigin(CommandOriginChannel.HOST)
+        if kind == "local"
+        else CommandOrigin(CommandOriginChannel.WINDOW, os.getpid())
+    )
+    assert [origin._replace(terminal="") for origin in origins] == [
+        window,
+        CommandOrigin(CommandOriginChannel.SOCKET, os.getpid()),
+    ]
+
+
+async def test_caller_when_it_is_turned_away_then_the_log_names_it_and_nothing_is_done(comm_home):
+    async with Engine(
+        put_entries(comm_home), environ(), tick_s=0.1, why_not_user=lambda *_: "it runs below claude"
+    ) as engine:
+        await until(engine.serving.is_set, "the socket")
+        request = {"command": SetAwayMode.spec.name, "fields": {"away": True}}
+        assert (await request_like_script(engine.server.config.path, "tui.do", request))["code"] == "not_a_person"
+        (line,) = (
+            line
+            for line in (await engine.run_command(ReadEventLog())).lines
+            if line.what is EventTopic.WIRE and not line.good
+        )
+        assert str(os.getpid()) in line.text
+        assert not engine.fleet.away

@@ -1,0 +1,520 @@
+"""Who hosts the duties that write: the first engine of a state root; every other one only looks until that one ends."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+import sys
+import threading
+from contextlib import AsyncExitStack
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+from sot_tui.base import about, paths
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.disk import Disk
+from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.base.processes import UNKNOWN
+from sot_tui.comm import frames, inbox, registry
+from sot_tui.comm.home import CommHome, ensure_comm_home
+from sot_tui.engine import client, hosting
+from sot_tui.engine.client import (
+    BroadcastResult,
+    ClearStaleRegistryLock,
+    CommandOutcome,
+    CreateTempFileForEditor,
+    DeleteDraft,
+    EditorTempFile,
+    EventTopic,
+    LockRecoveryResult,
+    LockRecoveryStatus,
+    MarkMessageBatchRead,
+    MarkTurnSeen,
+    ReadEventLog,
+    ReadInbox,
+    RemoveStaleAddress,
+    SavedDraft,
+    SaveDraft,
+    SendBroadcast,
+    SendMessage,
+    SnoozeWaitingAgent,
+)
+from sot_tui.engine.service import Engine
+from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, MailCountStatus, RegistryReadStatus
+from tests.support.fake_system import MountedDisk
+from tests.support.screens.real_engine import DEADLINE_SECS, hold_lock, kill, put_entries
+from tests.support.scripted_daemon import ScriptedDaemon
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+WHY = "this dashboard was opened read-only (--readonly)"
+DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
+STALE: dict[str, object] = {"state": "idle", "last_seen": "2001-01-01T00:00:00Z"}
+
+
+def environ() -> dict[str, str]:
+    return {**os.environ, "SOT_SELF_HOST": "box"}
+
+
+def engine(home: CommHome, only_look: str = "") -> Engine:
+    return Engine(home, environ(), read_only_reason=only_look, tick_s=0.1)
+
+
+async def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_SECS) -> None:
+    loop = asyncio.get_running_loop()
+    deadline = loop.time() + secs
+    while not fact():
+        assert loop.time() < deadline, f"it never came: {what}"
+        await asyncio.sleep(0.02)
+
+
+def joined(one: Engine) -> Callable[[], bool]:
+    return lambda: one.fleet.operator in one.fleet.agents
+
+
+def everything(*folders: Path) -> dict[str, tuple[int, int, bytes]]:
+    """Return every file of these folders, with its inode, time and bytes."""
+    found: dict[str, tuple[int, int, bytes]] = {}
+    for folder in folders:
+        for path in sorted(folder.rglob("*")):
+            status = path.stat()
+            found[str(path)] = (status.st_ino, status.st_mtime_ns, path.read_bytes() if path.is_file() else b"")
+    return found
+
+
+async def looked(one: Engine) -> None:
+    await until(lambda: one.fleet.registry.reading is not RegistryReadStatus.NOT_YET, "a look")
+    await until(lambda: set(one.fleet.mail) == set(one.fleet.agents), "the counts")
+
+
+async def test_engine_when_it_is_the_first_then_hosts_and_its_lock_lies_under_the_state_root(comm_home: Path) -> None:
+    home = CommHome(str(comm_home))
+    async with engine(home) as first:
+        assert (first.fleet.stance, first.fleet.stance_why) == (EngineRole.HOST, "")
+        await until(joined(first), "the join")
+        assert os.path.exists(paths.daemon_lock_path(environ()))
+        assert not (comm_home / "daemon.lock").exists()
+
+
+async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when_that_ends(comm_home: Path) -> None:
+    """A second dashboard opens as a live viewer and can take over the duties within three seconds."""
+    home = put_entries(comm_home, anna=DONE)
+    why = f"the dashboard of pid {os.getpid()} hosts; this one is read-only until it ends"
+    async with AsyncExitStack() as stack:
+        first = await stack.enter_async_context(engine(home))
+        await until(joined(first), "the join")
+        async with engine(home) as second:
+            assert (second.fleet.stance, second.fleet.stance_why) == (EngineRole.VIEWER, why)
+            assert second.fleet.operator == "operator-box"
+            put_entries(comm_home, bob={"state": "working"})
+            await until(lambda: "bob" in second.fleet.agents, "it is live")
+            refused = await second.run_command(MarkTurnSeen("anna"))
+            assert refused == CommandOutcome(good=False, sentence=f"{why}; nothing was written")
+            await stack.aclose()
+            await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            assert (await second.run_command(MarkTurnSeen("anna"))).good
+            await until(lambda: not second.fleet.agents["anna"].done, "it writes")
+            lines = [
+                line.text for line in (await second.run_command(ReadEventLog())).lines if line.what is EventTopic.ENGINE
+            ]
+            assert lines == [why, f"started, watching {comm_home}"]
+
+
+async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    words = (
+        "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
+        "print(type(daemon_lock.try_acquire_daemon_lock(get_current_comm_home(), os.environ)).__name__, flush=True); "
+        "sys.stdin.read()"
+    )
+    holder = await asyncio.create_subprocess_exec(
+        sys.executable, "-c", words, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    )
+    assert holder.stdout is not None
+    assert (await holder.stdout.readline()).strip() == b"HeldDaemonLock"
+    async with engine(home) as second:
+        assert f"pid {holder.pid} hosts" in second.fleet.stance_why
+        holder.kill()
+        await holder.communicate()
+        await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+        await until(joined(second), "the join")
+
+
+async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_polls_it(comm_home: Path) -> None:
+    home = put_entries(comm_home)
+    cursor = comm_home / "read" / "operator-box.cursor"
+    async with engine(home) as first, engine(home) as second:
+        await until(joined(first), "the join")
+        await until(joined(second), "the second sees it")
+        line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
+        assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
+        seen = await second.run_command(ReadInbox("operator-box", poll=True))
+        assert ([letter.text for letter in seen.letters], seen.batch, seen.fault) == (["hello"], 0, "")
+        assert not cursor.exists()
+        polled = await first.run_command(ReadInbox("operator-box", poll=True))
+        assert polled.batch
+        await first.run_command(MarkMessageBatchRead(polled.batch))
+        assert cursor.exists()
+
+
+async def test_engine_when_read_only_then_changes_no_byte_anywhere(comm_home: Path) -> None:
+    """`sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
+    home = put_entries(comm_home, anna=DONE, gone=STALE)
+    line = frames.encode_frame("anna", "gone", "r", "hello", format_timestamp(home.clock.now()))
+    (comm_home / "inbox" / "gone.jsonl").write_bytes(line)
+    root = comm_home.parent
+    before = everything(root)
+    async with engine(home, WHY) as one:
+        await looked(one)
+        assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, WHY)
+        assert one.fleet.get_mail("gone").unread == 1
+        for command in (
+            MarkTurnSeen("anna"),
+            RemoveStaleAddress("gone"),
+            SnoozeWaitingAgent("anna"),
+            SendMessage("anna", "x"),
+        ):
+            assert not (await one.run_command(command)).good
+        await one.run_command(ReadInbox("gone"))
+        await one.run_command(ReadInbox("operator-box", poll=True))
+        still_open = everything(root)
+    assert still_open == before
+    assert everything(root) == before
+
+
+async def test_engine_when_read_only_and_there_is_no_comm_home_then_says_so_and_makes_none(comm_home: Path) -> None:
+    async with engine(CommHome(str(comm_home)), WHY) as one:
+        await until(lambda: one.fleet.registry.reading is RegistryReadStatus.UNREADABLE, "a look")
+        assert one.fleet.registry.missing
+        assert one.fleet.registry.why == f"there is no message folder at {comm_home}"
+        assert one.fleet.faults == ()
+        assert not comm_home.exists()
+        ensure_comm_home(CommHome(str(comm_home)))
+        await until(lambda: one.fleet.registry.reading is RegistryReadStatus.PRESENT, "somebody made one")
+    assert os.listdir(comm_home.parent / "state") == []
+
+
+async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_says_what_to_change(
+    comm_home: Path,
+) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    (comm_home.parent / "state" / "sot").write_text("in the way")
+    async with engine(home) as one:
+        assert one.fleet.stance is EngineRole.READ_ONLY
+        path = paths.daemon_lock_path(environ())
+        assert one.fleet.stance_why == f"this dashboard is read-only: {path} could not be opened: Not a directory"
+        await looked(one)
+        assert "operator-box" not in one.fleet.agents
+
+
+@pytest.mark.parametrize(
+    ("command", "answer"),
+    [
+        (SendMessage("anna", "x"), CommandOutcome(good=False, sentence="FAILED -> @anna: why; nothing was sent")),
+        (
+            SendBroadcast("x", ("a",)),
+            BroadcastResult(False, "FAILED -> --broadcast: why; nothing was sent", left=("a",)),
+        ),
+        (MarkTurnSeen("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (RemoveStaleAddress("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (SnoozeWaitingAgent("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (SaveDraft(SavedDraft("s", "anna", "x")), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (DeleteDraft("s"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (
+            ClearStaleRegistryLock("r"),
+            LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is"),
+        ),
+        (CreateTempFileForEditor("x"), EditorTempFile(fault="why; no file was made")),
+        (client.SendPrompt("anna", "x"), client.SendPromptResult(good=False, sentence="Not sent: why")),
+        (client.RemovePrompt("p"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (MarkMessageBatchRead(1), CommandOutcome(good=True)),
+        (ReadInbox("anna"), None),
+        (ReadEventLog(), None),
+    ],
+)
+def test_command_when_nothing_may_be_written_then_is_refused_with_the_reason(command: object, answer: object) -> None:
+    assert (command.build_refusal("why") if command.needs_write_access() else None) == answer
+
+
+# -- below an agent ---------------------------------------------------------------------------------------------------
+
+_BELOW = (
+    "import sys; from sot_tui.comm.home import get_current_comm_home; from sot_tui.engine import hosting; "
+    "print(hosting.get_read_only_reason(get_current_comm_home(), requested=False))"
+)
+
+
+def test_dashboard_when_started_below_an_agent_then_only_looks_and_says_so(tmp_path: Path) -> None:
+    """A dashboard with an agent among its ancestors opens read-only and says so."""
+    agent = tmp_path / "claude"
+    agent.symlink_to(sys.executable)
+    start = f"import subprocess, sys; subprocess.run([{sys.executable!r}, '-c', {_BELOW!r}], check=True)"
+    ran = subprocess.run([str(agent), "-c", start], capture_output=True, text=True, check=True)
+    assert ran.stdout.strip() == "this dashboard was started by claude, an agent, so it is read-only"
+
+
+def test_dashboard_when_read_only_is_asked_for_then_says_that() -> None:
+    assert hosting.get_read_only_reason(CommHome("/nowhere"), requested=True) == WHY
+
+
+def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
+    class Hidden(SystemProcessInfo):
+        def read_process_status(self, _pid):
+            return UNKNOWN
+
+    words = hosting.get_read_only_reason(CommHome("/nowhere", procs=Hidden()), requested=False)
+    assert words == "it is not clear who started this dashboard, so it is read-only"
+
+
+# -- what a host does and tells ---------------------------------------------------------------------------------------
+
+
+async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_file(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=DONE, gone=STALE)
+    path = comm_home.parent / "state" / "sot" / "tui" / "events.log"
+    async with engine(home) as one:
+        await until(joined(one), "the join")
+        await one.run_command(MarkTurnSeen("anna"))
+        await one.run_command(SendMessage("anna", "hello"))
+        await one.run_command(SendMessage("nobody", "hello"))
+        await until(lambda: one.fleet.get_mail("anna").unread == 1, "the count")
+        await one.run_command(RemoveStaleAddress("gone"))
+        lines = (await one.run_command(ReadEventLog())).lines
+        told = [(line.what, line.text.split(":")[0], line.good) for line in lines]
+        assert told[:2] == [
+            (EventTopic.ENGINE, f"started, watching {comm_home}", True),
+            (EventTopic.OPERATOR, "joined as @operator-box", True),
+        ]
+        assert told[2:] == [
+            (EventTopic.DONE, "marked @anna as seen", True),
+            (EventTopic.MAIL, "filed -> @anna", True),
+            (EventTopic.MAIL, "FAILED -> @nobody", False),
+            (
+                EventTopic.REGISTRY,
+                "Removed @gone from the registry (row only; comm-despawn.sh does full teardown).",
+                True,
+            ),
+        ]
+        assert one.fleet.events == lines[-1].number == len(lines)
+        assert (await one.run_command(ReadEventLog(lines[-2].number))).lines == lines[-1:]
+        await until(lambda: path.exists() and "Removed @gone" in path.read_text(encoding="utf-8"), "the file")
+    written = path.read_text(encoding="utf-8").splitlines()
+    assert [text.split(" ", 2)[2] for text in written] == [*(line.text for line in lines), "stopped"]
+
+
+async def test_stamp_when_the_lock_is_held_then_that_it_was_missed_is_told(comm_home: Path) -> None:
+    home = put_entries(comm_home)
+    async with Engine(home, environ(), tick_s=0.1, stamp_s=0.1) as one:
+        await until(joined(one), "the join")
+        holder = hold_lock(home)
+        try:
+            found: list[str] = []
+
+            async def missed() -> bool:
+                found[:] = [line.text for line in (await one.run_command(ReadEventLog())).lines if not line.good]
+                return any(text.startswith("your stamp was missed: ERROR: registry lock ") for text in found)
+
+            loop = asyncio.get_running_loop()
+            deadline = loop.time() + DEADLINE_SECS
+            while not await missed():
+                assert loop.time() < deadline, found
+                await asyncio.sleep(0.05)
+        finally:
+            kill(holder)
+
+
+async def test_watch_when_a_folder_is_another_one_then_that_it_began_anew_is_told(comm_home: Path) -> None:
+    home = put_entries(comm_home)
+    async with engine(home) as one:
+        await until(joined(one), "the join")
+        (comm_home / "inbox").rename(comm_home / "aside")
+        (comm_home / "inbox").mkdir(mode=0o700)
+        wanted = "watch: a watched folder is another one than it was; it is watched anew"
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + DEADLINE_SECS
+        while wanted not in [line.text for line in (await one.run_command(ReadEventLog())).lines]:
+            assert loop.time() < deadline
+            await asyncio.sleep(0.05)
+
+
+async def test_log_when_its_file_cannot_be_written_then_the_lines_wait_and_are_written_later(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    own = comm_home.parent / "state" / "sot" / "tui"
+    own.parent.mkdir(mode=0o700)
+    own.write_text("in the way")
+    async with engine(home) as one:
+        await until(lambda: [fault for fault in one.fleet.faults if fault.duty == "log"], "the fault is shown")
+        await one.run_command(MarkTurnSeen("anna"))
+        own.unlink()
+        await until(lambda: not [fault for fault in one.fleet.faults if fault.duty == "log"], "it works again")
+        text = (own / "events.log").read_text(encoding="utf-8")
+        assert f"started, watching {comm_home}" in text
+        assert "marked @anna as seen" in text
+
+
+# -- set aside, leave --------------------------------------------------------------------------------------------------
+
+
+async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_changes(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=DONE, bob=DONE)
+    async with engine(home) as one:
+        await looked(one)
+        outcome = await one.run_command(SnoozeWaitingAgent("anna"))
+        assert outcome == CommandOutcome(good=True, sentence="set @anna aside until something changes")
+        assert dict(one.fleet.aside) == {
+            "anna": AgentStateWhenSnoozed("done", one.fleet.agents["anna"].status_at, 0, "")
+        }
+        assert await one.run_command(SnoozeWaitingAgent("nobody")) == CommandOutcome(
+            good=False, sentence="@nobody does not need you"
+        )
+        assert await one.run_command(SnoozeWaitingAgent("anna")) == CommandOutcome(
+            good=False, sentence="@anna does not need you"
+        )
+    async with engine(home) as one:
+        assert list(one.fleet.aside) == ["anna"]
+        await looked(one)
+        put_entries(comm_home, anna={"state": "blocked", "dialog": "Bash?"})
+        await until(lambda: one.fleet.agents["anna"].fact == "dialog", "the change")
+        # A mark of what is no longer so goes with the next one that is set.
+        await one.run_command(SnoozeWaitingAgent("bob"))
+        assert list(one.fleet.aside) == ["bob"]
+        assert (await one.run_command(SnoozeWaitingAgent("bob", aside=False))).sentence == "@bob needs you again"
+        assert dict(one.fleet.aside) == {}
+    async with engine(home) as one:
+        assert dict(one.fleet.aside) == {}
+
+
+async def test_need_when_its_file_cannot_be_written_then_is_not_set_aside_and_says_why(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    path = comm_home.parent / "state" / "sot" / "tui" / "aside.json"
+    path.parent.mkdir(mode=0o700, parents=True)
+    path.write_text("{")
+    async with engine(home) as one:
+        await looked(one)
+        assert [fault.duty for fault in one.fleet.faults] == ["aside"]
+        outcome = await one.run_command(SnoozeWaitingAgent("anna"))
+        assert not outcome.good
+        assert outcome.sentence.startswith(f"@anna was not snoozed: {path} could not be read: ")
+        assert dict(one.fleet.aside) == {}
+        assert path.read_text() == "{"
+
+
+async def test_send_when_the_list_shows_the_join_before_it_is_over_then_it_waits_and_is_filed(comm_home):
+    sent = threading.Event()
+
+    class SlowSelfFile(Disk):
+        def replace(self, draft, path, *more, **how):
+            if "/self/" in path:
+                sent.wait(DEADLINE_SECS)
+            return super().replace(draft, path, *more, **how)
+
+    async with engine(put_entries(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
+        await until(lambda: "operator-box" in one.fleet.agents, "the entry")
+        asyncio.get_running_loop().call_later(0.2, sent.set)
+        assert (await one.run_command(SendMessage("anna", "hello"))).sentence == "filed -> @anna"
+
+
+async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_stays(comm_home: Path) -> None:
+    home = put_entries(comm_home, gone=STALE, anna=DONE, row={"workspace_id": "ws-1", "host": "desk", **STALE})
+    (comm_home / "inbox" / "gone.jsonl").write_text("x\n")
+    (comm_home / "read" / "gone.cursor").write_text("0")
+    async with engine(home) as one:
+        await until(joined(one), "the join")
+        outcome = await one.run_command(RemoveStaleAddress("gone"))
+        words = "Removed @gone from the registry (row only; comm-despawn.sh does full teardown)."
+        assert outcome == CommandOutcome(good=True, sentence=words)
+        book = registry.read_registry(home)
+        assert not isinstance(book, registry.RegistryReadFailed)
+        assert set(book.entries_by_handle) == {"anna", "row", "operator-box"}
+        assert (comm_home / "inbox" / "gone.jsonl").read_text() == "x\n"
+        assert (comm_home / "read" / "gone.cursor").exists()
+        assert await one.run_command(RemoveStaleAddress("anna")) == CommandOutcome(
+            False, "@anna is live again; nothing was removed"
+        )
+        assert await one.run_command(RemoveStaleAddress("operator-box")) == CommandOutcome(
+            False, "this is you; nothing was removed"
+        )
+        assert (await one.run_command(RemoveStaleAddress("row"))).sentence == (
+            "comm-leave.sh: REFUSING to remove @row: it is held by a row (row ws-1)"
+        )
+
+
+async def test_count_when_the_engine_only_looks_then_makes_no_lock_file(comm_home: Path) -> None:
+    home = put_entries(comm_home, anna=DONE)
+    line = frames.encode_frame("bob", "anna", "r", "hello", format_timestamp(home.clock.now()))
+    (comm_home / "inbox" / "anna.jsonl").write_bytes(line)
+    async with engine(home):  # the hub's record, without which nobody locks an inbox here
+        await until((comm_home / "inbox-lock-manager").exists, "the record")
+    for lock in (comm_home / "inbox").glob("*.lock"):
+        lock.unlink()
+    async with engine(home, WHY) as one:
+        await looked(one)
+        assert one.fleet.get_mail("anna") == one.fleet.get_mail("anna")._replace(
+            trust=MailCountStatus.COUNTED, unread=1
+        )
+        assert list((comm_home / "inbox").glob("*.lock")) == []
+
+
+# -- a daemon that is not ours ----------------------------------------------------------------------------------------
+
+
+async def test_engine_when_another_daemon_serves_the_socket_then_nothing_is_hosted_until_it_ends(
+    comm_home: Path,
+) -> None:
+    home = put_entries(comm_home)
+    path = Path(os.environ["XDG_RUNTIME_DIR"], "sot", "sessions", "sot.sock")
+    path.parent.mkdir(mode=0o700, parents=True)
+    path.parent.parent.chmod(0o700)
+    said = {"daemon": {"app_version": "0.6.6", "protocol": 3, "host": "box"}}
+    async with AsyncExitStack() as stack:
+        peer = stack.enter_context(ScriptedDaemon(path, {"version.query": said}))
+        async with engine(home) as one:
+            assert one.fleet.stance is EngineRole.VIEWER
+            words = f"another daemon (sotd 0.6.6) serves {path}; this one is read-only until it ends"
+            assert one.fleet.stance_why == words
+            assert (
+                await one.run_command(SendMessage("anna", "x"))
+            ).sentence == f"FAILED -> @anna: {words}; nothing was sent"
+            assert peer.ops() == ["version.query"]
+            await stack.aclose()
+            path.unlink()
+            await until(lambda: one.fleet.stance is EngineRole.HOST, "the duties are taken over")
+            await until(one.serving.is_set, "it is asked at the socket")
+
+
+async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told_how_to_part_them(
+    comm_home: Path, tmp_path: Path
+) -> None:
+    home = put_entries(comm_home)
+    other = put_entries(tmp_path / "other")
+    async with engine(other) as first:
+        await until(first.serving.is_set, "it is asked at the socket")
+        apart = {**environ(), "XDG_STATE_HOME": str(tmp_path)}
+        async with Engine(home, apart, tick_s=0.1) as second:
+            assert second.fleet.stance is EngineRole.VIEWER
+            assert second.fleet.stance_why == (
+                f"another daemon (sot-tui {about.get_package_version()}) serves "
+                f"{first.server.config.path if first.server else ''} "
+                f"for the message folder {other.path} (give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR "
+                "of its own); this one is read-only until it ends"
+            )
+
+
+@pytest.mark.parametrize("what", ["dashboard", "daemon"])
+def test_hosting_when_the_state_root_is_shared_by_machines_then_nobody_hosts_and_the_hint_says_what_to_set(
+    comm_home: Path, what: str
+) -> None:
+    """`daemon.lock` belongs in the state root and must not be on a network mount."""
+    nfs = MountedDisk(b"27 1 0:40 / / rw,relatime - nfs4 server:/export rw\n")
+    found = hosting.EngineWriteLock(CommHome(str(comm_home), nfs), environ(), "", what=what).try_lock_and_decide_role()
+    assert found.role is EngineRole.READ_ONLY
+    only = "" if what == "daemon" else "this dashboard is read-only: "
+    assert found.reason == (
+        f"{only}{paths.daemon_state_folder(environ())} is on nfs4, where no lock shows whether another "
+        "dashboard runs; set "
+        "XDG_STATE_HOME to a folder on this machine's own disk"
+    )

@@ -1,0 +1,114 @@
+"""The daemon's stamps: only what runs, only what is of this box, only `last_seen`, and a warning each minute."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from sot_tui.comm.home import CommHome, ensure_comm_home
+from sot_tui.engine.home import liveness
+from tests.support.fake_system import EPOCH, JumpingClock, MountedDisk
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+NOW = "2026-05-28T20:26:40Z"
+
+
+@pytest.fixture
+def home(comm_home: Path) -> CommHome:
+    home = CommHome(str(comm_home), MountedDisk(), JumpingClock(EPOCH))
+    ensure_comm_home(home)
+    return home
+
+
+def put(home: CommHome, agents: dict[str, Any]) -> None:
+    with open(home.registry_path, "w", encoding="utf-8") as file:
+        json.dump({"protocol_version": 1, "agents": agents}, file)
+
+
+def agents(home: CommHome) -> dict[str, Any]:
+    with open(home.registry_path, encoding="utf-8") as file:
+        found: dict[str, Any] = json.load(file)["agents"]
+        return found
+
+
+def test_stamp_when_rows_run_then_only_their_last_seen_is_new(home: CommHome) -> None:
+    """LIV-04: a row's `last_seen` is refreshed once a minute, and its work state is left alone."""
+    entry = {"host": "BOX", "last_seen": "2020-01-01T00:00:00Z", "state": "idle", "floor": "user", "x": [1]}
+    put(home, {"a-box": entry, "b-box": entry, "c-mac": {**entry, "host": "mac"}})
+    assert liveness.update_agents_last_seen(home, ["a-box", "c-mac", "nobody"], "box") == ""
+    assert agents(home) == {
+        "a-box": {**entry, "last_seen": NOW},
+        "b-box": entry,
+        "c-mac": {**entry, "host": "mac"},
+    }
+
+
+def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_says_whose(home: CommHome) -> None:
+    """LIV-05: if the lock is unavailable, the daemon skips the stamp and warns."""
+    put(home, {"a-box": {"host": "box", "last_seen": ""}})
+    with open(home.registry_lock_path, "w", encoding="utf-8") as file:
+        file.write("no record")
+    said = liveness.update_agents_last_seen(home, ["a-box"], "box")
+    assert said.startswith(
+        "row liveness stamp failed: the comm registry could not be locked, read or written; once a row's last stamp is "
+        "ten minutes old, sends to it fail as no live session (handles: a-box). ERROR: "
+    )
+    assert agents(home)["a-box"]["last_seen"] == ""
+
+
+def test_stamp_when_the_registry_cannot_be_read_then_it_is_left_and_warned(home: CommHome) -> None:
+    with open(home.registry_path, "wb") as file:
+        file.write(b"{")
+    assert liveness.UPDATE_FAILED_WARNING in liveness.update_agents_last_seen(home, ["a-box"], "box")
+    with open(home.registry_path, "rb") as file:
+        assert file.read() == b"{"
+
+
+def test_stamp_when_no_row_runs_then_takes_no_lock(home: CommHome) -> None:
+    before = os.stat(home.path).st_mtime_ns
+    assert liveness.update_agents_last_seen(home, [], "box") == ""
+    assert os.stat(home.path).st_mtime_ns == before
+
+
+def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
+    """A stamp is due after 60 s, or as soon as the set of handles changes."""
+    clock = JumpingClock()
+    passes = liveness.HeartbeatSchedule(clock)
+    assert not passes.is_due(())
+    assert passes.is_due(("a",))
+    passes.record_heartbeat_round(("a",))
+    clock.advance(59.9)
+    assert not passes.is_due(("a",))
+    assert passes.is_due(("a", "b"))
+    assert passes.is_due(())
+    clock.advance(0.1)
+    assert passes.is_due(("a",))
+    passes.record_heartbeat_round(())
+    clock.advance(500.0)
+    assert not passes.is_due(())
+
+
+@pytest.mark.parametrize("step", [8 * 3600.0, -8 * 3600.0], ids=["slept", "set back"])
+def test_pass_when_the_wall_clock_alone_has_moved_then_is_due_at_once(step: float) -> None:
+    """After a night's sleep each row was stale, and refused its mail, until the rest of the old minute had gone by."""
+    clock = JumpingClock()
+    passes = liveness.HeartbeatSchedule(clock)
+    passes.record_heartbeat_round(("a",))
+    clock.wall += step
+    assert passes.is_due(("a",))
+    passes.record_heartbeat_round(("a",))
+    assert not passes.is_due(("a",))
+
+
+def test_pass_when_an_agent_is_registered_after_its_first_heartbeat_then_is_due_again() -> None:
+    passes = liveness.HeartbeatSchedule(JumpingClock())
+    passes.record_heartbeat_round(("a",), unregistered=frozenset({"a"}))
+    assert not passes.is_due(("a",), unregistered=frozenset({"a"}))
+    assert passes.is_due(("a",))
+    passes.record_heartbeat_round(("a",))
+    assert not passes.is_due(("a",))

@@ -1,0 +1,96 @@
+"""The engine that hosts wakes its rows: mail that is sent rings, and why a row is not woken is told everywhere."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from sot_tui import cli
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.home import CommHome
+from sot_tui.engine import waking
+from sot_tui.engine.client import ReadInbox, SendMessage, YesNoUnknown
+from sot_tui.engine.rows.row import NewTerminalSpec, Row
+from sot_tui.engine.rows.terminal_values import KeyPress
+from sot_tui.engine.service import Engine
+from sot_tui.wake.prompt import WAKE_LINE
+from tests.support import machine
+from tests.terminals.rows.real_rows import install_scripted_agents, until
+
+if TYPE_CHECKING:
+    from tests.terminals.rows.real_rows import RowManagerFactory
+
+pytestmark = pytest.mark.e2e
+
+
+def _submitted(row: Row) -> list[str]:
+    log = Path(row.root) / "agent.log"
+    said: list[dict[str, Any]] = [json.loads(line) for line in log.read_text().splitlines()] if log.exists() else []
+    return [one["submitted"] for one in said if "submitted" in one]
+
+
+async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_message_says_rung(
+    start_row_manager: RowManagerFactory,
+    comm_home: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capfd: pytest.CaptureFixture[str],
+) -> None:
+    """WAK-06: waking is the daemon's job. If unread mail causes no wake, the nav and `explain` say why."""
+    del start_row_manager  # it ends what this test starts
+    monkeypatch.setenv("SOT_SELF_HOST", "box")
+    monkeypatch.setenv("PATH", f"{install_scripted_agents(tmp_path / 'bin')}:{os.environ['PATH']}")
+    project = tmp_path / "api"
+    project.mkdir()
+    os.mkfifo(project / "orders")
+    async with Engine(CommHome(str(comm_home)), os.environ) as engine:
+        await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
+        assert engine.rows is not None
+        row = await engine.rows.create_terminal(
+            NewTerminalSpec("api", str(project), agent="claude", agent_name="api-box")
+        )
+        assert isinstance(row, Row), row
+        path = comm_home / "registry.json"
+        book = json.loads(path.read_text())
+        book["agents"]["api-box"] = {"host": "box", "workspace_id": row.id, "last_seen": format_timestamp(time.time())}
+        path.write_text(json.dumps(book))
+        await until(lambda: "api-box" in engine.fleet.agents and engine.fleet.rows[row.id].phase == "ready")
+
+        sent = await engine.run_command(SendMessage("api-box", "hello"))
+        assert sent.good, sent.sentence
+        await until(lambda: _submitted(row) == [WAKE_LINE])
+        page = await engine.run_command(ReadInbox("api-box", poll=False))
+        assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES]
+
+        lane = engine.rows.get_capsule_client(row.id)
+        assert lane is not None
+        await until(lambda: engine.fleet.get_mail("api-box").unread == 0)
+        assert not await lane.send_keys([KeyPress("x")])
+        assert (await engine.run_command(SendMessage("api-box", "again"))).good
+        await until(lambda: engine.fleet.unwoken.get("api-box"))
+        await until(lambda: engine.fleet.unwoken["api-box"].reason == "draft in its input box")
+        page = await engine.run_command(ReadInbox("api-box", poll=False))
+        assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES, YesNoUnknown.NO]
+
+        def explained() -> str:
+            assert cli.main(["explain", "@api-box"]) == 0
+            return capfd.readouterr().out
+
+        # In a thread, because the command asks the engine on this loop.
+        await asyncio.to_thread(
+            machine.until, lambda: "not told of its messages: draft in its input box" in explained()
+        )
+        monkeypatch.setattr(waking, "SPANS_KEPT", 1)
+        assert not await lane.send_keys([KeyPress("u", ctrl=True)])
+        await until(lambda: _submitted(row) == [WAKE_LINE] * 2)
+        await until(lambda: not engine.fleet.unwoken)
+        page = await engine.run_command(ReadInbox("api-box", poll=False))
+        assert [letter.rung for letter in page.letters] == [YesNoUnknown.UNKNOWN, YesNoUnknown.YES], (
+            "old wakes are forgotten"
+        )

@@ -1,0 +1,40 @@
+"""Keys typed right behind a start wait for the agent, also where a question comes in between."""
+
+import asyncio
+
+import pytest
+
+from bench.shared.transcripts import write_transcript
+from sot_tui.engine.client import (
+    AlternativeResumeFolders,
+    CreateRow,
+    FindAlternativeResumeFolders,
+    FolderSuggestions,
+    ListFolders,
+    ResumeRow,
+    StartRowResult,
+)
+from sot_tui.screens import key_queue
+from tests.support.screens.scenes import open_scene
+from tests.terminals.screens.test_key_order import burst, typed
+
+
+@pytest.mark.parametrize(("keys", "shown"), [("h\r", "1 found"), ("a", "again?")], ids=["take up", "run again"])
+async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home, monkeypatch, keys, shown):
+    monkeypatch.setattr(key_queue, "WAIT_SECS", 600)
+    write_transcript(comm_home.parent / "home", "claude", "/src/a", "ox")
+    async with open_scene({"a": "-"}) as one:
+
+        async def started(_):
+            await asyncio.sleep(0.5)
+            del one.engine.viewers["a"]
+            one.engine.put("a", "o")
+            return StartRowResult(good=True, sentence="", row="a")
+
+        one.engine.answers |= {CreateRow: started, ResumeRow: started, ListFolders: FolderSuggestions(project="/src/a")}
+        one.engine.answers[FindAlternativeResumeFolders] = AlternativeResumeFolders()
+        await burst(one, keys)
+        await one.until(lambda: shown in one.screen_text())
+        await burst(one, "\r\rjk")
+        assert one.nav.is_typing_into_agent_terminal
+        await one.until(lambda: typed(one, "a") == "jk")

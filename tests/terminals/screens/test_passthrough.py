@@ -1,0 +1,43 @@
+"""What of a program's links and copies reaches the terminal around the dashboard."""
+
+import pytest
+from textual import events
+from textual.screen import ModalScreen
+
+from tests.support.screens.fake_viewer import FakeViewer
+from tests.support.screens.pilot import render_screen_lines
+from tests.support.screens.scenes import press
+from tests.terminals.screens.test_row import entered
+
+
+async def test_link_when_scrolled_back_to_then_its_address_is_sent_with_its_text():
+    viewer = FakeViewer(b"\x1b]8;;https://example.org/7\x07pull\x1b]8;;\x07 after" + b"\r\nx" * 60)
+    async with entered(viewer, "v") as (one, view):
+        view.action_first()
+        await one.until(lambda: "pull after" in view.visible_text)
+        await press(one)
+        segments = [
+            segment
+            for strip in render_screen_lines(one.app)
+            for segment in strip
+            if segment.style and segment.style.link
+        ]
+        assert [(segment.text, segment.style.link) for segment in segments] == [("pull", "https://example.org/7")]
+
+
+@pytest.mark.parametrize("then", ["types", "left", "another-window", "a-dialog", "only-scrolls"])
+async def test_copy_when_the_user_types_in_that_terminal_then_and_only_then_it_reaches_the_clipboard(then):
+    viewer = FakeViewer(b"")
+    async with entered(viewer, "v" if then == "only-scrolls" else "enter") as (one, _):
+        if then == "left":
+            await press(one, "ctrl+right_square_bracket")
+        elif then == "another-window":
+            one.app.post_message(events.AppBlur())
+        elif then == "a-dialog":
+            await one.app.push_screen(ModalScreen())
+        await press(one)
+        viewer.copy("make deploy")
+        await press(one)
+        assert one.app.clipboard == ("make deploy" if then == "types" else "")
+        if then == "types":
+            assert "11 characters" in one.widget_text("#message")
