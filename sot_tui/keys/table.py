@@ -170,7 +170,7 @@ _ACTIONS = (
     UserAction(
         KeyContext.AGENTS, "set_up_terminals", ("H",), "", "Set up your other terminals. Asks first.", writes=True
     ),
-    UserAction(KeyContext.AGENTS, "set_up_project", ("K",), "", _PROJECT, writes=True, gives_way=True),
+    UserAction(KeyContext.AGENTS, "set_up_project", ("equals_sign",), "", _PROJECT, writes=True, gives_way=True),
     UserAction(
         KeyContext.AGENTS,
         "set_up_phone",
@@ -502,7 +502,7 @@ _ACTIONS = (
         "Undo the project's last merge. Asks first.",
         writes=True,
     ),
-    UserAction(KeyContext.MERGE, "set_up_project", ("K",), "set up", _PROJECT, writes=True, gives_way=True),
+    UserAction(KeyContext.MERGE, "set_up_project", ("equals_sign",), "set up", _PROJECT, writes=True, gives_way=True),
     UserAction(KeyContext.MERGE, "reload", ("R",), "refresh", "Look at both branches again."),
     UserAction(KeyContext.MERGE, "previous_button", ("left",), "", "Go to the button or choice on the left."),
     UserAction(KeyContext.MERGE, "next_button", ("right",), "", "Go to the button or choice on the right."),

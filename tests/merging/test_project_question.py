@@ -100,7 +100,7 @@ async def test_dialog_when_declined_then_it_is_not_asked_again_but_can_be_opened
         await press("M", until="Check make test")
         await press("A", until="Check Not set")
         await press("escape", "M", until="Check Not set")
-        await press("K", until="like this?")
+        await press("equals_sign", until="like this?")
         await press("down", "down", "down", *" -s", "ctrl+s", until="Merge (y)")
         assert shop.git("config", "sot-tui.check") == "make test -s\n"
         await press(until="exist only there: .env.mine")

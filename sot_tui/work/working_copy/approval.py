@@ -15,7 +15,7 @@ from sot_tui.base.text import sanitize_line
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-HOW_TO_ANSWER = "press K in the dashboard"
+HOW_TO_ANSWER = "press = in the dashboard"
 _POLL_SECS = 0.5
 
 

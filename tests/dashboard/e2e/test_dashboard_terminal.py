@@ -79,7 +79,9 @@ def test_doctor_when_it_runs_in_a_tmux_then_says_whether_that_lets_a_copy_out(
 ) -> None:
     gate = comm_home.parent / "gate"
     os.mkfifo(gate)
-    terminal = Terminal(comm_home.parent, 160, 90, f"-c 'open(\"{gate}\").read()'; {sys.executable} -m sot_tui doctor")
+    terminal = Terminal(
+        comm_home.parent, 160, 90, f"-c 'open(\"{gate}\").read()'; cd /; {sys.executable} -m sot_tui doctor"
+    )
     try:
         terminal.tmux("set", "-s", "set-clipboard", option)
         gate.write_text("go")

@@ -94,5 +94,5 @@ def test_every_action_when_rebound_then_the_new_key_stands_for_its_default(load)
 
 
 def test_new_action_when_older_settings_use_its_key_then_they_keep_working(load):
-    keymap, warnings = load('[keys]\nnew_agent = "K"\n')
-    assert (warnings, keymap.translate_to_default_key("K", KeyContext.AGENTS)) == ([], "n")
+    keymap, warnings = load('[keys]\nnew_agent = "="\n')
+    assert (warnings, keymap.translate_to_default_key(parse_key("="), KeyContext.AGENTS)) == ([], "n")

@@ -232,7 +232,7 @@ def _meaning(action: actions.UserAction) -> str:
         "comment": "compose", "fold": "go in", "to_files": "beside", "to_diff": "beside",
         "resume": "go in", "edit": "go in", "pause": "snooze", "threads": "conversation",
         "switch_view": "conversation", "undo": "undo", "add": "new_agent", "reconnect": "again", "remove": "end",
-        "next_machine": "machines", "delete": "end",
+        "next_machine": "machines", "delete": "end", "discard": "end",
     }  # fmt: skip
     return about.get(action.name, action.name)
 

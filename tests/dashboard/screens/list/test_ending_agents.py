@@ -50,8 +50,8 @@ async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
     scene.show(scene.fleet._replace(git={"/src/api": git}))
     async with open_scene(scene) as one:
         await mark_and_press_x(one)
-        assert "Discard End it, then press x again to discard its worktree and branch" in words(one)
-        assert "Discard work" not in one.screen_text()
+        assert "Discard Also deletes its worktree and branch" in words(one)
+        assert "Discard (D)" in one.screen_text()
 
 
 @pytest.mark.parametrize(
