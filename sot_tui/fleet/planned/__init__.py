@@ -1,0 +1,1 @@
+"""Tasks and prompts that wait: their start conditions, values and stored file."""
