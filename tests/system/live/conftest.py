@@ -13,6 +13,8 @@ from tests.system.live.agent_setup import set_up
 
 __all__ = ["machine", "open_dashboard", "set_up"]
 
+LOGIN = {"accessToken": "stand-in", "expiresAt": 4e12, "scopes": ["user:inference"], "subscriptionType": "max"}
+
 
 @pytest.fixture
 def topic(monkeypatch):
@@ -53,3 +55,26 @@ def session(machine, set_up):
         return running
 
     return start
+
+
+@pytest.fixture
+def subscribe(machine, set_up, monkeypatch):
+    """Like `set_up`, for an agent with a subscription, whose usage is its API's `plan`."""
+
+    def make(agent, **settings):
+        api = set_up(agent)
+        api.plan.resets = int(time.time()) + 5000
+        # A subscriber's agent would also ask its maker: the stand-in refuses that.
+        for name, value in (("https_proxy", api.url), ("no_proxy", "127.0.0.1")):
+            monkeypatch.setenv(name, value)
+            monkeypatch.setenv(name.upper(), value)
+        if agent == "claude":
+            monkeypatch.delenv("ANTHROPIC_API_KEY")
+            machine.write(".claude-auth/work/.claude.json", (machine.home / ".claude.json").read_text())
+            for folder in (".claude", ".claude-auth/work"):
+                machine.write(f"{folder}/.credentials.json", {"claudeAiOauth": LOGIN})
+                machine.write(f"{folder}/settings.json", settings)
+            machine.run("hooks", "install", "--agent", agent)
+        return api
+
+    return make

@@ -30,6 +30,9 @@ SLOW_PROMPT = "take your time"
 FAILING_PROMPT, REFUSAL = "bad request", "the stand-in refuses this"
 """A prompt that contains the first string gets an API error, with the second as its message."""
 
+OVERLOADED, CUT = "overloaded", "cut"
+"""The outages: the API says that it is overloaded, or closes the connection in the middle of its reply."""
+
 
 class ToolCall(NamedTuple):
     """A tool call that the fake model replies with."""
@@ -62,6 +65,10 @@ class FakeModelApi:
         """Clear this to hold back replies."""
         self.replies_allowed.set()
         self.plan = plan = UsagePlan()
+        self.outage = ""
+        """`OVERLOADED` or `CUT` makes every request fail in that way."""
+        self.outcomes: list[tuple[str, str]] = []
+        """The prompt of each request that starts a turn, with "ok", "limit" or the outage."""
 
         def answer(turns: list[dict[str, Any]]) -> tuple[float, ToolCall | None]:
             self.replies_allowed.wait()
@@ -81,7 +88,14 @@ class FakeModelApi:
                 requests.append(request)
                 turns = request.get(_CONVERSATION_KEYS[kind], []) if request.get("tools") else []
                 slow, call = answer(turns)
-                if refusal := plan.refusal(kind):
+                outage, refusal = api.outage, plan.refusal(kind)
+                if prompt := _latest_user_text(turns):
+                    api.outcomes.append((prompt, outage or ("limit" if refusal else "ok")))
+                if outage == OVERLOADED:
+                    self._json(*_overload_error(kind))
+                elif outage == CUT:
+                    self._stream(_events(kind, request, call, api.reply, is_long=False)[:1])
+                elif refusal:
                     self._json(refusal, 429)
                 elif FAILING_PROMPT in _latest_user_text(turns):
                     self._json({"type": "error", "error": {"type": "invalid_request_error", "message": REFUSAL}}, 400)
@@ -133,6 +147,10 @@ class FakeModelApi:
         last = next((request for request in reversed(self.requests) if request.get("tools")), {})
         return sum(json.dumps(last.get(key)).count(text) for key in _CONVERSATION_KEYS.values())
 
+    def prompts(self, outcome: str = "ok") -> list[str]:
+        """Return the prompts whose requests had this outcome, in order."""
+        return [prompt for prompt, actual in self.outcomes if actual == outcome]
+
     def __enter__(self) -> Self:
         self._thread.start()
         return self
@@ -146,6 +164,12 @@ class FakeModelApi:
 
 _CONVERSATION_KEYS = {"messages": "messages", "responses": "input", "streamGenerateContent": "contents"}
 """Maps the last segment of each API's path to the request key that holds the conversation."""
+
+
+def _overload_error(kind: str) -> tuple[dict[str, Any], int]:
+    if kind == "responses":
+        return {"error": {"type": "server_error", "code": "server_is_overloaded", "message": "Overloaded"}}, 503
+    return {"type": "error", "error": {"type": "overloaded_error", "message": "Overloaded"}}, 529
 
 
 def _events(

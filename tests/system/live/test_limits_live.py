@@ -10,29 +10,7 @@ from tests.system.live.fake_api import REPLY
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 
-LOGIN = {"accessToken": "stand-in", "expiresAt": 4e12, "scopes": ["user:inference"], "subscriptionType": "max"}
 OWN = {"type": "command", "command": r"""printf '\033[35m%s\033[0m' "it's $(grep -c session_id) é" """, "padding": 3}
-
-
-@pytest.fixture
-def subscribe(machine, set_up, monkeypatch):
-    def make(agent, **settings):
-        api = set_up(agent)
-        api.plan.resets = int(time.time()) + 5000
-        # A subscriber's agent would also ask its maker: the stand-in refuses that.
-        for name, value in (("https_proxy", api.url), ("no_proxy", "127.0.0.1")):
-            monkeypatch.setenv(name, value)
-            monkeypatch.setenv(name.upper(), value)
-        if agent == "claude":
-            monkeypatch.delenv("ANTHROPIC_API_KEY")
-            machine.write(".claude-auth/work/.claude.json", (machine.home / ".claude.json").read_text())
-            for folder in (".claude", ".claude-auth/work"):
-                machine.write(f"{folder}/.credentials.json", {"claudeAiOauth": LOGIN})
-                machine.write(f"{folder}/settings.json", settings)
-            machine.run("hooks", "install", "--agent", agent)
-        return api
-
-    return make
 
 
 def used(one):
