@@ -70,6 +70,12 @@ TABLE = AgentDefinition(
         ("auto", _FOOTER % "auto mode"),
         ("bypassPermissions", _FOOTER % "bypass permissions"),
     ),
+    start_modes=(
+        ("auto", "--permission-mode auto"),
+        ("accept edits", "--permission-mode acceptEdits"),
+        ("manual", "--permission-mode default"),
+        ("plan", "--permission-mode plan"),
+    ),
     mode_key="permissionMode",
     allow_unchecked="--allow-dangerously-skip-permissions",
     marks=(

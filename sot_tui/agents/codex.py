@@ -47,6 +47,11 @@ TABLE = AgentDefinition(
         "remote-control review sandbox unarchive update",
         local="--add-dir --worktree --oss --local-provider --cloud",
     ),
+    start_modes=(
+        ("never ask", "--ask-for-approval never --sandbox workspace-write"),
+        ("auto review", "--approve-for-me"),
+        ("read only", "--sandbox read-only"),
+    ),
     session_variable="CODEX_THREAD_ID",
     joins_as="cx",
     settings=("config.toml",),

@@ -153,6 +153,8 @@ class AgentDefinition(NamedTuple):
     options: AgentCliOptionKinds = AgentCliOptionKinds()
     modes: Pairs = ()
     """If we must restore the permission mode: the modes, strictest first, each with a pattern for its footer."""
+    start_modes: tuple[tuple[str, str], ...] = ()
+    """The name and the arguments of each permission mode that the start form offers. The first suits planned tasks."""
     mode_key: str = ""
     """The key under which the transcript records the permission mode."""
     allow_unchecked: str = ""

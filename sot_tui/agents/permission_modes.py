@@ -14,6 +14,7 @@ import re
 from contextlib import suppress
 
 from sot_tui.agents import arguments
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -57,6 +58,15 @@ def find_last_permission_mode(
     if shown and recorded and shown.at > recorded.at:
         recorded = None
     return min((seen.mode for seen in (shown, recorded) if seen and seen.mode in order), key=order.index, default=None)
+
+
+def apply_start_mode(table: AgentDefinition, argv: Sequence[str], name: str) -> Argv:
+    """Return the arguments with one of the agent's `start_modes` in place of their own mode. Raises RefusedError."""
+    if not name:
+        return tuple(argv)
+    if name not in dict(table.start_modes):
+        raise RefusedError(f"{table.name} has no permission mode '{name}'")
+    return *dict(table.start_modes)[name].split(), *arguments.strip_permission_mode(table, argv)
 
 
 def build_resume_arguments(table: AgentDefinition, argv: Sequence[str], mode: str | None) -> Argv:

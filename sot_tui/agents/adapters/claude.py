@@ -36,3 +36,13 @@ class ClaudeAdapter(AgentAdapter):
         from sot_tui.agents.doors import claude_choices
 
         return claude_choices.is_last_option_refusal(labels)
+
+    def trusts_folder(self, environ: Mapping[str, str], project: str) -> bool | None:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.does_claude_trust(environ, project)
+
+    def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.describe_claude_stops(environ, project, arguments)

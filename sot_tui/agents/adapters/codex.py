@@ -51,3 +51,19 @@ class CodexAdapter(AgentAdapter):
 
     def has_folder_option(self, arguments: Sequence[str]) -> bool:
         return any(argument.startswith(("-C", "--cd")) for argument in arguments)
+
+    def trusts_folder(self, environ: Mapping[str, str], project: str) -> bool | None:
+        from sot_tui.agents.adapters import permissions
+
+        answer = permissions.read_codex_trust(environ, project)
+        return None if answer is None else answer == "trusted"
+
+    def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.describe_codex_stops(environ, project, arguments)
+
+    def pass_on_trust(self, environ: Mapping[str, str], repository: str, folders: Sequence[str]) -> tuple[str, ...]:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.build_codex_trust_arguments(environ, repository, folders)

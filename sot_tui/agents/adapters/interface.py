@@ -62,6 +62,18 @@ class AgentAdapter:
         """Put text in the agent's own queue by running its program, and return whether it was accepted."""
         return False
 
+    def trusts_folder(self, environ: Mapping[str, str], project: str) -> bool | None:
+        """Return whether the agent starts in a project without a question of trust, or None if that is unknown."""
+        return None
+
+    def pass_on_trust(self, environ: Mapping[str, str], repository: str, folders: Sequence[str]) -> tuple[str, ...]:
+        """Return arguments that extend the user's trust in a repository to its worktree's `folders`, for one run."""
+        return ()
+
+    def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
+        """Say when its permission mode waits for the user, as in "asks before…". Empty for never; None if unknown."""
+        return None
+
     def has_folder_option(self, arguments: Sequence[str]) -> bool:
         """Return whether the user's arguments name the folder that the agent works in."""
         return False

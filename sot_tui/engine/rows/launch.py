@@ -16,16 +16,18 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, conversations, custom_agents, permission_modes, program_help
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.definition import AgentDefinition, Argv, expand_home
 from sot_tui.agents.doors import own_server
 from sot_tui.base import paths, user_input
 from sot_tui.base.errors import SotError
+from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.comm import names
 from sot_tui.engine.rows.resume import resuming
 from sot_tui.hooks import install_targets, row_setup
 from sot_tui.setup import scripts
-from sot_tui.work import earlier_changes, project_environment
+from sot_tui.work import earlier_changes, project_environment, worktrees
 from sot_tui.work.working_copy import setup_command
 from sot_tui.work.working_copy.environment import WORKTREE_VARIABLES, count_own_path_entries, find_working_copy
 
@@ -196,7 +198,7 @@ def plan_launch(
     tail = (*filter(None, [table.first_prompt]), *positional)
     agent_env |= row_setup.build_launch_env_variables(home, table, agent_env)
     setup = row_setup.build_launch_arguments(home, table._replace(start=options), agent_env, row.cwd, conversation)
-    agent_argv, argv = (*head, *tail), (*head, *setup, *tail)
+    agent_argv, argv = (*head, *tail), (*head, *setup, *_pass_on_trust(row, agent_env), *tail)
     if table.server and not arguments.has_option_or_subcommand(
         table, agent_argv[1:], " ".join((*table.serverless, table.client[0]))
     ):
@@ -211,6 +213,16 @@ def plan_launch(
         name = row.agent_name or generate_default_agent_address(row, table.joins_as, engine_info)
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
     return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv)
+
+
+def _pass_on_trust(row: Row, agent_env: Mapping[str, str]) -> Argv:
+    """Return the arguments with which an agent trusts a worktree that we made, if it trusts the repository."""
+    root = os.path.realpath(row.root)
+    repository = split_worktree_path(root)[1]
+    # Any folder can have such a name, so the repository itself must list it.
+    if not repository or root not in map(os.path.realpath, worktrees.list_created_worktrees(repository)):
+        return ()
+    return get_adapter(row.agent).pass_on_trust(agent_env, repository, (root, os.path.realpath(row.cwd)))
 
 
 def _build_conversation_arguments(
