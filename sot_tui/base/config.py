@@ -23,6 +23,7 @@ MAX_FILE_BYTES = 1 << 20
 """The maximum size of a settings file in bytes, about a thousand times that of a typical one."""
 MAX_SECS = 86400
 """The longest duration that a setting may have: one day."""
+MAX_COUNT = 100
 MAX_KEY_PARTS = 32
 """The maximum number of parts in a dotted TOML key. No client writes more than three."""
 _TOML_STRING_OR_COMMENT = (
@@ -55,6 +56,7 @@ class SettingType(Enum):
     TEXT = "text in quotes"
     SWITCH = "true or false"
     SECONDS = f"a number of seconds from 1 to {MAX_SECS}"
+    COUNT = f"a whole number from 1 to {MAX_COUNT}"
     CHOICE = "one of its words"
     HOURS = "a span of hours like 22:00-07:00, or empty"
     LINES = "a list of one-line texts in quotes"
@@ -150,9 +152,10 @@ KEYS = (
         SettingType.CHOICE,
         "rows",
         "Whether a background service takes over when you close the last dashboard: `rows` (only while agents or "
-        "merges run, or you are away), `always`, or `never`.",
+        "merges run, tasks wait, or you are away), `always`, or `never`.",
         choices=("rows", "always", "never"),
     ),
+    SettingSpec("max_working", SettingType.COUNT, 4, "A planned task starts only while fewer agents than this work."),
     SettingSpec(
         "clear_dead_locks",
         SettingType.CHOICE,
@@ -320,6 +323,8 @@ def _coerce_setting_value(key: SettingSpec, value: object) -> str | bool | float
         return value if isinstance(value, str) and (not value or parse_time_range(value)) else None
     if kind is SettingType.SWITCH:
         return user_input.parse_bool(value)
+    if kind is SettingType.COUNT:
+        return next((count for count in range(1, MAX_COUNT + 1) if str(count) == str(value).strip()), None)
     if isinstance(value, str) and (match := re.fullmatch(r"([0-9]{1,5}) ?(s?|m|min|h)", value.strip().lower())):
         value = int(match[1]) * {"m": 60, "min": 60, "h": 3600}.get(match[2], 1)
     if isinstance(value, bool) or not isinstance(value, int | float):

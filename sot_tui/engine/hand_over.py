@@ -63,9 +63,14 @@ def count_agents_needing_daemon(fleet: Fleet, now: float) -> int:
 def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
     """Return whether a daemon must run after the dashboard closes.
 
-    It must if agents depend on it, if merges are queued, or if away mode needs it to send push notifications.
+    It must if agents depend on it, if merges or tasks wait, or if away mode needs it to send push notifications.
     """
-    return fleet.away or count_agents_needing_daemon(fleet, now) > 0 or count_pending_merges(fleet.merges) > 0
+    return (
+        fleet.away
+        or bool(fleet.planned)
+        or count_agents_needing_daemon(fleet, now) > 0
+        or count_pending_merges(fleet.merges) > 0
+    )
 
 
 def _describe_running_agents(rows: int) -> str:
@@ -98,8 +103,12 @@ class DaemonHandover:
         self._status_text = "Away mode stays on" if fleet.away and not running else _describe_running_agents(running)
         if merges := count_pending_merges(fleet.merges):
             self._status_text = f"{self._status_text}. " * bool(running) + "The merge queue continues"
+        if fleet.planned:
+            self._status_text = f"{self._status_text}. " * bool(running or merges) + "Your planned tasks will start"
         if on_leave == "never" or (on_leave == "rows" and not is_daemon_needed_after_exit(fleet, now)):
-            if merges:
+            if fleet.planned:
+                self.exit_message = 'No planned task starts until you open sot-tui again, as on_leave is "never"'
+            elif merges:
                 self.exit_message = 'The merge queue is paused until you open sot-tui again, as on_leave is "never"'
             elif fleet.away:
                 self.exit_message = (

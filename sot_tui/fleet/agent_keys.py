@@ -29,6 +29,10 @@ def parse_terminal_id(key: str) -> str:
     return key.removeprefix(_ROW) if key.startswith(_ROW) else ""
 
 
+def make_planned_task_id(unique: str) -> str:
+    return f"task:{unique}"
+
+
 def make_conversation_key(session: Session) -> str:
     return f"{_SESSION}{session.agent}:{session.id}"
 

@@ -10,7 +10,7 @@ from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import agent_keys
-from sot_tui.fleet.evidence import NO_ENTRY, NO_SESSION, AgentStateInputs, Moment, derive_agent_state
+from sot_tui.fleet.evidence import NO_ENTRY, NO_SESSION, AgentStateInputs, Moment, derive_agent_state, derive_task_state
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.fleet.values import (
     KEYS,
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.evidence import DerivedAgentState
+    from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values import (
         Agent,
         AgentStateWhenSnoozed,
@@ -64,6 +65,8 @@ class _AgentParts(NamedTuple):
     """Its queue, if a prompt could not be delivered and the user must act."""
     queue: PromptQueue
     pull_request: PullRequestStatus
+    planned: PlannedTask | None = None
+    """The task that it stands for until that starts. It then has no other parts."""
 
 
 class AgentView(_AgentParts):
@@ -100,6 +103,8 @@ class AgentView(_AgentParts):
         """The name of its terminal or session; empty if it is registered."""
         if self.is_registered:
             return ""
+        if self.planned:
+            return self.planned.listed_as
         if self.row:
             return self.row.label or self.row.slug
         session, project = self.session or NO_SESSION, self.repo
@@ -214,7 +219,7 @@ class AgentView(_AgentParts):
         if cached and cached[0] <= now < cached[1]:
             return cached[2]
         moment = Moment(now)
-        status = derive_agent_state(self.evidence, moment)
+        status = derive_task_state(self.planned, moment) if self.planned else derive_agent_state(self.evidence, moment)
         self._status = (moment.since, moment.until, status)
         return status
 

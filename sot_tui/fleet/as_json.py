@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Fleet, InboxSummary, RegistryLockState, RowSnapshot
@@ -57,6 +58,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
         "needs_you": [serialize_attention_item(need) for need in collect_attention_items(fleet, now)],
         "registry_lock": _serialize_registry_lock(fleet.lock, now),
         "agents": [serialize_agent(fleet, agent, now, marks) for agent in agents if not agent.is_bare_session],
+        "planned": [_serialize_planned_task(task, now) for task in fleet.planned.values()],
         "sessions": [
             {**serialize_agent(fleet, agent, now, marks), **_serialize_session(agent.session)}
             for agent in agents
@@ -104,6 +106,17 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "root": agent.root or None,
         "work_folder": agent.work_folder or None,
         "expertise": list(agent.entry.expertise),
+    }
+
+
+def _serialize_planned_task(task: PlannedTask, now: float) -> dict[str, Any]:
+    return {
+        "listed_as": task.listed_as,
+        "task": task.text,
+        "agent": task.agent,
+        "work_folder": task.folder,
+        "summary": task.describe_wait(now),
+        "needs_you": "held" if task.held_since else None,
     }
 
 

@@ -29,8 +29,12 @@ from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleSessionLi
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.planned.conditions import DAY_SECS
 from sot_tui.fleet.values import DOUBT_SECS, MAIL, Agent, PendingAgentRequest, State
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.planned.values import PlannedTask
 
 COMMAND_SECS = 600.0
 """How long a background command counts as work. An older one is assumed to be a server or to hang."""
@@ -192,6 +196,13 @@ def derive_agent_state(evidence: AgentStateInputs, moment: Moment) -> DerivedAge
             verdict = verdict._replace(is_doubted=True)
     mask = _find_masking_state(evidence, verdict)
     return verdict if mask is None else verdict._replace(state=mask, masked=verdict.state)
+
+
+def derive_task_state(task: PlannedTask, moment: Moment) -> DerivedAgentState:
+    """Return the state of a task that has not started."""
+    moment.note_deadline(task.when.at - DAY_SECS + 1)  # from then on its time needs no date
+    state = State.ERROR if task.held_since else State.WAITING
+    return DerivedAgentState(state, task.describe_wait(moment.now), FILE, task.held_since or None)
 
 
 def derive_lasting_state(evidence: AgentStateInputs) -> DerivedAgentState:

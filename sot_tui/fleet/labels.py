@@ -82,6 +82,8 @@ def build_agent_label_from_unique_name(agent: AgentView, name: str, title_from_u
 
     This avoids a scan of all agents.
     """
+    if agent.planned:
+        return AgentLabel(name, agent.planned.title, agent.planned.agent)
     row, session = agent.row, agent.session
     kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
     return AgentLabel(
@@ -129,7 +131,7 @@ def get_display_names_by_key(fleet: Fleet) -> Mapping[str, str]:
         if cached_fleet is fleet:
             return unique_names
     unique_names = assign_unique_names(
-        (agent, get_name_before_disambiguation(fleet, agent)) for agent in get_roster(fleet)
+        (agent, get_name_before_disambiguation(fleet, agent)) for agent in get_roster(fleet).listed
     )
     _cached[:] = [(fleet, unique_names)]
     return unique_names
@@ -158,6 +160,8 @@ def get_name_before_disambiguation(fleet: Fleet, agent: AgentView) -> str:
     """
     if agent.is_user:
         return YOU
+    if agent.planned:
+        return agent.planned.listed_as
     row = agent.row
     if row and row.beside:
         owner = get_roster(fleet).find_in_terminal(row.beside)

@@ -47,6 +47,7 @@ STOPPED_REASONS = (
     AttentionReason.LIMITED,
     AttentionReason.INTERRUPTED,
     AttentionReason.UNDELIVERED,
+    AttentionReason.HELD,
 )
 """The reasons that mean an agent cannot continue because something went wrong."""
 _URGENCY = {
@@ -61,14 +62,15 @@ _BUSY = (State.WORKING, State.WAITING)
 
 
 class AgentListSection(IntEnum):
-    """A section of the agent list: agents that need the user, working agents, or inactive ones.
+    """A section of the agent list: agents that need the user, working ones, planned tasks, or inactive agents.
 
     The `is:` filter accepts both a section's label and its member name.
     """
 
     NEEDS = 0
     WORKING = 1
-    QUIET = 2
+    PLANNED = 2
+    QUIET = 3
 
     @property
     def label(self) -> str:
@@ -97,6 +99,8 @@ class AgentListEntry(NamedTuple):
     @property
     def state_label(self) -> str:
         """The display name of the agent's state."""
+        if self.agent.planned:
+            return "Planned"
         return "Starting" if self.is_starting else STATE_LABELS[self.state]
 
     @property
@@ -135,7 +139,7 @@ def build_agent_list_snapshot(fleet: Fleet, marks: UserMarks, now: float, machin
     """
     names = labels.get_display_names_by_key(fleet)
     return sort_entries_into_agent_list(
-        build_agent_list_entry(fleet, agent, names[agent.id], marks, now, machine) for agent in get_roster(fleet)
+        build_agent_list_entry(fleet, agent, names[agent.id], marks, now, machine) for agent in get_roster(fleet).listed
     )
 
 
@@ -158,6 +162,8 @@ def build_agent_list_entry(
     project = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
     if why is not None:
         sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.wire_key)
+    elif agent.planned:
+        sort_key = (AgentListSection.PLANNED, agent.planned.position, 0.0, project, agent.id)
     else:
         rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
         sort_key = (

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet, PendingAgentRequest, RowSnapshot
 
 _BUSY_FIELDS = ("rows", "sessions", "mail")
-_QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests")
+_QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests", "planned")
 JOINED_FIELDS = ("agents", *_BUSY_FIELDS, *_QUIET_FIELDS)
 """The fields of the fleet that are shared out among the views."""
 _read_busy_fields = attrgetter(*_BUSY_FIELDS)
@@ -68,6 +68,17 @@ class Roster:
             asker = question.session if question.session in fleet.agents else fleet.operator
             self._questions[asker] = (*self._questions.get(asker, ()), question)
         self._add_agents(earlier, is_rest_same=is_rest_same)
+        self.planned = [
+            earlier[key] if is_rest_same else self._join(key, NO_ENTRY, None)._replace(planned=task)
+            for key, task in fleet.planned.items()
+        ]
+        """The planned tasks. They can be found and are listed, but iteration leaves them out."""
+        self._by_key |= {task.id: task for task in self.planned}
+
+    @property
+    def listed(self) -> list[AgentView]:
+        """Everything that has a line in the list."""
+        return self._agents + self.planned
 
     def __iter__(self) -> Iterator[AgentView]:
         return iter(self._agents)

@@ -16,7 +16,7 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import paths
 from sot_tui.base.config import load_config
-from sot_tui.base.errors import SotError
+from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox, lock_inspection, names, registry
 from sot_tui.comm.lock_files import LockFileState
@@ -140,6 +140,7 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     Raises like `read_snapshot_of_all_agents`.
     """
     from sot_tui.fleet import open_questions, queue_file  # noqa: PLC0415  (as above)
+    from sot_tui.fleet.planned import task_file  # noqa: PLC0415  (as above)
 
     scanned = from_registry.build_fleet_from_registry(home, environ, settings, snapshot)
     if scanned.operator in scanned.agents:
@@ -165,7 +166,12 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
         queues, queue_error = queue_file.read_queue_file(home, environ).queues, ""
     except OSError as error:
         queues, queue_error = {}, f"the queued prompts could not be read: {error.strerror}"
+    try:
+        scanned, task_error = scanned._replace(planned=task_file.read_task_file(home, environ).planned), ""
+    except UnreadableError as error:
+        task_error = error.message
     errors = {
+        "planned tasks": task_error,
         "prompts": queue_error,
         "rows": "the background service did not list its agents, so they are missing here"
         if daemon_rows is None

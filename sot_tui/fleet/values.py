@@ -13,6 +13,7 @@ from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
+from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
 from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
@@ -450,6 +451,8 @@ class Fleet(NamedTuple):
     """The user's home folder on this machine, which `~` stands for; empty if unknown."""
     address_host: str = ""
     """The host name that ends this machine's generated addresses. Unlike `host`, it ignores `SOT_SELF_HOST`."""
+    planned: Mapping[str, PlannedTask] = MappingProxyType({})
+    """The tasks that wait to start, by id."""
 
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""

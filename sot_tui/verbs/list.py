@@ -133,6 +133,9 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
         lines += _format_agent_title_and_location(label)
     if others and is_terminal:
         lines.append(_ADDRESS_ADVICE)
+    if fleet.planned:
+        lines.append("planned:")
+        lines += [sanitize_line(f"  {task.listed_as:<32} {task.describe_wait(now)}") for task in fleet.planned.values()]
     return "\n".join(map(sanitize_line_for_stdout, lines)) + "\n\n"
 
 

@@ -18,7 +18,7 @@ EXAMPLES = "now, in turn, after @NAME, after @NAME is merged, at 02:00, or when 
 
 _WORDS = {"": "now", IN_TURN: "in turn", RESET: "when the limit resets"}
 _TIME = r"(?:at )?(?:(\d{4})-(\d\d)-(\d\d)[ t])?(\d\d?)(?:[:.]([0-5]\d))? ?([ap]m)?"
-_DAY_SECS = 86400
+DAY_SECS = 86400
 
 
 class StartCondition(NamedTuple):
@@ -88,7 +88,7 @@ def _find_next_time(match: re.Match[str], now: float) -> float:
 def format_condition(condition: StartCondition, now: float) -> str:
     """Return a condition in the words that `parse_condition` reads."""
     if condition.kind == AT:
-        is_near = abs(condition.at - now) < _DAY_SECS
+        is_near = abs(condition.at - now) < DAY_SECS
         return time.strftime("at %H:%M" if is_near else "at %Y-%m-%d %H:%M", time.localtime(condition.at))
     if condition.kind in {AFTER, MERGED}:
         return f"after {condition.name}" + " is merged" * (condition.kind == MERGED)

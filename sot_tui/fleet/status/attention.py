@@ -35,6 +35,7 @@ class AttentionReason(Enum):
     CRASHED = "it crashed"
     INTERRUPTED = "its turn was cut off"
     UNDELIVERED = "a queued prompt could not be delivered"
+    HELD = "its task cannot start"
     FEEDBACK = "its pull request has failed checks or new comments"
     DONE = "it is done and nobody has viewed it"
     MAIL = "you have a new message"
@@ -94,6 +95,8 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
     if agent.is_user:
         since = parse_timestamp(agent.mail.oldest_unseen_at)
         return AttentionItem(agent, AttentionReason.MAIL, since) if agent.mail.unseen_count else None
+    if task := agent.planned:
+        return AttentionItem(agent, AttentionReason.HELD, task.held_since) if task.held_since else None
     status = agent.status(now)
     state, row, pull = status.reported, agent.row, agent.pull_request.pull
     if state in _STOPPED or (state is State.LIMITED and is_first_to_hit_usage_limit(fleet, agent, now)):
@@ -114,7 +117,7 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
 
 def collect_attention_items(fleet: Fleet, now: float) -> tuple[AttentionItem, ...]:
     """Return everything that needs the user: a stuck registry lock first, then agents, longest wait first."""
-    needs = [need for agent in get_roster(fleet) if (need := get_reason_agent_needs_user(fleet, agent, now))]
+    needs = [need for agent in get_roster(fleet).listed if (need := get_reason_agent_needs_user(fleet, agent, now))]
     needs.sort(key=_oldest_first_sort_key)
     if fleet.lock.is_stuck:
         why = AttentionReason.UNREADABLE if fleet.lock.phase is RegistryLockPhase.UNREADABLE else AttentionReason.WEDGED
@@ -134,7 +137,11 @@ def sort_agents(fleet: Fleet, now: float) -> list[AgentView]:
         name = agent.label or agent.address
         return _RANK[agent.status(now).state], name.lower(), name, agent.wire_key
 
-    waiting = {need.agent.id: need.agent for need in collect_attention_items(fleet, now) if need.agent}
+    waiting = {
+        need.agent.id: need.agent
+        for need in collect_attention_items(fleet, now)
+        if need.agent and not need.agent.planned
+    }
     return [*waiting.values(), *sorted((agent for agent in get_roster(fleet) if agent.id not in waiting), key=rank)]
 
 

@@ -114,11 +114,11 @@ def _find_tallest_layout_that_fits(sections: Sequence[list[AgentListRow]], heigh
     for limits in _ROW_LIMITS:
         if len(slots := _flatten_sections_with_row_limits(sections, limits, spaced=True)) < height:
             return slots
-    needs, working, quiet = sections
+    needs, working, *rest = sections
     if any(line.rows > 1 for line in working):
         groups = (
             _flatten_sections_with_row_limits([needs], [2], spaced=False),
-            _flatten_sections_with_row_limits([working, quiet], [2, 1], spaced=False),
+            _flatten_sections_with_row_limits([working, *rest], [2, 1], spaced=False),
         )
         if len(slots := [slot for group in groups if group for slot in (EMPTY, *group)]) <= height:
             return slots
@@ -134,7 +134,8 @@ def _flatten_sections_with_row_limits(
     sections: Sequence[list[AgentListRow]], limits: Sequence[int], *, spaced: bool
 ) -> list[AgentListRow]:
     slots: list[AgentListRow] = []
-    for section, limit in zip(sections, limits, strict=True):
+    for index, section in enumerate(sections):
+        limit = limits[min(index, len(limits) - 1)]  # planned tasks and inactive agents share the last
         for at, line in enumerate(section):
             rows = min(line.rows, limit)
             if spaced and (at == 0 or (line.section is AgentListSection.NEEDS and max(rows, slots[-1].rows) > 1)):
@@ -158,14 +159,14 @@ class AgentListRowArranger:
         self, lines: Sequence[AgentListRow], height: int, selected: str | None, *, narrow: bool
     ) -> list[AgentListRow]:
         """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
-        needs, working, quiet = ([line for line in lines if line.section is section] for section in AgentListSection)
-        for part in (working, quiet):
+        needs, *others = ([line for line in lines if line.section is section] for section in AgentListSection)
+        for part in others:
             if heading := self._format_heading(part):
                 part.insert(0, AgentListRow(ListRowKind.HEADING, part[0].section, text=heading))
-        rest = working + quiet
+        rest = [line for part in others for line in part]
         if len(needs) + len(rest) <= height:
             needs = [need._replace(rows=max(need.rows, 1 + narrow)) for need in needs]
-            return _find_tallest_layout_that_fits((needs, working, quiet), height)
+            return _find_tallest_layout_that_fits((needs, *others), height)
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
             return self._choose_visible_rows("needs", needs + rest, height, selected)

@@ -106,7 +106,7 @@ class OverviewCache:
         """Drop the cached list entry of each agent that is gone, or whose data or display name has changed."""
         fleet, previous, self._entries = self._fleet, self._entries, {}
         may_rename = False
-        for agent in self._roster:
+        for agent in self._roster.listed:
             cached = old = previous.get(agent.id)
             if cached is None or cached.depends_on_others or (cached.agent is not agent and cached.agent != agent):
                 project = labels.get_name_before_disambiguation(fleet, agent)

@@ -77,7 +77,7 @@ def choose_agents_for_tiles(
             (key for key in sections if key not in wanted),
             key=lambda key: (not (key == selected and key in previous), sections[key], key not in previous),
         )
-        wanted += [key for key in ranked if sections[key] is not AgentListSection.QUIET or key in previous]
+        wanted += [key for key in ranked if sections[key] <= AgentListSection.WORKING or key in previous]
         wanted += [key for key in ranked if key not in wanted] if len(wanted) < MIN_TILES else []
     wanted = wanted[:capacity]
     new = (key for key in wanted if key not in previous)

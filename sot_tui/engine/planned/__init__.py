@@ -1,0 +1,1 @@
+"""Starts planned tasks when their conditions hold."""

@@ -1,0 +1,56 @@
+"""The planned tasks on disk: `tui/tasks.json`. The engine writes it; commands only read it."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (decoding uses it)
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+
+WAITING, STARTING, FAILED, RUNNING = "waiting", "starting", "failed", "running"
+_FILE_BYTES = 1 << 26
+
+
+class StoredTask(NamedTuple):
+    task: PlannedTask
+    stage: str = WAITING
+    """Saved before it is acted on. A task is `RUNNING` until its agent's work has a result, and is then forgotten."""
+    owns_folder: bool = False
+    """Its folder was free when a start began, so a worktree or an agent that is there now is the task's own."""
+    row: str = ""
+    restarts: int = 0
+    variables: tuple[tuple[str, str], ...] = ()
+    """The few variables of the planner's environment that choose programs and accounts. None holds a secret."""
+    size: tuple[int, int] | None = None
+
+
+class TaskFileContents(NamedTuple):
+    tasks: tuple[StoredTask, ...]
+    plans: tuple[str, ...] = ()
+    """The ids of the latest plans, so that a repeated command is recognised."""
+
+    @property
+    def planned(self) -> dict[str, PlannedTask]:
+        return {stored.task.id: stored.task for stored in self.tasks if stored.stage != RUNNING}
+
+
+def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/tasks.json", _FILE_BYTES)
+
+
+def read_task_file(home: CommHome, environ: Mapping[str, str]) -> TaskFileContents:
+    """Raises UnreadableError, also for a damaged file."""
+    parse = partial(decode_stored, TaskFileContents)
+    return _open_file(home, environ).read_or_default_only_if_missing(parse, TaskFileContents(()))
+
+
+def write_task_file(home: CommHome, environ: Mapping[str, str], contents: TaskFileContents) -> None:
+    _open_file(home, environ).write_or_raise_user_error(encode_value(contents))

@@ -1,0 +1,71 @@
+"""A planned task, and what its line in the list says. No I/O."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet.planned.conditions import NOW, StartCondition, format_condition
+
+MAX_TASKS = 500
+MAX_TASK_CHARS = 2_000_000
+"""For all planned tasks together, because they share one file."""
+_TITLE_CHARS = 200
+
+
+class PlannedTask(NamedTuple):
+    """A task that has no agent and no worktree yet."""
+
+    id: str
+    text: str
+    root: str
+    """The folder that the user chose, which may be a package of the project."""
+    project: str
+    folder: str
+    """The checkout that the agent will work in: its future worktree, or the project."""
+    short_name: str
+    agent: str
+    when: StartCondition = NOW
+    account: str = ""
+    arguments: tuple[str, ...] = ()
+    base: str = ""
+    tries: int = 0
+    review: bool = False
+    name: str = ""
+    """The user's own name for it."""
+    position: int = 0
+    planned_at: float = 0.0
+    note: str = ""
+    """More about the wait, such as "next" or "held: shop/tax failed its check"."""
+    held_since: float = 0.0
+    """Since when it needs the user; 0 if it does not."""
+
+    @property
+    def has_worktree(self) -> bool:
+        return self.folder != self.project
+
+    @property
+    def listed_as(self) -> str:
+        return f"{os.path.basename(self.project)}/{self.short_name}"
+
+    @property
+    def title(self) -> str:
+        return self.name or self.text[:_TITLE_CHARS].partition("\n")[0]
+
+    def describe_wait(self, now: float) -> str:
+        if self.held_since or (self.note and not self.when.kind):
+            return self.note
+        return ", ".join(filter(None, (format_condition(self.when, now), self.note)))
+
+
+class PlanWarning(NamedTuple):
+    """Something that would stop planned tasks while nobody watches."""
+
+    topic: str
+    problem: str
+    remedy: str = ""
+    """Empty where a dashboard and a command each have their own."""
+
+
+TRUST, MODE, SETUP, CHECK, MACHINE = "trust", "mode", "set-up", "check", "machine"
+"""The values of `PlanWarning.topic`."""

@@ -1,0 +1,1 @@
+"""Planning tasks in the start form, and changing them in the list."""
