@@ -4,8 +4,8 @@ Anyone who opens the page acts as the user. So the server listens only on loopba
 presents the one-time token, and checks Host and Origin to keep other sites out. It is read-only without `--write`. Each
 page runs its own dashboard process, connected to the same engine.
 
-Browsers send a host's cookies to all its ports, so the page and its cookie are under a secret path (decision 0042).
-Behind an ssh tunnel the browser sees another port, so the page has only relative URLs (decision 0080).
+Browsers send a host's cookies to all its ports, so the page and its cookie are under a secret path.
+Behind an ssh tunnel the browser sees another port, so the page has only relative URLs.
 """
 
 from __future__ import annotations

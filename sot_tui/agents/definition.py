@@ -1,4 +1,4 @@
-"""The schema of an agent definition. Each built-in agent is one `AgentDefinition`; see docs/guide/agents.md."""
+"""The schema of an agent definition. Each built-in agent is one `AgentDefinition` (docs/reference/agents.md)."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Imports libraries without loading those of their dependencies that sot-tui rarely or never uses.
 
 Those dependencies would slow the dashboard's startup, and use memory in every process that hosts an agent's terminal.
-They are replaced by stubs that load the real module on first use, so the libraries still work normally (decisions 0054
-and 0055).
+They are replaced by stubs that load the real module on first use, so the libraries still work normally.
 
 Call these functions only at startup, while the process has one thread.
 """

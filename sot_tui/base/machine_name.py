@@ -1,4 +1,4 @@
-"""A stable name for this machine: the host name it had when sot-tui first ran on it (decision 0046).
+"""A stable name for this machine: the host name it had when sot-tui first ran on it (docs/internals/engine.md).
 
 A laptop may get a new host name on every network. But the name is part of agents' addresses, terminal records and
 session identity files, so the first one is stored in `machine.json`. The machine id is stored with it, so that the name

@@ -1,4 +1,4 @@
-"""The command-line parser that all commands use (decision 0043).
+"""The command-line parser that all commands use (docs/internals/departures.md).
 
 A command's options are read from the `Usage:` paragraph of its help, so the parser and the help cannot disagree. An
 option takes a value if the help shows a placeholder after it. An unknown option is an error and is never passed on as

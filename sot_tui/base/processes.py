@@ -351,8 +351,7 @@ def may_be_orphan_of_agent_terminal(pid: int) -> bool:
     """Return whether a process outside every agent terminal might have started in one and then detached.
 
     Always False on Linux, where a terminal's host process adopts its orphans and so remains their ancestor. macOS gives
-    orphans to launchd, so the result is True unless there is evidence that the process started elsewhere (decision
-    0068).
+    orphans to launchd, so the result is True unless there is evidence that the process started elsewhere.
     """
     if has_procfs():
         return False

@@ -1,4 +1,4 @@
-"""The format version number in sot-tui's own files (decision 0046).
+"""The format version number in sot-tui's own files (docs/internals/engine.md).
 
 A file without a number has format 1. A file with a newer format than this version supports is neither read nor
 replaced. Trying either raises an OSError, so callers treat it like any other file that they cannot read or write.

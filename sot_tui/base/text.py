@@ -83,7 +83,7 @@ def format_message_for_stdout(text: str) -> str:
     """Format a multi-line message for stdout so that its text cannot imitate the header of another message.
 
     On a terminal, the text is sanitized and continuation lines are indented. In a pipe, only lines that look like a
-    header are indented and quoted (decision 0041).
+    header are indented and quoted.
     """
     if not _is_output_stream_a_tty(1):
         lines = enumerate(text.splitlines(keepends=True))

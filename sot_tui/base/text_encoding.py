@@ -1,4 +1,4 @@
-"""Decodes text files in the encodings that editors save (decision 0043).
+"""Decodes text files in the encodings that editors save.
 
 UTF-8, UTF-16 and UTF-32 are detected. Latin-1 is indistinguishable from other 8-bit encodings, so it is rejected with
 the line number and a conversion command. No character is ever guessed, dropped or replaced.

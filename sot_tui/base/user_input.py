@@ -1,4 +1,4 @@
-"""Leniently parses values that the user types: booleans, addresses, paths and commands (decision 0043).
+"""Leniently parses values that the user types: booleans, addresses, paths and commands (docs/internals/departures.md).
 
 Subcommands, forms, settings and environment variables all use this. A spelling is accepted only if it is unambiguous,
 and an exact match always wins. Nothing is executed: the only shell syntax supported is quotes, backslashes, `~` and

@@ -274,7 +274,7 @@ def count_unread(
     write to inboxes. `wait_s` is the lock timeout, `$SOT_INBOX_READ_WAIT_SECS` by default; 0 means one attempt.
 
     The inbox's shared lock is held only to find where the unread lines start and end. They are parsed after it is
-    released, so that writers need not wait. That is safe because they are complete and flushed (decision 0020).
+    released, so that writers need not wait. That is safe because they are complete and flushed.
     """
     scan = _lock_inbox_and_find_unread_range(home, handle, manager, wait_s, batch=False, use_cache=limit is None)
     if scan is None:

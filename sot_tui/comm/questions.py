@@ -1,4 +1,4 @@
-"""Questions and answers between agents, sent as ordinary messages (decision 0050).
+"""Questions and answers between agents, sent as ordinary messages (docs/internals/departures.md).
 
 A message has five fixed JSON keys (FRM-01), so a question's id and choices go at the start of the message text. A
 question is open while it is in an inbox and the recipient has not recorded an answer to it. Reading questions takes no

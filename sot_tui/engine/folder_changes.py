@@ -1,4 +1,4 @@
-"""Watches folders with `watchfiles`, without waking the CPU while nothing changes (decision 0055).
+"""Watches folders with `watchfiles`, without waking the CPU while nothing changes (docs/internals/engine.md).
 
 The `watchfiles` thread loops: it sleeps one step, calls `stop_event.is_set()`, and checks for changes. On Linux, our
 `is_set` blocks until the kernel reports an event in one of the folders, so the thread stays idle and the step can be

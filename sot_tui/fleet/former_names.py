@@ -1,4 +1,4 @@
-"""Finds data stored under this machine's old host name, or an old path of the mail folder (decision 0042).
+"""Finds data stored under this machine's old host name, or an old path of the mail folder.
 
 Agent terminals are stored by host name, and drafts and opened-message marks by the mail folder's path. Renaming the
 machine or moving the folder therefore hides them.

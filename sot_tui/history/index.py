@@ -1,4 +1,4 @@
-"""A full-text index of transcripts, so that a search need not read every file (decision 0052).
+"""A full-text index of transcripts, so that a search need not read every file (docs/internals/agent-integration.md).
 
 It stores the words that occur in each conversation and, for short conversations, the messages themselves. A file that
 has changed since it was indexed is read directly. A missing, stale, busy or corrupt index therefore only makes a search

@@ -185,7 +185,7 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
 def build_hook_command(entry: HookSpec, program: str) -> str:
     """Return the shell command to write into an agent's settings for one hook.
 
-    The command prints nothing if sot-tui's executable is missing (decision 0038).
+    The command prints nothing if sot-tui's executable is missing.
     """
     return f"test -x {program}{_GUARD_SEPARATOR}{program} {entry.verb} {entry.words}"
 

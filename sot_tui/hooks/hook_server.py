@@ -1,4 +1,4 @@
-"""A long-lived process that runs the hooks before and after tool calls, for Claude Code's plugin (decision 0077).
+"""A long-lived process that runs the hooks before and after tool calls, for Claude Code's plugin.
 
 A request is two lines on stdin: `{"event": NAME, "env": {...}}`, then the hook's input. The response is the hook's
 output, followed by an empty line. Like an ordinary hook, this process is a child of the agent, so it identifies its

@@ -1,4 +1,4 @@
-"""Installs a Claude Code status line command that saves usage figures, then runs the user's command (decision 0053).
+"""Installs a Claude Code status line command that saves usage figures, then runs the user's command.
 
 The command runs several times a second, so it is just a few lines of sh. It needs none of sot-tui's files, so the
 user's status line keeps working if sot-tui is removed. The user's original command is its last argument, from which an

@@ -2,7 +2,7 @@
 
 The hook sets `stop_at` in the agent's registry entry (WAK-12), then checks the inbox. Each batch of new mail extends
 the turn once per session. An unanswered question also extends it once; after that, the sender is told that no answer
-came (decision 0050). A busy inbox is reported but does not extend the turn (RDR-05). Any other error in locking or
+came. A busy inbox is reported but does not extend the turn (RDR-05). Any other error in locking or
 counting the inbox extends the turn once, and is mentioned in every notice to the agent (RDR-07, RDR-09). When the turn
 ends, the agent's last `SITREP` line sets its status (WAK-15) and `stop_at` is cleared.
 

@@ -282,8 +282,7 @@ class SotApp(PatchedApp):
     def _refresh_time_dependent_displays(self) -> None:
         """Redraw the ages and other time-dependent text. Called once a second.
 
-        While the dashboard is idle, most calls draw nothing: state changes show at once, but ages can wait (decision
-        0055).
+        While the dashboard is idle, most calls draw nothing: state changes show at once, but ages can wait.
         """
         self._ticks += 1
         if self._fleet_update.is_pending:  # it redraws everything, as soon as the keys allow

@@ -1,4 +1,4 @@
-"""Decides how often to redraw times such as an agent's age while the user is idle (decision 0055)."""
+"""Decides how often to redraw times such as an agent's age while the user is idle."""
 
 from __future__ import annotations
 

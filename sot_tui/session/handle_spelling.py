@@ -1,4 +1,4 @@
-"""Resolves an address (handle) that was typed with `@` or in a different letter case (decision 0043).
+"""Resolves an address (handle) that was typed with `@` or in a different letter case (docs/internals/departures.md).
 
 Handles are case-sensitive (NAM-03), so `Docs` and `docs` can be two agents. A spelling that is or was in use is never
 corrected to another.

@@ -164,9 +164,7 @@ def resolve_identity(
     slot = _load_self_file(home, slot, raw_host, project)
     started_in = slot.root or environ.get("SOT_WORKSPACE_ROOT", "")
     if slot.row and not pin and is_claude_worktree_of(project.root, started_in):
-        context = context._replace(
-            project=build_project_for_folder(started_in)
-        )  # it keeps its address there (decision 0072)
+        context = context._replace(project=build_project_for_folder(started_in))  # it keeps its address there
     return _add_stored_handle_if_valid(home, environ, context._replace(self_file=slot), rebind=rebind)
 
 

@@ -1,4 +1,4 @@
-"""Lets a session register an address without taking over another session's (decision 0058).
+"""Lets a session register an address without taking over another session's (docs/internals/departures.md).
 
 This matters in terminals that sot-tui did not start. The protocol stores the address for all of them in one identity
 file (self file), and each registration overwrites it. If the file names another project, its contents are first moved

@@ -50,7 +50,7 @@ class JoinRequest(NamedTuple):
     """Whether to overwrite a self file that another project has claimed."""
     wait: RegistryLockTimeout = RegistryLockTimeout.RULED
     interactive: bool = False
-    """Whether a user is reading the output. Programs get only the protocol's lines, without advice (decision 0040)."""
+    """Whether a user is reading the output. Programs get only the protocol's lines, without advice."""
 
 
 def parse_expertise_topics(text: str) -> list[str]:

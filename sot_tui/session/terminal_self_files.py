@@ -1,7 +1,7 @@
 """Separate identity files for sessions outside the dashboard, which would otherwise all share one file.
 
 An identity file (self file) stores a session's address and project. A file named after a process expires with that
-process. A file named after a project persists, as the shared file does (decision 0058).
+process. A file named after a project persists, as the shared file does.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ Examples:
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name ADDRESS]
                      [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
 
-AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or one of your own (docs/guide/agents.md).
+AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or your own (docs/reference/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
 It is named after its project. To run a second agent in the same project, use `sot-tui worktree-new`.
 An agent that has ended in FOLDER is replaced. The task is your first prompt; from an agent, it is sent as a message.

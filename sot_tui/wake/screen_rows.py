@@ -1,7 +1,7 @@
 """The rows of an emulated screen, in three forms: mutable cells, a frozen copy, and a history entry.
 
 A wide character takes two cells, and no row is ever left with half of one. A line of log output is stored as raw text
-until its cells are needed, since most lines scroll through the screen and history unseen (decision 0054).
+until its cells are needed, since most lines scroll through the screen and history unseen.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Compares this program's version with the running engine's, and gives upgrade advice (decision 0067)."""
+"""Compares this program's version with the running engine's, and gives upgrade advice (docs/internals/engine.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lists the changed files of a checkout without writing to its repository (decision 0049).
+"""Lists the changed files of a checkout without writing to its repository (docs/internals/merging.md).
 
 The working files are saved as a git tree, using a small temporary index and an object folder outside the repository.
 Every comparison is then between two trees. None of the repository's locks is taken, which rules out `git diff`: it

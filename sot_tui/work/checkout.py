@@ -1,4 +1,4 @@
-"""Finds the git checkout that contains a folder: its top folder, branch and base branch (decision 0049).
+"""Finds the git checkout that contains a folder: its top folder, branch and base branch.
 
 A linked worktree's base comes from `branches.base_branch`, and the main worktree's is the repository's default branch.
 The cost does not depend on the number of files.

@@ -1,4 +1,4 @@
-"""Predicts which checkouts would conflict with their base branch or with each other (decision 0073).
+"""Predicts which checkouts would conflict with their base branch or with each other (docs/internals/merging.md).
 
 Uncommitted changes are included, because they can be committed as part of a merge. Two versions are test-merged only if
 both changed the same file. The result is cached until either version changes.

@@ -1,4 +1,4 @@
-"""Per-project settings, and the project's set-up and check commands (decision 0048).
+"""Per-project settings, and the project's set-up and check commands (docs/internals/merging.md).
 
 The settings are stored in git's config (`git config sot-tui.check 'make test'`), so a clone or a branch can never
 supply a command. An agent can write them too, so the user must confirm a set-up command that is new to a repository

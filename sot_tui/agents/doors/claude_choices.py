@@ -2,7 +2,7 @@
 
 The options keep the dialog's order. A hook's input does not list them, so they are read from the screen if possible,
 and predicted otherwise. The dialog has several variants, so a predicted option 2 (say) is a "Yes" only if option 2 is a
-"Yes" in all of them (decision 0062).
+"Yes" in all of them.
 """
 
 from __future__ import annotations

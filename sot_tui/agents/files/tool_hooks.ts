@@ -1,4 +1,4 @@
-// Runs sot-tui's hooks around tool calls without starting a process for each one (decision 0077).
+// Runs sot-tui's hooks around tool calls without starting a process for each one (docs/internals/agent-integration.md).
 //
 // The hooks stay in the user's settings files. While this module is loaded, it hides them from Claude Code's merged
 // settings and sends their input to one long-lived `sot-tui hook serve`, which runs the same code. Wherever the module

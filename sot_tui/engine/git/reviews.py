@@ -1,4 +1,4 @@
-"""Serves code reviews to dashboards, and ends the review of a worktree that has been removed (decision 0073).
+"""Serves code reviews to dashboards, and ends the review of a worktree that has been removed.
 
 When a review ends this way, its unsent comments are saved as a message draft, so that the user can still send them.
 """

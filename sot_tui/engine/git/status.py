@@ -1,4 +1,4 @@
-"""Keeps the git status and the predicted conflicts of the agents' folders up to date (decisions 0049 and 0073).
+"""Keeps the git status and the predicted conflicts of the agents' folders up to date (docs/internals/merging.md).
 
 Git runs for a folder when it first appears, when an agent in it ends a turn, when its `.git` changes and when the user
 selects it. The selected folder never waits for the others. While no dashboard is open, git does not run at all.

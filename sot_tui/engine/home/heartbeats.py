@@ -2,7 +2,7 @@
 
 Each refresh (heartbeat) writes the registry, and any write removes a registry lock left by a dead process. The user
 should be the one to decide on that removal. So heartbeats pause while the dialog for removing the lock is open. They
-also pause for up to five minutes if such a lock exists while a dashboard is open (decision 0047).
+also pause for up to five minutes if such a lock exists while a dashboard is open.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class RegistryHeartbeatSender:
         self.set_phone_answers_enabled(self._phone)
 
     def set_phone_answers_enabled(self, enabled: bool) -> None:
-        """Record whether the user can answer from their phone, in which case they count as online (decision 0051)."""
+        """Record whether the user can answer from their phone, in which case they count as online."""
         self._phone = enabled
         (self._reachable.set if self._window or enabled else self._reachable.clear)()
 

@@ -52,7 +52,7 @@ def can_path_affect_dashboard(home: CommHome, path: str) -> bool:
 class MailboxChangeTracker:
     """Tracks which mailboxes may have changed since the last scan.
 
-    Unless file events are reliable, every mailbox counts as possibly changed (decision 0055).
+    Unless file events are reliable, every mailbox counts as possibly changed.
     """
 
     def __init__(self) -> None:

@@ -7,8 +7,8 @@ On any other machine it forwards the message to the hub once and relays the repl
 delivered only to a local address, and is never forwarded.
 
 An `ok` reply means that the message is flushed to disk. Each blocking step has its own thread, so a locked inbox delays
-no other request. Messages that arrive while their inbox is being written are written together next, then answered
-(decision 0035). A message is not appended if its sender would time out before the reply.
+no other request. Messages that arrive while their inbox is being written are written together next, then answered.
+A message is not appended if its sender would time out before the reply.
 """
 
 from __future__ import annotations

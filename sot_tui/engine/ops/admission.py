@@ -2,7 +2,7 @@
 
 The first frame must be a `hello` request (docs/reference/socket.md). The checks run in this order: it parses, its
 protocol version matches, it names its host and account, and it uses the message folder that this daemon serves. The
-kernel has already verified the client's OS account, so the name in the hello grants no access (decision 0041). A
+kernel has already verified the client's OS account, so the name in the hello grants no access. A
 rejected connection gets exactly one error and nothing else. This module does no I/O and keeps no state.
 """
 

@@ -1,6 +1,6 @@
 """Follows the pull requests of this machine's agents, and publishes them as `Fleet.pull_requests`.
 
-GitHub is queried once a minute for each repository in which an agent has an open pull request (decision 0074). Other
+GitHub is queried once a minute for each repository in which an agent has an open pull request. Other
 repositories are queried only when a branch has a newly pushed commit, or an agent's answer mentions a pull request.
 Polling runs no git commands. Results are cached in a file. Other processes write that file too, so it is reread when it
 changes.

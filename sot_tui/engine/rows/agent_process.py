@@ -195,7 +195,7 @@ class AgentProcess:
 def _become_subreaper() -> None:
     """Become a child subreaper, so that the agent's daemonized descendants stay below this process.
 
-    Otherwise they could pass for processes that the user started (decision 0041). macOS has no subreapers, and relies
+    Otherwise they could pass for processes that the user started. macOS has no subreapers, and relies
     on `processes.may_be_orphan_of_agent_terminal` instead.
     """
     if sys.platform == "linux":

@@ -316,7 +316,7 @@ class CapsuleLoop:
     def _wait_for_events(self) -> list[tuple[selectors.SelectorKey, int]]:
         """Wait for the terminal, a client or a signal.
 
-        While nobody views the terminal, its output is read in batches, which is cheaper (decision 0054).
+        While nobody views the terminal, its output is read in batches, which is cheaper.
         """
         run, timeout = self._run, self._seconds_until_next_deadline()
         if not timeout or self._server.has_waiting_viewers:

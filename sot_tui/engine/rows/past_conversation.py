@@ -1,4 +1,4 @@
-"""Starts an agent that resumes a past conversation, or a fork of it (decision 0052).
+"""Starts an agent that resumes a past conversation, or a fork of it.
 
 A folder has at most one agent terminal (row). If it already has one, that terminal is switched to the requested
 conversation. All possible checks run before a running agent is stopped or a worktree is created.

@@ -45,7 +45,7 @@ POLL_SECS = 2.0
 HEALTHY_POLL_SECS = 6.0
 """The longer poll interval for a healthy, connected capsule. An exit or crash closes the socket immediately."""
 HEALTHY_POLLS_PER_SEC = 2
-"""The most polls of all healthy capsules together. They only find a capsule that hangs (decision 0082)."""
+"""The most polls of all healthy capsules together. They only find a capsule that hangs."""
 CRASH_PAUSES = (1.0, 3.0, 7.0, 15.0, 30.0)
 """Seconds before each successive restart of a crashed capsule (docs/reference/socket.md)."""
 

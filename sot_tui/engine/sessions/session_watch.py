@@ -60,7 +60,7 @@ FOLLOW_UP_SECS = 0.5
 """The delay of the extra scan after a change, because an agent writes its transcript shortly after its state."""
 
 IDLE_SESSIONS_PER_PAUSE = 8
-"""While all sessions are idle, each group of this many adds one pause between scans (decision 0082)."""
+"""While all sessions are idle, each group of this many adds one pause between scans."""
 
 
 class SessionWatcher:

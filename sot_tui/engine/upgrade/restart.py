@@ -1,7 +1,7 @@
 """Starts, stops and replaces the daemon. Agents keep running throughout, and the next engine reconnects to them.
 
 A process is signalled only while the kernel shows that it holds the engine's lock. A dashboard is never signalled, and
-a daemon that runs as a service is restarted by its service manager, so that it stays supervised (decision 0067).
+a daemon that runs as a service is restarted by its service manager, so that it stays supervised.
 """
 
 from __future__ import annotations

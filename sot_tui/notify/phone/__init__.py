@@ -1,1 +1,1 @@
-"""Answering from the phone: sends pushes with buttons, and reads the taps from an ntfy topic (decision 0051)."""
+"""Answering from the phone: sends pushes with buttons, and reads the taps from an ntfy topic."""

@@ -1,4 +1,4 @@
-"""Decides whether allowing a request from the phone takes one tap, two, or is refused (decision 0064)."""
+"""Decides whether allowing a request from the phone takes one tap, two, or is refused (docs/internals/phone.md)."""
 
 from __future__ import annotations
 

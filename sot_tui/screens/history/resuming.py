@@ -1,4 +1,4 @@
-"""Resumes or forks a past conversation as a new agent (decision 0052).
+"""Resumes or forks a past conversation as a new agent.
 
 Asks the user how to proceed if, for example, its folder is in use or its worktree was removed.
 """

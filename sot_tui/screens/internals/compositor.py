@@ -1,4 +1,4 @@
-"""A faster replacement for Textual's compositor (decision 0082), and readers for the updates that it produces."""
+"""A faster replacement for Textual's compositor, and readers for the updates that it produces."""
 
 from __future__ import annotations
 

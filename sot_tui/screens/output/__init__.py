@@ -1,1 +1,1 @@
-"""Turns Textual's screen updates into the fewest bytes for the user's terminal (decision 0078)."""
+"""Turns Textual's screen updates into the fewest bytes for the user's terminal (docs/internals/dashboard.md)."""

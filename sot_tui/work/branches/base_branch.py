@@ -1,4 +1,4 @@
-"""Finds a linked worktree's base: the branch that its work is compared with and merged into (decision 0072).
+"""Finds a linked worktree's base: the branch that its work is compared with and merged into.
 
 The search begins with the branch that the worktree was created from. sot-tui records that branch for its own worktrees,
 and reads git's reflogs for all others. Renames are followed. If the branch has been deleted, or belongs to another

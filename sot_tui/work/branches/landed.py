@@ -1,4 +1,4 @@
-"""Decides which of a branch's commits are currently merged into its target branch (decision 0072).
+"""Decides which of a branch's commits are currently merged into its target branch (docs/internals/merging.md).
 
 Merging, clean-up, the history and pull requests all use `compare_commit_with_target_branch`. It looks at the target's
 current history and content, never at a record that a merge once happened. So it notices a reset, a revert, and a squash

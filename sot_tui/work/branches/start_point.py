@@ -1,4 +1,4 @@
-"""Chooses the commit that a new worktree starts from, after fetching its base (decision 0072).
+"""Chooses the commit that a new worktree starts from, after fetching its base.
 
 The fetch is limited in time, never prompts, and moves only the base's remote-tracking ref. If it fails, the last
 fetched state is used.

@@ -1,4 +1,4 @@
-"""The scratch worktree, in which a merge is built and checked (decision 0070).
+"""The scratch worktree, in which a merge is built and checked (docs/internals/merging.md).
 
 It belongs to a separate small repository, which shares the objects and settings of the user's repository and has a copy
 of its refs. So the target branch can be checked out under its real name, `git worktree list` does not show the scratch

@@ -1,7 +1,7 @@
 """Stores the user's code review of a folder: comments, the version last seen, and the files marked as viewed.
 
 Each review is a folder in `tui/reviews/`, and each comment a separate file in it. A review also records which worktree
-it is about, so that a later worktree at the same path does not inherit it (decision 0073).
+it is about, so that a later worktree at the same path does not inherit it.
 """
 
 from __future__ import annotations

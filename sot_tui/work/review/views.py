@@ -2,7 +2,7 @@
 
 If the agent has merged or rebased since the user last looked, the first diff would include the base branch's new
 changes. To avoid that, the version that the user saw is merged with the newer base before comparing. The diff then
-shows only the agent's own changes, including anything that it dropped while resolving a conflict (decision 0073).
+shows only the agent's own changes, including anything that it dropped while resolving a conflict.
 """
 
 from __future__ import annotations

@@ -134,7 +134,7 @@ async def test_hello_when_it_does_not_say_who_is_there_then_refused(
 async def test_hello_when_a_host_has_said_two_accounts_then_nobody_is_shut_out(
     one: InProcessDaemon,
 ) -> None:
-    """RES-03: our daemon never gives this reason, for the kernel has proved the account (decision 0041)."""
+    """RES-03: our daemon never gives this reason, for the kernel has proved the account."""
     async with ControlClient(one.path) as early:
         await early.send_hello(os_user="uid:1000")
         for user in ("uid:1001", "uid:1000", "uid:1002"):

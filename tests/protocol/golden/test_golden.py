@@ -91,15 +91,14 @@ def _check(group: str, ids: list[str], rows: int) -> None:
 
 
 def test_verdicts_when_read_then_each_case_the_contract_does_not_bear_out_is_decided_by_name() -> None:
-    """A case that is not followed gets the contract's answer, and here is said which clause or decision that is."""
+    """A case that is not followed gets the contract's answer, and here is said which clause or departure that is."""
     cases = [json.loads(path.read_text(encoding="utf-8")) for path in CASES.glob("*.json")]
     undecided = {case["id"] for case in cases if verdicts.is_undecided(case)}
     assert undecided <= set(verdicts.table()) <= {case["id"] for case in cases}
     clauses = re.findall(r"^\| ([A-Z0-9]+-\d+) \|", (DOCS / "clauses.md").read_text("utf-8"), re.MULTILINE)
-    records = [path.name[:4] for path in (DOCS / "decisions").rglob("*.md")]
+    sections = dict(part.split("\n", 1) for part in (DOCS / "departures.md").read_text("utf-8").split("\n## ")[1:])
     for name, verdict in verdicts.table().items():
         assert verdict.decided_by, name
-        assert set(verdict.decided_by) <= {*clauses, *records}, name
+        assert set(verdict.decided_by) <= {*clauses, *sections}, name
         if name not in undecided:  # it is said to agree, and cannot be right
-            (record,) = (DOCS / "decisions").rglob(f"{verdict.decided_by[0]}-*.md")
-            assert f"`{name}`" in record.read_text(encoding="utf-8")
+            assert f"`{name}`" in sections[verdict.decided_by[0]]

@@ -1,7 +1,7 @@
 """Reads `verdicts.txt`, which lists the golden cases that the protocol contradicts or does not cover.
 
 It has a line for each case where the case or one of its steps is marked `differs` or `silent`, and for one that is
-marked as agreeing but cannot. A line gives the case's id, the rules or decision records that settle it, and the outputs
+marked as agreeing but cannot. A line gives the case's id, the rules or departures that settle it, and the outputs
 in which we differ from the recording. So no such case is skipped silently, and no new difference goes unnoticed.
 """
 
@@ -18,7 +18,7 @@ class Verdict(NamedTuple):
     """One line of `verdicts.txt`."""
 
     decided_by: tuple[str, ...]
-    """Protocol rule ids, or numbers of decision records."""
+    """Protocol rule ids, or headings of docs/internals/departures.md."""
     differs_in: tuple[str, ...]
     """`2:stdout` means an output of step 2, and `after` means the comm home's final contents."""
 

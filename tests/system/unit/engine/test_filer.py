@@ -1,4 +1,4 @@
-"""What comes for one inbox while lines are being filed there goes in together (decision 0035)."""
+"""What comes for one inbox while lines are being filed there goes in together (docs/internals/departures.md)."""
 
 from __future__ import annotations
 
