@@ -22,6 +22,7 @@ from sot_tui.fleet.values import (
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values import (
@@ -65,6 +66,8 @@ class _AgentParts(NamedTuple):
     """Its queue, if a prompt could not be delivered and the user must act."""
     queue: PromptQueue
     pull_request: PullRequestStatus
+    check: WorkCheck | None = None
+    """It may be from an earlier turn, so read it with `get_current_check`."""
     planned: PlannedTask | None = None
     """The task that it stands for until that starts. It then has no other parts."""
 

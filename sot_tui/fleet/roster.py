@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet, PendingAgentRequest, RowSnapshot
 
 _BUSY_FIELDS = ("rows", "sessions", "mail")
-_QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests", "planned")
+_QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests", "checks", "planned")
 JOINED_FIELDS = ("agents", *_BUSY_FIELDS, *_QUIET_FIELDS)
 """The fields of the fleet that are shared out among the views."""
 _read_busy_fields = attrgetter(*_BUSY_FIELDS)
@@ -196,6 +196,8 @@ class Roster:
             fleet.queues.get(agent_keys.make_queue_key(row, session), NO_QUEUE) if fleet.queues else NO_QUEUE,
             NO_PULL_REQUEST,
         )
+        if agent.id in fleet.checks:
+            agent = agent._replace(check=fleet.checks[agent.id])
         if fleet.pull_requests and is_local and not agent.is_user:
             return agent._replace(pull_request=fleet.pull_requests.get(agent.work_folder, NO_PULL_REQUEST))
         return agent

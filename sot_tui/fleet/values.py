@@ -9,6 +9,7 @@ from sot_tui.agents.report import NO_REPORT, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink  # noqa: TC001  (as below)
 from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a fleet uses its annotations)
 from sot_tui.base.clock import is_last_seen_recent
+from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (as above)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
@@ -453,6 +454,8 @@ class Fleet(NamedTuple):
     """The host name that ends this machine's generated addresses. Unlike `host`, it ignores `SOT_SELF_HOST`."""
     planned: Mapping[str, PlannedTask] = MappingProxyType({})
     """The tasks that wait to start, by id."""
+    checks: Mapping[str, WorkCheck] = MappingProxyType({})
+    """By `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""
 
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""

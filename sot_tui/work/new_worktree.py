@@ -12,7 +12,7 @@ from contextlib import suppress
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git, ignored_files, worktree_hooks, worktree_journal, worktrees
-from sot_tui.work.branches import base_branch, refs, start_point
+from sot_tui.work.branches import base_branch, refs, stacked, start_point
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.working_copy import setup_command
 from sot_tui.work.worktrees import WorktreeOrigin
@@ -30,11 +30,13 @@ class NewWorktree(NamedTuple):
     """Warnings for the user. None of them prevented the creation."""
 
 
-def create_worktree(folder: str, shortname: str, requested_base: str = "", *, tip: str = "") -> NewWorktree:
+def create_worktree(
+    folder: str, shortname: str, requested_base: str = "", *, tip: str = "", stack_on: str = ""
+) -> NewWorktree:
     """Create a worktree on a new branch from `requested_base`, by default the main checkout's branch.
 
-    `tip` is a commit with earlier work on that base, for the branch to begin at. Raises SotError if nothing was
-    created.
+    `tip` is a commit with earlier work on that base, for the branch to begin at. `stack_on` is the base's own
+    checked work (`WorkCheck.commit`), which does not count as the new branch's. Raises SotError if nothing was created.
     """
     if not worktrees.is_valid_worktree_name(shortname):
         raise RefusedError("a branch name has up to 40 letters, digits, dots, dashes and underscores")
@@ -49,7 +51,11 @@ def create_worktree(folder: str, shortname: str, requested_base: str = "", *, ti
             raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
         if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
             raise RefusedError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
-        start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)
+        if stack_on:
+            stacked.prepare_stacking(top, requested_base, stack_on)
+            start = start_point.BranchStartPoint(stack_on, requested_base, requested_base)
+        else:
+            start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)
         fallbacks = (
             base_branch.BaseBranchFinder(GitReader(top), common).list_base_branch_chain(start.base)
             if start.base

@@ -1,4 +1,4 @@
-"""Records which set-up and teardown commands the user has approved in a repository.
+"""Records which commands the user has approved in a repository, and whether its check may run after each turn.
 
 An agent can write git's settings, so an approval is stored outside the repository, as an empty file in `tui/set-ups/`.
 """
@@ -6,6 +6,7 @@ An agent can write git's settings, so an approval is stored outside the reposito
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
@@ -17,13 +18,19 @@ if TYPE_CHECKING:
 
 HOW_TO_ANSWER = "press = in the dashboard"
 _POLL_SECS = 0.5
+_EACH_TURN = "\0each turn"
+"""No command contains a NUL."""
+
+
+def get_approvals_folder() -> str:
+    return f"{paths.tui_state_folder(os.environ)}/set-ups"
 
 
 def _get_approval_path(common: str, command: str) -> str:
     import hashlib  # noqa: PLC0415  (slow to import)
 
     digest = hashlib.sha256(os.fsencode(f"{common}/worktrees\0{command}")).hexdigest()
-    return f"{paths.tui_state_folder(os.environ)}/set-ups/{digest}"
+    return f"{get_approvals_folder()}/{digest}"
 
 
 def is_approved(common: str, command: str) -> bool:
@@ -36,6 +43,19 @@ def approve(common: str, command: str) -> None:
     path = _get_approval_path(common, command)
     paths.make_folder(Disk(), os.path.dirname(path))
     os.close(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600))
+
+
+def checks_turns(common: str) -> bool:
+    """Return whether the user chose to have every finished turn in a repository checked."""
+    return is_approved(common, _EACH_TURN)
+
+
+def set_checks_turns(common: str, *, enabled: bool) -> None:
+    if enabled:
+        approve(common, _EACH_TURN)
+    else:
+        with suppress(FileNotFoundError):
+            os.unlink(_get_approval_path(common, _EACH_TURN))
 
 
 def ask_in_terminal(common: str, kind: str, read_command: Callable[[], str]) -> str | None:

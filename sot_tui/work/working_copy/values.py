@@ -24,3 +24,7 @@ class ProjectQuestion(NamedTuple):
     """There is something to propose, and the user has neither accepted nor declined yet."""
     is_setup_approved: bool = True
     is_teardown_approved: bool = True
+    is_check_approved: bool = True
+    """A merge shows its check first, so only a check at a turn's end needs approval."""
+    checks_turns: bool | None = None
+    """Whether the check runs at each turn's end. None from an engine that cannot do that."""

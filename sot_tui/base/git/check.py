@@ -1,0 +1,54 @@
+"""The result of a project's check on an agent's work, shared by the code that runs it and the display code."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from sot_tui.base.light_typing import NamedTuple
+
+MAX_TRIES = 10
+
+
+class CheckState(Enum):
+    """The values are those of `list --json`."""
+
+    AFTER_TURN = "after_turn"
+    """The check will run when the agent has finished a turn."""
+    CHECKING = "checking"
+    """It runs, or waits for other checks or a merge."""
+    PASSED = "passed"
+    FAILED = "failed"
+    """The work fails the set-up or the check, exceeds the time limit, or conflicts with its base."""
+    BASE_FAILS = "base_fails"
+    """The base fails without the agent's work too."""
+    NO_CHANGES = "no_changes"
+    """The agent changed nothing, or its work has been merged."""
+    NOT_RUN = "not_run"
+
+
+class WorkCheck(NamedTuple):
+    """The check of one agent's work. All text is untrusted."""
+
+    state: CheckState = CheckState.AFTER_TURN
+    summary: str = ""
+    """One line: what failed, or why the check did not run."""
+    at: float = 0.0
+    turn: float = 0.0
+    """Identifies the turn whose work was checked; 0 if unknown."""
+    branch: str = ""
+    base: str = ""
+    commit: str = ""
+    """The work with its uncommitted files, before merging. The same work always has the same commit."""
+    repository: str = ""
+    """The git folder that the project's worktrees share."""
+    changed_tests: tuple[str, ...] = ()
+    """The first few tests and files of the check itself that were changed or deleted on the way to a pass."""
+    attempt: int = 1
+    tries: int = 0
+    """How many attempts the user allowed, counting the first."""
+    will_retry: bool = False
+    """The failure is on its way to the agent."""
+
+    @property
+    def is_final(self) -> bool:
+        return self.state not in {CheckState.AFTER_TURN, CheckState.CHECKING} and not self.will_retry

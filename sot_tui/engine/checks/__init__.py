@@ -1,0 +1,1 @@
+"""Checks finished turns in the background, and sends failures back for another try."""

@@ -1,0 +1,112 @@
+"""What the engine remembers about checks, and the file that keeps it across restarts (`tui/checks.json`)."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from sot_tui.base import json_values, paths
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.git.check import MAX_TRIES, WorkCheck
+from sot_tui.base.json_file import JsonFile
+from sot_tui.work.checks.values import CheckDetails
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.core import EngineCore
+
+_MAX_FILE_BYTES = 1 << 26
+
+
+class CheckRequest(NamedTuple):
+    """The user's wish to have the work in a folder checked. It is kept until an agent there takes it over."""
+
+    folder: str
+    tries: int
+    at: float
+
+
+class CheckRecord(NamedTuple):
+    agent: str
+    folder: str
+    check: WorkCheck = WorkCheck()
+    details: CheckDetails = CheckDetails()
+    """Those of the last check that finished."""
+    is_requested: bool = False
+    """It is checked whatever the project chose."""
+    may_retry: bool = False
+    tried: tuple[str, ...] = ()
+    """The trees that were sent back."""
+    prompt_id: str = ""
+    """That of the last try's prompt. It is stored first, so that a restart cannot send the prompt twice."""
+    is_prompt_queued: bool = False
+
+
+class StoredChecks(NamedTuple):
+    records: tuple[CheckRecord, ...] = ()
+    requests: tuple[CheckRequest, ...] = ()
+
+
+def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
+    return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/checks.json", _MAX_FILE_BYTES)
+
+
+def _parse(fields: dict[str, Any]) -> StoredChecks:
+    stored: StoredChecks = json_values.decode_stored(StoredChecks, json.loads(fields["checks"]))
+    return stored
+
+
+class CheckStore:
+    """Change `records` and `requests`, then call `save`. Failures raise RefusedError."""
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._file = core, _open_file(core.home, core.environ)
+        self.records: dict[str, CheckRecord] = {}
+        self.requests: dict[str, CheckRequest] = {}
+        self.changed = asyncio.Event()
+        """Wakes the service."""
+        self._saved: StoredChecks | None = None
+        self._lock = asyncio.Lock()
+
+    async def request_checks(self, folder: str, tries: int = 0) -> None:
+        """Have the work in a folder checked after each turn, even if its project did not choose that.
+
+        Neither the folder nor its agent need exist yet. An agent that has already finished is checked now. `tries`
+        counts the first attempt, and 0 leaves an earlier number as it is.
+        """
+        if not 0 <= tries <= MAX_TRIES:
+            raise RefusedError(f"a task has up to {MAX_TRIES} tries")
+        await self.load()
+        folder = await self._core.pool.run(partial(os.path.realpath, folder))
+        if tries or folder not in self.requests:
+            self.requests[folder] = CheckRequest(folder, tries, self._core.home.clock.now())
+        await self.save()
+        self.changed.set()
+
+    async def load(self) -> None:
+        async with self._lock:
+            if self._saved is None:
+                read = partial(self._file.read_or_default_only_if_missing, _parse, StoredChecks())
+                try:
+                    self._saved = await self._core.run_in_thread("desk", read)
+                except UnreadableError as error:
+                    raise RefusedError(error.message) from error
+                self.records = {record.agent: record for record in self._saved.records}
+                self.requests = {request.folder: request for request in self._saved.requests}
+
+    async def save(self) -> None:
+        async with self._lock:
+            current = StoredChecks(tuple(self.records.values()), tuple(self.requests.values()))
+            if current != self._saved:
+                # As ASCII text, because a path that is not UTF-8 has no form in strict JSON.
+                fields = {"checks": json.dumps(json_values.encode_value(current))}
+                try:
+                    await self._core.run_in_thread("desk", partial(self._file.write_or_raise_user_error, fields))
+                except UnreadableError as error:
+                    raise RefusedError(error.message) from error
+                self._saved = current

@@ -1,0 +1,1 @@
+"""Runs the check of a project on work that has not been merged yet."""

@@ -1,0 +1,37 @@
+"""What a check's worker is given and returns."""
+
+from __future__ import annotations
+
+from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (decoding uses the annotations)
+from sot_tui.base.light_typing import NamedTuple
+
+
+class CheckInputs(NamedTuple):
+    """Tells whether anything that a result depends on has changed."""
+
+    digest: str = ""
+    refs: tuple[str, ...] = ()
+    watched: tuple[str, ...] = ()
+    """Files that change with the refs, the commands and their approval."""
+    is_main_checkout: bool = False
+
+
+class CheckDetails(NamedTuple):
+    """The parts of a result that dashboards do not need in the fleet. All text is untrusted."""
+
+    inputs: CheckInputs = CheckInputs()
+    command: str = ""
+    message: str = ""
+    output: tuple[str, ...] = ()
+    fix_prompt: str = ""
+    work_tree: str = ""
+    """The git tree of the agent's files."""
+    failed_tree: str = ""
+    """The first merged tree that failed since the last pass, and in `failed_base` what it was merged with."""
+    failed_base: str = ""
+    changed_tests: tuple[str, ...] = ()
+
+
+class CheckReport(NamedTuple):
+    check: WorkCheck
+    details: CheckDetails
