@@ -49,7 +49,7 @@ class _Project:
         agent.write_text(f"#!/bin/sh\ntest -e .env && test -e .venv/bin/python && touch {self._ready} && exec cat\n")
         agent.chmod(0o755)
         self._dashboard = machine.start_in_tmux("sot-tui")
-        self._dashboard.wait_for_text(" You ")
+        self._dashboard.wait_for_text("m messages")
         self._setup = ""
 
     def set_up_with(self, command: str) -> None:

@@ -135,7 +135,7 @@ class DashboardUser(ClaudeUser):
         super().__init__(machine, api)
         self.dashboard = machine.start_in_tmux("sot-tui")
         until(lambda: machine.ask("ping"), self.dashboard.text)
-        self.dashboard.wait_for_text(" You ")
+        self.dashboard.wait_for_text("m messages")
 
     def time_start(self) -> float:
         if self.agent:

@@ -110,7 +110,7 @@ _ACTIONS = (
         "messages",
         ("m",),
         "messages",
-        'Read this agent\'s messages, or your own if "You" is selected.',
+        'Read this agent\'s messages, or your own if "You" or nothing is selected.',
     ),
     UserAction(KeyContext.AGENTS, "wall", ("w",), "grid view", "Watch up to nine agents side by side."),
     UserAction(
@@ -491,8 +491,11 @@ _ACTIONS = (
     UserAction(KeyContext.MERGE, "reply", ("r",), "ask agent", "Ask the agent to resolve, fix or commit.", writes=True),
     UserAction(KeyContext.MERGE, "back", ("escape", "n"), "cancel", "Close, and stop a running check."),
     UserAction(KeyContext.MERGE, "background", ("z",), "background", "Go back to the list while the merge continues."),
+    UserAction(KeyContext.MERGE, "details", ("I",), "details", "Show or fold the whole plan.", gives_way=True),
     UserAction(KeyContext.MERGE, "method", ("M",), "method", "Switch between merge, squash, rebase and pull request."),
-    UserAction(KeyContext.MERGE, "commit", ("S",), "commit", "Commit the uncommitted work first, or leave it out."),
+    UserAction(
+        KeyContext.MERGE, "commit", ("S",), "uncommitted", "Commit the uncommitted work first, or leave it out."
+    ),
     UserAction(KeyContext.MERGE, "target", ("B",), "target", "Choose the branch to merge into."),
     UserAction(
         KeyContext.MERGE,
@@ -580,6 +583,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.CLEAR_LOCK, "previous_button", ("left",), "", "Go to the button on the left."),
     UserAction(KeyContext.CLEAR_LOCK, "next_button", ("right",), "", "Go to the button on the right."),
+    UserAction(KeyContext.HELP, "next_view", ("tab",), "", "Show all keys, or the everyday ones.", gives_way=True),
     UserAction(KeyContext.HELP, "back", ("escape", "question_mark", "f1", "enter", "q"), "close", "Close the help."),
     UserAction(KeyContext.FILTER, "accept", ("enter",), "keep filter", "Keep the filter, and go to the list."),
     UserAction(KeyContext.FILTER, "back", ("escape",), "show all", "Clear the filter."),
@@ -606,7 +610,7 @@ TABLE = tuple(
     action._replace(keys=(*action.keys, *(KEYS_WITHOUT_FN[key] for key in action.keys if key in KEYS_WITHOUT_FN)))
     for action in _ACTIONS
 )
-"""Every action, in key line order: the most used come first."""
+"""Every action, the most used first. That is the order of a key line, except as `keys/everyday.py` says."""
 
 _BY_NAME = {(action.where, action.name): action for action in TABLE}
 

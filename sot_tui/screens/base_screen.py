@@ -229,7 +229,7 @@ class BaseScreen(PatchedScreen[T]):
                 for action in list_actions_for_key_hints(self.get_text_field_key_context() or where)
                 if action.where is not where or self.should_show_key_hint(action.name)
             ]
-            first = {name: rank for rank, name in enumerate(self.list_most_useful_actions())}
+            first = {name: rank for rank, name in enumerate(dict.fromkeys(self.list_most_useful_actions()))}
             shown.sort(key=lambda action: first.get(action.name, len(first)))
             line.show_hints(
                 (action._replace(label=self.get_key_hint_label(action)) for action in shown),
@@ -237,7 +237,7 @@ class BaseScreen(PatchedScreen[T]):
             )
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
-        """Return the names of the actions whose key hints are shown first. Other hints keep their default order."""
+        """Return the names of the actions whose key hints get room first. Other hints keep their default order."""
         return ()
 
     def get_key_hint_label(self, action: actions.UserAction) -> str:

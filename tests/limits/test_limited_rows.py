@@ -55,7 +55,7 @@ def test_rows_when_limited_then_one_need_one_push_and_one_key_that_spares_a_draf
     drafted.wait_for_text("my draft")
     assert [need["kind"] for need in machine.ask("tui.needs")["needs"]] == ["limited"]
     terminal = open_dashboard(120, 40)
-    terminal.wait_for_text("1 needs you")
+    terminal.wait_for_text("1 stopped")
     until(lambda: any("limit" in body for body in topic.bodies) and logged(machine, "on_limited"))
     terminal.press("C")
     until(lambda: logged(machine, "Told 3 agents to continue"), terminal.text)

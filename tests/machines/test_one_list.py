@@ -54,7 +54,7 @@ async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_
     await ask_on(atlas, "which branch?")
     async with dashboard(comm_home, api={"state": "working"}) as opened:
         await opened.until(lambda: opened.lines.line_keys[:2] == ("@atlas/api", "api"), "the remote need comes first")
-        await opened.until(lambda: "1 needs you" in opened.widget_text("#top"))
+        await opened.until(lambda: "1 asks" in opened.widget_text("#top"))
         assert "api@atlas" in opened.screen_text()
         tab = build_terminal_tab_title_and_status(opened.app.window_state)
         assert (tab.title, tab.status.state) == ("sot box: 1 needs you, 1 working", "blocked")

@@ -81,7 +81,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.wait_for_text("assert RATE")
     assert not terminal.has_text("RATE = 2")
     terminal.press("M")
-    terminal.wait_for_text("Ends alpha/cart")
+    terminal.wait_for_text("and ends alpha/cart")
     terminal.press("C-s")
     merged("cart", "Merged")
 
@@ -102,7 +102,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     turn("tax", f"{mail('tax').split('`')[1]}; echo 'RATE = 5' >price.py")
     terminal.wait_for_text("1 inactive")
     terminal.press("M")
-    terminal.wait_for_text("Conflicts None")
+    terminal.wait_for_text("Merge (y)")
     terminal.press("Right", "Enter")
     merged("tax", "Merged")
 

@@ -22,7 +22,7 @@ async def test_dialog_when_a_check_fails_some_time_after_its_last_line_then_that
         await opened.until(lambda: " 100 " in opened.screen_text())
         release.touch()
         await opened.until(
-            lambda: all(text in opened.screen_text() for text in ("Ask it to fix", "Retry (y)", " 100 ", "Into"))
+            lambda: all(text in opened.screen_text() for text in ("Ask it to fix", "Retry (y)", " 100 ", "Target"))
         )
 
 

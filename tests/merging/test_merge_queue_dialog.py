@@ -156,7 +156,7 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
         await opened.pilot.press("M")
         await sees(opened, "Merge 2 branches into main, one after the other", "● commit first", "Cancel (n) Merge (y)")
         await opened.pilot.press("S")
-        await sees(opened, "Merge 1 of 2 branches into main", "Uncommitted ● leave out", "Conflicts None")
+        await sees(opened, "Merge 1 of 2 branches into main", "Uncommitted ● leave out", "Adds 1 commit to main")
         assert "one after the other" not in opened.screen_text()
         await opened.pilot.press("S")
         await sees(opened, "uncommitted work committed and merged", "Conflicts Will conflict after a: shop.py")

@@ -10,6 +10,7 @@ from textual.geometry import Spacing
 
 from sot_tui.fleet.overview import STATE_LABELS
 from sot_tui.fleet.values import State
+from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
@@ -25,14 +26,15 @@ _KEY_CELLS = 14
 _MAX_WIDTH, _FRAME_CELLS = 84, 6
 """The dialog's maximum width, as in the style sheet, and the part of it used by border, padding and scrollbar."""
 _MAX_LINES = 4
+_SHOW_ALL = "Show all keys."
 _BORDER = Spacing.all(1)
 _GROUPS = {
     KeyContext.AGENTS: {
         "Keys to watch agents": "switch_view scroll_back to_terminal tool_calls zoom wall details",
-        "Keys to review work": "mark_seen undo finished_work history shell",
+        "Keys to review work": "undo feedback merge_queue finished_work history shell",
         "Keys to manage agents": "queue run_again continue_agents account away",
-        "Keys to organize the list": "filter snooze pin rename mark back",
-        "Keys for messages": "messages compose broadcast drafts copy",
+        "Keys to organize the list": "snooze pin rename mark back",
+        "Keys for messages": "compose broadcast drafts copy",
         "Keys for setup and troubleshooting": (
             "machines set_up_project set_up_terminals set_up_phone events locks clear_lock"
         ),
@@ -68,7 +70,7 @@ _STATE_DESCRIPTIONS = {
 
 
 class HelpScreen(Dialog[None]):
-    """Lists the keys and symbols of the screen that it was opened from."""
+    """Lists the keys and symbols of the screen that it was opened from. For the list, it starts with a few."""
 
     WHERE = KeyContext.HELP
     AUTO_FOCUS = "#help"
@@ -89,6 +91,7 @@ class HelpScreen(Dialog[None]):
         super().__init__(window_state)
         self._below = below
         self._signs, self._states = signs, states
+        self._is_brief = below is KeyContext.AGENTS
         self._click_actions: dict[str, str] = {}
         """The action to run on a click, keyed by the first line of its help entry."""
 
@@ -99,13 +102,26 @@ class HelpScreen(Dialog[None]):
     def on_mount(self) -> None:
         frame = self.query_one("#help", VerticalScroll)
         frame.border_title = Content("Help · click a key to use it")
-        frame.border_subtitle = Content(f"↑↓ scroll · ^ is Ctrl · {actions.key_label_for('back', self.WHERE)} closes")
+        more = f"{actions.key_label_for('next_view', self.WHERE)} all keys" if self._is_brief else "↑↓ scroll"
+        frame.border_subtitle = Content(f"{more} · ^ is Ctrl · {actions.key_label_for('back', self.WHERE)} closes")
         self.on_resize()
 
     def on_resize(self) -> None:
-        self.set_widget_text("help-text", self._build_help_text())
+        self.set_widget_text("help-text", self._build_everyday_text() if self._is_brief else self._build_help_text())
 
     redraw_after_keymap_change = on_mount
+
+    def action_next_view(self) -> None:
+        self._is_brief = self._below is KeyContext.AGENTS and not self._is_brief
+        self.query_one("#help", VerticalScroll).scroll_home(animate=False, immediate=True)
+        self.on_mount()
+
+    def on_mouse_scroll_down(self) -> None:
+        """Scrolling past the everyday keys shows the rest."""
+        if self._is_brief and self.query_one("#help", VerticalScroll).is_vertical_scroll_end:
+            self.action_next_view()
+
+    key_down = key_pagedown = key_end = on_mouse_scroll_down
 
     def on_click(self, event: Click) -> None:
         """Run the action of the clicked key. A click on or outside the border closes the dialog."""
@@ -114,13 +130,30 @@ class HelpScreen(Dialog[None]):
         line = "".join(str(text.content).split("\n")[y : y + 1])
         if not self.query_one("#help", VerticalScroll).region.shrink(_BORDER).contains_point(event.screen_offset):
             self.dismiss()
+        elif line.endswith(_SHOW_ALL):
+            self.action_next_view()
         elif x < _KEY_CELLS + 2 and line in self._click_actions:
             self.dismiss()
             self.app.call_later(self.app.run_action, self._click_actions[line])
 
+    def _build_everyday_text(self) -> Content:
+        descriptions = dict(EVERYDAY_ACTIONS)
+        if leave_keys := self.window_state.keys.leave_terminal_keys:
+            descriptions["open"] += f" {' or '.join(map(format_key, leave_keys))} comes back."
+        shown = [actions.find_action(self._below, name)._replace(help=text) for name, text in descriptions.items()]
+        shown += [
+            actions.find_action(KeyContext.EVERYWHERE, "command_palette"),
+            actions.find_action(KeyContext.EVERYWHERE, "quit"),
+            actions.find_action(self.WHERE, "next_view")._replace(help=_SHOW_ALL),
+        ]
+        heading = Content.styled(f"Keys {self._below.value}", "b")
+        return Content("\n").join([heading, *map(self._format_action_entry, shown)])
+
     def _build_help_text(self) -> Content:
         lines = [Content.styled(f"Keys {self._below.value}", "b")]
         unlisted = {action.name: action for action in actions.actions_for_context(self._below)}
+        if self._below is KeyContext.AGENTS:
+            lines += [self._format_action_entry(unlisted.pop(name)) for name in EVERYDAY_ACTIONS]
         groups = {
             heading: [self._format_action_entry(unlisted.pop(name)) for name in names.split()]
             for heading, names in _GROUPS.get(self._below, {}).items()
@@ -129,7 +162,7 @@ class HelpScreen(Dialog[None]):
         keys = self.window_state.keys
         if keys.leave_terminal_keys and self._states:
             leave = "Stop typing in a terminal. Press twice to type this key there."
-            lines.insert(3, self._format_entry(" ".join(map(format_key, keys.leave_terminal_keys)), leave, "b $accent"))
+            lines.append(self._format_entry(" ".join(map(format_key, keys.leave_terminal_keys)), leave, "b $accent"))
         if keys.next_need_key:
             next_need = "Go to the next agent who needs you, from anywhere."
             lines.append(

@@ -2,7 +2,7 @@
 
 A request cannot be approved until all of it has been on the screen. Answer keys are ignored briefly after a question
 appears without any action by the user. An answer that also applies to later requests is confirmed first. After an
-answer, the next agent that needs the user is selected, except after a refusal or a start-up question.
+answer, the next open question is selected, except after a refusal or a start-up question.
 """
 
 from __future__ import annotations
@@ -232,7 +232,7 @@ class QuestionAnswerer:
             return await self._screen.push_screen_and_await_result(
                 TextAnswerDialog(window_state, line, question, question.request)
             )
-        if answer.reason_to_confirm and not await self._ask_user_to_confirm_answer(line, question, answer):
+        if answer.needs_confirmation and not await self._ask_user_to_confirm_answer(line, question, answer):
             return False
         keys = window_state.ticks.list_ticked_option_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
         outcome = await sending.send_answer(window_state, line, question, keys)
@@ -265,7 +265,7 @@ class QuestionAnswerer:
     def _select_next_agent_after_answer(
         self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
     ) -> None:
-        """Select the next agent that needs the user, unless the user's next key is probably meant for this one."""
+        """Select the next open question, unless the user's next key is probably meant for this one."""
         from sot_tui.wake.dialog import is_startup_dialog  # noqa: PLC0415  (not in the first frame)
 
         window_state, request = self._window_state.machine_state_for_entry(line), question.request
@@ -284,7 +284,7 @@ class QuestionAnswerer:
             self.select_next_waiting_agent(line.key_with_machine_prefix)
 
     def select_next_waiting_agent(self, answered: str) -> None:
-        """Select the next agent that needs the user, unless the user has already moved away from the answered agent."""
+        """Select the next open question, unless the user has already moved away from the answered agent."""
         if self._selection.selected_entry_key == answered and self._screen.list_has_focus():
             self._selection.select_next_agent_after_answer()
             self._advanced_at = monotonic()

@@ -9,6 +9,7 @@ from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
 from sot_tui.fleet.values import EngineRole, State
+from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
@@ -51,7 +52,7 @@ _NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "snooze", "answer", "details
 _NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
 _MOST_USEFUL = {
     State.BLOCKED: "open next_waiting reply snooze",
-    State.DONE: "reply mark_seen changes merge open next_waiting",
+    State.DONE: "reply changes merge mark_seen open next_waiting",
     State.ERROR: "open reply next_waiting snooze",
     State.LIMITED: "account open next_waiting",
     State.INTERRUPTED: "run_again open next_waiting",
@@ -62,7 +63,7 @@ _MOST_USEFUL = {
     State.STALE: "end messages",
     State.YOU: "messages",
 }
-"""The actions whose hints lead the key line in each state. Hints for impossible actions are left out."""
+"""The actions that get room in the key line first, in each state. Hints for impossible actions are left out."""
 
 
 class ActionAvailability:
@@ -103,7 +104,8 @@ class ActionAvailability:
             return "There is nothing to undo"
         if name in _FOR_MARKED and selection.marked_entries:
             return self._why_unavailable_for_marked_agents(name)
-        if name not in _NEED_LINE or (name == "reply" and self._answerer.free_text_key_hint_label):
+        opens_own_inbox = name == "messages" and line is None and window_state.fleet.operator
+        if name not in _NEED_LINE or opens_own_inbox or (name == "reply" and self._answerer.free_text_key_hint_label):
             return ""
         if line is None or (line.state is State.YOU and name in _NEED_AGENT):
             return "Select an agent first"
@@ -263,7 +265,7 @@ class ActionAvailability:
             return ("reply", "merge", "end", "wall", "mark")
         if line is None:
             return ()
-        return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split())
+        return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *EVERYDAY_ACTIONS)
 
     def get_key_hint_label(self, action: UserAction) -> str:
         """Return the label of an action's key hint, adapted to its effect on the selected agent."""

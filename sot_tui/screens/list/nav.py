@@ -566,10 +566,9 @@ class AgentListScreen(BaseScreen[None]):
     # -- actions: other screens --------------------------------------------------------------------------------------
 
     def action_messages(self) -> None:
-        self._seen.mark_seen(self.selection.get_selected_entry_or_raise(), explicit=False)
-        self._open_inbox(
-            self.selection.selected_agent_machine_state, self.selection.get_selected_entry_or_raise().agent.address
-        )
+        line, machine = self.selection.selected_entry, self.selection.selected_agent_machine_state
+        self._seen.mark_seen(line, explicit=False)
+        self._open_inbox(machine, line.agent.address if line else machine.fleet.operator)
 
     def _open_inbox(self, machine: WindowState, handle: str) -> None:
         from sot_tui.screens.messages.mail import InboxScreen

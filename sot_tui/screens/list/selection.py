@@ -11,7 +11,7 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.queries import filters
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.terminals import describe_how_program_ended
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values import EngineRole, MailCountStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import layout
@@ -47,6 +47,8 @@ class AgentSelection:
         """A stable id for the selected agent. It survives a change of key, as when a session joins in its terminal."""
         self.by_user = False
         """Whether the user chose this entry, as opposed to the selection moving by itself."""
+        self._shows_empty_inbox = False
+        """Whether the user has gone to their own entry by name, in the palette."""
         self._last_step = NextAgentChoice()
         self._follows_top_until = float("inf")
         self._followed_key: str | None = None
@@ -133,7 +135,7 @@ class AgentSelection:
 
     def show_entries_matching_filter(self) -> None:
         """Fill the list with the entries that match the filter."""
-        fleet, everyone, in_use = self._window_state.fleet, self._window_state.all_agents.entries, self._in_use()
+        fleet, everyone, in_use = self._window_state.fleet, self._list_entries(), self._in_use()
         previous = in_use or self.selected_entry
         shown = self._apply_filter(everyone)
         if in_use is not None and in_use.key_with_machine_prefix not in shown:
@@ -150,6 +152,14 @@ class AgentSelection:
             self.by_user = False
         if self.filter.display:
             self._show_match_count(shown.values(), len(everyone))
+
+    def _list_entries(self) -> Mapping[str, AgentListEntry]:
+        """Return all entries, without the user's own until there is a message or their inbox cannot be read."""
+        fleet, entries = self._window_state.fleet, self._window_state.all_agents.entries
+        mail = fleet.get_mail(fleet.operator)
+        if mail.total or mail.unseen_count or mail.trust is MailCountStatus.FAULT or self._shows_empty_inbox:
+            return entries
+        return {key: entry for key, entry in entries.items() if key != fleet.operator}
 
     def _apply_filter(self, lines: Mapping[str, AgentListEntry]) -> Mapping[str, AgentListEntry]:
         if not self.filter.text:
@@ -187,6 +197,7 @@ class AgentSelection:
     def select_entry(self, key: str) -> None:
         """Select the agent with this list key or stable id. If the list filter hides it, clear the filter."""
         if line := self._window_state.find_agent_list_entry(key):
+            self._shows_empty_inbox |= line.agent.is_user and not line.why
             self.stop_auto_selecting_top_entry()
             self.show_entries_matching_filter()
             if line.key_with_machine_prefix not in self.lines.line_keys:
@@ -211,9 +222,11 @@ class AgentSelection:
         return self._last_step.key
 
     def select_next_agent_after_answer(self) -> None:
-        """After an answer, select the next agent that needs the user. Questions come first, even skipped ones."""
+        """After an answer, select the next open question, even a skipped one. Without one, the selection stays."""
         self._last_step = NextAgentChoice()
-        self.select_entry(self.find_next_waiting_agent(shown_only=True))
+        line = self._window_state.find_agent_list_entry(self.find_next_waiting_agent(shown_only=True))
+        if line and self._has_open_question(line):
+            self.select_entry(line.key_with_machine_prefix)
         self.by_user = False
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:

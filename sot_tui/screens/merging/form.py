@@ -64,9 +64,9 @@ class MergeForm(Vertical):
         self._lines = {
             field: _build_labelled_form_row(label, field)
             for label, field in (
-                ("How", self._method),
+                ("Method", self._method),
                 ("Message", self._message),
-                ("Into", self._target),
+                ("Target", self._target),
                 ("Then", self._clean_up),
                 ("Clean-up", self._ignored),
                 ("Uncommitted", self._leftovers),

@@ -52,7 +52,9 @@ _FRAME_ROWS, _GAP_ROWS, _GAPS_FROM = 6, 5, 30
 """
 _PLANNING = "Trying the merge …"
 _UPDATING = "Updating the plan …"
-_CHANGES_PLAN = frozenset({"confirm", "reply", "method", "reload", "target", "commit", "undo", "set_up_project"})
+_CHANGES_PLAN = frozenset(
+    {"confirm", "reply", "method", "reload", "target", "commit", "undo", "set_up_project", "details"}
+)
 
 
 class MergeDialog(YesNoDialog[bool]):
@@ -98,6 +100,7 @@ class MergeDialog(YesNoDialog[bool]):
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
             yield show.SanitizedTextWidget(id="merge-title")
+            yield show.SanitizedTextWidget(id="merge-outcome")
             yield self._form
             with VerticalScroll(id="merge-body", can_focus=False):
                 yield show.SanitizedTextWidget(id="merge-facts")
@@ -186,6 +189,10 @@ class MergeDialog(YesNoDialog[bool]):
         self._proposal.commits_leftovers = not self._proposal.commits_leftovers
         self._handle_choice_changed()
 
+    def action_details(self) -> None:
+        self._proposal.shows_details = not self._proposal.shows_details
+        self._handle_choice_changed()
+
     def action_target(self) -> None:
         def replan_for_chosen_branch(branch: str | None) -> None:
             if branch:
@@ -243,6 +250,7 @@ class MergeDialog(YesNoDialog[bool]):
             )
         is_possible, reason = {
             "reload": (True, ""),
+            "details": (bool(proposal.planned_merges) and not proposal.is_in_place, "There are no more details"),
             "method": (proposal.has_commits and not proposal.is_in_place, "There is nothing to merge"),
             "commit": (
                 bool(proposal.previews_with_uncommitted_work) and not proposal.is_in_place,
@@ -291,10 +299,18 @@ class MergeDialog(YesNoDialog[bool]):
         title_wraps = show.cell_width(title) > width
         self._plan_rows = height - _FRAME_ROWS - _GAP_ROWS * (height >= _GAPS_FROM) - title_wraps
         self._plan_rows -= form_rows * self._form.display + self._show_other_marked_agents(width)
+        self._plan_rows -= self._show_outcome(width)
         self._show_plan_or_output(self._plan_rows - self._show_progress_error_or_warning(width))
         self._show_buttons()
 
     on_resize = refresh_on_clock_tick = _update_display
+
+    def _show_outcome(self, width: int) -> int:
+        """Say what the merge will do, unless its output needs the room. Return the number of lines."""
+        text = Content("") if self._output.lines else self._proposal.render_outcome(width)
+        self.set_widget_text("merge-outcome", text)
+        self.get_cached_child("merge-outcome", show.SanitizedTextWidget).display = bool(text)
+        return len(text.split()) + (not self.has_class("-tight")) if text else 0
 
     def _show_other_marked_agents(self, width: int) -> int:
         """Name the marked agents that are not in this plan, below its scrolling part. Return the number of lines."""

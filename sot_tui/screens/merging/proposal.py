@@ -10,6 +10,7 @@ from textual.content import Content
 from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.merging.outcome import describe_outcome, drop_routine_facts
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
 VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request"}
 LABEL_CELLS = 12
-_MAX_FACT_LINES = 12
+_MAX_FACT_LINES, _MAX_OUTCOME_LINES = 12, 5
 _COMMAND_LABELS = ("Set-up", "Check", "Teardown")
 _LINES = Content("\n")
 
@@ -48,6 +49,7 @@ class MergeProposal:
     deletes_ignored: bool = False
     files: tuple[str, ...] | None = None
     """The main checkout's files that the user has ticked; None until they change the choice."""
+    shows_details: bool = False
 
     def set_merge_previews(self, previews: tuple[MergePreview, ...]) -> None:
         """Replace the merge plans, keeping the options that the user has chosen. The first call sets their defaults."""
@@ -207,6 +209,15 @@ class MergeProposal:
         ]
         return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
 
+    def render_outcome(self, width: int) -> Content:
+        """Render the sentences that lead the dialog. Several merges have an overview in the plan instead."""
+        merges = self.planned_merges if self.is_for_single_agent and self.method != PULL_REQUEST else []
+        return self._render_outcome_of(merges[0], width) if merges else Content("")
+
+    def _render_outcome_of(self, merge: PlannedMerge, width: int) -> Content:
+        text = "" if self.shows_details else describe_outcome(merge.description, merge.shown.target)
+        return show.format_with_hanging_indent("", text, width, 0, _MAX_OUTCOME_LINES) if text else Content("")
+
     def render_plan(self, width: int) -> Content:
         """Render the merge plan for the dialog.
 
@@ -231,6 +242,7 @@ class MergeProposal:
                 lines += [
                     Content(""),
                     show.render_titled_divider(show.fit_to_width(heading, width - 4).rstrip(), width),
+                    *filter(None, [self._render_outcome_of(merge, width)]),
                 ]
             lines += render_labelled_details(
                 [fact for fact in self._list_labelled_plan_details(merge) if fact not in commands]
@@ -245,7 +257,7 @@ class MergeProposal:
 
         If the merge queue predicts a conflict, that warning replaces the usual "Conflicts" line.
         """
-        facts = list(merge.description.facts)
+        facts = list(merge.description.facts) if self.shows_details else drop_routine_facts(merge.description.facts)
         if warning := self._get_conflict_warning(merge.preview):
             return [("Conflicts", warning), *(fact for fact in facts if fact[0] != "Conflicts")]
         return facts

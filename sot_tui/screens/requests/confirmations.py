@@ -8,14 +8,14 @@ from sot_tui.base.light_typing import NamedTuple
 
 
 class AnswerConfirmation(NamedTuple):
-    """How to describe an answer that must be confirmed."""
+    """How to describe an answer that has a lasting effect."""
 
     note: str
     """Shown beside the answer."""
-    question: str
-    """`{}` stands for the agent's name."""
-    verb: str
-    effect: str
+    question: str = ""
+    """`{}` stands for the agent's name. Empty if the agent's own dialog asks exactly this, so one step is enough."""
+    verb: str = ""
+    effect: str = ""
 
 
 CHANGE_MODE = AnswerConfirmation(
@@ -27,18 +27,8 @@ CHANGE_MODE = AnswerConfirmation(
 ALLOW_LATER_REQUESTS = AnswerConfirmation(
     "also allows later requests", "Allow {} from now on?", "Allow", "This answer also covers later requests."
 )
-_TRUST_FOLDER = AnswerConfirmation(
-    "trusts the folder",
-    "Let {} trust this folder?",
-    "Trust",
-    "The agent may work here and use this folder's own settings. Its permission rules still apply.",
-)
-_TRUST_HOOKS = AnswerConfirmation(
-    "trusts the hooks",
-    "Let {} trust these hooks?",
-    "Trust",
-    "The agent runs these hooks, in later sessions too. Its permission rules still apply.",
-)
+_TRUST_FOLDER = AnswerConfirmation("trusts the folder")
+_TRUST_HOOKS = AnswerConfirmation("trusts the hooks")
 _BY_HEADING = {
     "Folder access": _TRUST_FOLDER,
     "Trust this folder?": _TRUST_FOLDER,

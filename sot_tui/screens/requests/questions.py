@@ -35,8 +35,12 @@ class AnswerOption(NamedTuple):
         return confirmations.CHANGE_MODE if self.effect == effects.CHANGE_MODE else self.lasting_wording
 
     @property
-    def reason_to_confirm(self) -> str:
-        """Return why this answer must be confirmed. Empty if it need not be."""
+    def needs_confirmation(self) -> bool:
+        return bool(self.lasting_effect_note and self.confirmation.question)
+
+    @property
+    def lasting_effect_note(self) -> str:
+        """What this answer does beyond the present request; empty if nothing."""
         return self.confirmation.note if effects.effect_needs_confirmation(self.effect) else ""
 
 

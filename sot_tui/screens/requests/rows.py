@@ -125,8 +125,8 @@ def _render_option(
     label = _sanitize_line(answer.label.replace("\n", " ") if is_dialog else answer.label)
     first, *others = show.wrap_text(label, room - len(checkbox))
     lines = [Content(checkbox + first), *(Content(" " * len(checkbox) + line) for line in others)]
-    if answer.reason_to_confirm:
-        warning = Content.styled(f"({answer.reason_to_confirm})", "i $warning")
+    if answer.lasting_effect_note:
+        warning = Content.styled(f"({answer.lasting_effect_note})", "i $warning")
         lines += [lines.pop() + "  " + warning] if lines[-1].cell_length + 2 + len(warning) <= room else [warning]
     return [
         RenderedQuestionLine(_prefix_with_answer_key(answer.key, lines[0]), answer.key),
@@ -141,16 +141,16 @@ def _prefix_with_answer_key(key: str, label: Content) -> Content:
 def render_answer_hints_below_dialog(question: AgentQuestion, width: int) -> list[RenderedQuestionLine]:
     """Render the rows to show below a dialog in an agent's terminal.
 
-    They list answer keys that the dialog does not show, and say which answers need confirmation.
+    They list answer keys that the dialog does not show, and say which answers have a lasting effect.
     """
     if question.dialog and question.dialog.labels:
         return render_answers(question, width)
     lacks_no = question.answers_to_display == question.answers
     rows = render_answers(question._replace(answers=question.answers[-1:]), width) if lacks_no else []
     warnings = ", ".join(
-        f"{format_answer_key(answer.key)} {answer.reason_to_confirm}"
+        f"{format_answer_key(answer.key)} {answer.lasting_effect_note}"
         for answer in question.answers
-        if answer.reason_to_confirm
+        if answer.lasting_effect_note
     )
     if not warnings:
         return rows or [

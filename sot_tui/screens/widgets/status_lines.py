@@ -9,6 +9,7 @@ from textual.content import Content
 from textual.screen import Screen
 
 from sot_tui.fleet.values import EngineRole
+from sot_tui.keys.everyday import KEY_LINE_ORDER
 from sot_tui.screens import actions, show
 
 if TYPE_CHECKING:
@@ -142,7 +143,8 @@ class KeyHintLine(show.ClickableButtonLine):
         parts = _keep_hint_groups_that_fit(
             self._lead, room - sum(hint.width_with_gap for hint in hints if hint.action.name == "help")
         )
-        for hint in _choose_hints_that_fit(hints, room - sum(text.cell_length for text, _ in parts)):
+        chosen = _choose_hints_that_fit(hints, room - sum(text.cell_length for text, _ in parts))
+        for hint in sorted(chosen, key=_rank_in_order_of_day):
             parts += [(hint.text, actions.to_namespaced_action_string(hint.action)), GAP]
         self.set_buttons([*parts[:-1], (parts[-1][0].rstrip(), parts[-1][1])] if parts else [])
 
@@ -156,6 +158,11 @@ class _KeyHint(NamedTuple):
     @property
     def width_with_gap(self) -> int:
         return self.text.cell_length + _GAP
+
+
+def _rank_in_order_of_day(hint: _KeyHint) -> int:
+    is_ranked = hint.action.where is actions.KeyContext.AGENTS and hint.action.name in KEY_LINE_ORDER
+    return KEY_LINE_ORDER.index(hint.action.name) if is_ranked else len(KEY_LINE_ORDER)
 
 
 def _keep_hint_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> list[tuple[Content, str]]:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from textual.content import Content
 
 from sot_tui.fleet import overview, usage
+from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -19,6 +22,23 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 _NARROW_BELOW = 60
+_NEED_WORDS = {
+    AttentionReason.BLOCKED: "ask",
+    AttentionReason.FEEDBACK: "with feedback",
+    AttentionReason.DONE: "done",
+    AttentionReason.DEAF: "offline",
+}
+"""Every other need counts as "stopped"."""
+
+
+def _format_needs(agents: overview.AgentListSnapshot, width: int) -> tuple[str, str]:
+    """Return a text such as "1 asks, 2 done", and its style. Finished work alone is not highlighted."""
+    reasons = takewhile(bool, (entry.why for entry in agents.entries.values()))  # needs sort first, by urgency
+    counts = Counter(_NEED_WORDS.get(why, "stopped") for why in reasons if why and why is not AttentionReason.MAIL)
+    parts = ["1 asks" if (count, word) == (1, "ask") else f"{count} {word}" for word, count in counts.items()]
+    if parts[1:] and len(", ".join(parts)) > width:
+        parts[1:] = [f"{sum(list(counts.values())[1:])} more"]
+    return ", ".join(parts), "b $state-blocked" if set(counts) == {"done"} else "b reverse $state-blocked"
 
 
 class TopBar(show.ClickableButtonLine):
@@ -43,10 +63,11 @@ class TopBar(show.ClickableButtonLine):
         window_state = self._window_state.local_machine_state
         fleet, needs, unsent = window_state.fleet, window_state.all_agents.needs, window_state.drafts.list_unsent()
         mail = sum(machine.unopened_message_count for machine in window_state.machines.values())
-        headline = (
-            overview.format_waiting_agent_count(needs) if needs else outage.format_no_waiting_agents_text(window_state)
-        )
-        parts = [(headline, "b reverse $state-blocked" if needs else "$faint", "app.show('needs')")]
+        if needs:
+            headline, style = _format_needs(window_state.all_agents, self.app.size.width // 2)
+        else:
+            headline, style = outage.format_no_waiting_agents_text(window_state), "$faint"
+        parts = [(headline, style, "app.show('needs')")]
         connections = window_state.connections
         is_reading_machines = connections is not None and not connections.is_loaded and not needs
         if fleet.registry.reading is RegistryReadStatus.NOT_YET or is_reading_machines:

@@ -108,7 +108,7 @@ def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no
     names = [asker.ask("@operator", f"which {what}?") for what in ("branch", "tag", "base")]
     assert "only a person" in claude.start(COMMAND, "answer", names[0], "1").result()[2]
     until(lambda: [one["id"] for one in machine.ask("tui.needs")["needs"]] == names)
-    terminal.wait_for_text("1 needs you")
+    terminal.wait_for_text("1 asks")
     terminal.press("Space")
     terminal.answer("2 more waiting", "1")
     terminal.wait_for_text("1 more waiting")

@@ -16,6 +16,7 @@ import pexpect
 import pytest
 
 from tests.support.oracles import screen_text
+from tests.support.screens.mail_fixtures import mail_to
 from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
@@ -77,11 +78,18 @@ def watched(monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], Watched
         one.child.close(force=True)
 
 
+@pytest.fixture(autouse=True)
+def _host_name(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SOT_SELF_HOST", "box")
+
+
 def begun(comm_home: Path) -> CommHome:
-    """Put one session that needs the person already, and one that works."""
-    return put_entries(
+    """Put one session that needs the person already, and one that works. Mail makes the user's line appear."""
+    home = put_entries(
         comm_home, old={"state": "blocked", "summary": "since before"}, anna={"state": "working", "summary": "n"}
     )
+    mail_to(home, "operator-box", "not for the user", to="anna")
+    return home
 
 
 @pytest.mark.parametrize(("osc", "starts"), [("9", b"\x1b]9;"), ("777", b"\x1b]777;notify;sot;")])

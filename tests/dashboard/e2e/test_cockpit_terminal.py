@@ -79,7 +79,7 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
     api.type("ask\r")
     api.wait_for_text("2. No")
     api_is("blocked", "Allow Bash?", dialog="Allow Bash?")
-    terminal.wait_for_text("1 needs you F9 go")
+    terminal.wait_for_text("1 asks F9 go")
     do("F9", "F9 go")
     if not has_pane:
         terminal.wait_for_text("1 show question")

@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.wire import daemon_lock
-from tests.support.e2e.terminal import Terminal
+from tests.support.e2e.terminal import Terminal, list_user_inboxes
 from tests.support.screens.real_engine import put_entries
 from tests.system.unit.engine.test_hosting import everything
 
@@ -97,7 +97,7 @@ def test_dashboard_when_it_is_started_below_an_agent_then_only_looks_and_says_so
     terminal = terminals(str(run))
     terminal.until(lambda: terminal.has_text("this dashboard was started by claude, an agent"), "it says so")
     terminal.until(lambda: terminal.has_text("ready"), "the fleet")
-    assert not terminal.has_text("◇ You")
+    assert not list_user_inboxes()
 
 
 # -- how it ends ------------------------------------------------------------------------------------------------------

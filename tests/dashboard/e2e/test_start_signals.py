@@ -21,6 +21,7 @@ import pytest
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import registry
 from sot_tui.wire import daemon_lock
+from tests.support.e2e.terminal import list_user_inboxes
 from tests.support.oracles import screen_text
 from tests.support.screens.real_engine import entry, put_entries
 
@@ -177,7 +178,7 @@ def test_dashboard_when_it_was_stopped_all_the_same_then_goes_on_and_gives_the_t
     before = entry(home, "anna")
     one = start()
     one.until_shown("anna")
-    one.until_shown("You")  # the engine is there, with its threads
+    until(list_user_inboxes, "the engine, with its threads")
     modes, threads = one.modes_now(), threads_of(one.pid)
     one.child.kill(signal.SIGSTOP)
     until(lambda: is_stopped(one.pid), "it is stopped")
@@ -205,8 +206,9 @@ def test_dashboard_when_its_terminal_is_gone_and_nobody_passes_it_on_then_it_end
     command = f"trap : HUP; {sys.executable} -m sot_tui; :"
     leader = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=DEADLINE_SECS)
     output = b""
-    while "No new messages" not in screen_text(output, 100, 30):
+    while "? help" not in screen_text(output, 100, 30):
         output += leader.read_nonblocking(65536, DEADLINE_SECS)
+    until(list_user_inboxes, "the join")
     dashboard = int(daemon_lock.read_last_lock_holder(home, os.environ).pid)
     os.close(leader.child_fd)
     until(lambda: SystemProcessInfo().read_process_start_time(dashboard) is None, "it ends without a terminal")

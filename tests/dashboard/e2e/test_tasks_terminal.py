@@ -50,7 +50,9 @@ def test_glance_when_opened_then_who_needs_a_person_stands_first_and_each_state_
     )
     mail_to(home, "Deaf-box", "hello", sender="Busy-box")
     terminal = open_dashboard()
-    terminal.until(lambda: terminal.has_text("3 need you"), "the count: blocked, done, and who is deaf with mail")
+    terminal.until(
+        lambda: terminal.has_text("1 asks, 1 done, 1 offline"), "the count: blocked, done, and who is deaf with mail"
+    )
     for words in (
         "◆ Asks Allow Bash?",
         "✓ Ready built the pages",
@@ -73,7 +75,7 @@ def test_done_when_viewed_then_is_cleared_on_the_disk_and_nothing_else_is(
     home = put_entries(comm_home, aa=DONE, bb={**DONE, "summary": "built the tables"}, busy={"state": "working"})
     before = {handle: entry(home, handle) for handle in ("aa", "bb", "busy")}
     terminal = open_dashboard()
-    terminal.until(lambda: terminal.has_text("2 need you"), "both")
+    terminal.until(lambda: terminal.has_text("2 done"), "both")
     if way == "keys":
         terminal.press("g", "j", "j", "k", "g", "j")
         terminal.until(lambda: terminal.has_text("bb Finished"), "the detail of the second")
@@ -81,9 +83,9 @@ def test_done_when_viewed_then_is_cleared_on_the_disk_and_nothing_else_is(
         assert entry(home, "bb") == before["bb"]
         terminal.press("d")
     else:
-        terminal.click_line("built the tables", then="1 needs you")
+        terminal.click_line("built the tables", then="1 done")
     terminal.until(lambda: terminal.has_text("Marked bb as seen"), "what was done")
-    terminal.until(lambda: terminal.has_text("1 needs you"), "the count")
+    terminal.until(lambda: terminal.has_text("1 done"), "the count")
     assert entry(home, "bb") == {key: value for key, value in before["bb"].items() if key != "done"} | {"state": "idle"}
     assert entry(home, "aa") == before["aa"]
     if way == "mouse":

@@ -143,7 +143,7 @@ async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_do
 ) -> None:
     home = put_entries(comm_home)
     async with browser(await asyncio.to_thread(serve, "--write"), tmp_path) as page:
-        await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("◇ You") >= 0, "the nav")
+        await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("d mark seen") >= 0, "the nav")
         await page.click("ready", lambda: "done" not in entry(home, "ready"))
 
 

@@ -328,6 +328,9 @@ class World:
     def is_lock_stuck(self) -> bool:
         return self.lock is not None and self.lock_held_seconds() >= STUCK_LOCK_SECS
 
-    def top_bar_count(self) -> int:
-        """Return how many agents need attention. The user's own messages are counted separately."""
-        return len(set(self.needs()) - {self.operator})
+    def top_bar_text(self, width: int) -> str:
+        """Count the agents that need attention, by kind. The user's own messages are counted separately."""
+        kinds = [self.need_of(handle)[0] for handle in self.needs() if handle != self.operator]
+        words = ("asks" if kinds.count(0) == 1 else "ask", "done", "offline")
+        text = ", ".join(f"{kinds.count(kind)} {words[kind]}" for kind in sorted(set(kinds)))
+        return text if len(text) <= width else f"{text.split(',')[0]}, {len(kinds) - kinds.count(min(kinds))} more"

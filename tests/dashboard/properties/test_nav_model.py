@@ -673,8 +673,8 @@ class Play:
 
     def wrong_header(self) -> list[str]:
         world = self.world
-        needs, unread = world.top_bar_count(), world.counted.get(world.operator, (0, ""))[0]
-        want = [f"{needs} need{'s' * (needs == 1)} you"] if needs else ["Nobody needs you"] * world.readable
+        needs, unread = world.top_bar_text(self.size[0] // 2), world.counted.get(world.operator, (0, ""))[0]
+        want = [needs] if needs else ["Nobody needs you"] * world.readable
         want += ["Address book unreadable"] * (not world.readable)
         want += [f"{unread} message{'s' * (unread > 1)}"] * bool(unread)
         told = re.split("  +", self.says("#top").strip())
@@ -737,6 +737,7 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
                 play.proves = sys.platform == "linux" and mounts.comm_home_guarantees_fresh_reads(play.home)
                 play.world.entries = json.loads((folder / "registry.json").read_bytes())["agents"]
                 play.nav.select(play.world.operator)
+                play.nav.select(play.world.operator)  # which lists the user's line even without mail
                 play.world.selected = play.world.operator
                 await play.rest()
                 yield play

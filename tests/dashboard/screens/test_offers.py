@@ -55,14 +55,14 @@ async def test_keys_when_another_line_is_selected_then_they_are_those_of_the_lin
 @pytest.mark.parametrize(
     ("key", "first"),
     [
-        ("MyRepo-box", "enter type  space who needs you  r write"),
-        ("row:ws-notes-41", "enter type  space who needs you  n new agent"),
-        ("row:ws-paper-52", "a run again  x remove  space who needs you"),
-        ("Notes-box", "space who needs you  r write  n new agent"),
+        ("MyRepo-box", "space who needs you  enter type  r write"),
+        ("row:ws-notes-41", "n new agent  space who needs you  enter type"),
+        ("row:ws-paper-52", "a run again  n new agent  space who needs you  x remove"),
+        ("Notes-box", "n new agent  space who needs you  r write"),
     ],
     ids=["a row", "a shell", "a run that is over", "a handle without a row"],
 )
-async def test_keys_when_the_window_is_small_then_those_of_the_selected_line_come_first(key: str, first: str) -> None:
+async def test_keys_when_the_window_is_small_then_those_of_the_selected_line_get_room(key: str, first: str) -> None:
     app = SotApp(FakeClient(fleet_with_rows()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()

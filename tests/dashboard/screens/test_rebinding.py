@@ -113,6 +113,7 @@ async def test_help_when_its_key_is_rebound_then_that_key_closes_it_and_no_key_i
         await save(opened, path, '[keys]\nhelp = "f2"\nchanges = ["alt+f", "alt+g", "shift+f6"]\n')
         await opened.pilot.press("f2")
         await opened.until(lambda: opened.widget_text("#help-text"))
+        await opened.pilot.press("tab")
         text = " ".join(opened.widget_text("#help-text").split())
         assert "alt+f alt+g Show what this agent has changed, and comment on it. Also shift+F6." in text
         assert "pgup One page up. Also ^b." in text

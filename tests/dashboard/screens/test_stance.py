@@ -47,7 +47,7 @@ async def test_dashboard_when_read_only_then_says_so_and_shows_the_fleet_live(co
     async with looking(comm_home, WHY) as opened:
         assert opened.widget_text("#stance-banner") == WHY
         assert "Read-only" in opened.widget_text("#top")
-        assert "1 needs you" in opened.widget_text("#top")
+        assert "1 asks" in opened.widget_text("#top")
         put_entries(comm_home, ready=DONE)
         await opened.until(lambda: "ready" in opened.lines.line_keys)
         assert "operator-box" not in opened.lines.line_keys
@@ -112,7 +112,9 @@ async def test_second_dashboard_when_the_first_ends_then_takes_over_before_the_p
             pid = os.getpid()
             why = f"the dashboard of pid {pid} hosts; this one is read-only until it ends"
             assert opened.widget_text("#stance-banner") == why
-            await opened.until(lambda: "operator-box" in opened.lines.line_keys, "what the first one writes is seen")
+            await opened.until(
+                lambda: "operator-box" in opened.app.window_state.fleet.agents, "what the first one writes is seen"
+            )
             opened.nav.select("ready")
             await opened.pilot.press("d")
             await opened.until(lambda: opened.widget_text("#message") == why)
@@ -131,7 +133,7 @@ async def test_mail_of_the_person_when_another_dashboard_hosts_then_is_peeked_at
     """The operator's mail is polled by one dashboard only: by the other one no cursor moves."""
     home = put_entries(comm_home, ready=DONE)
     async with engine(comm_home), looking(comm_home) as opened:
-        await opened.until(lambda: "operator-box" in opened.lines.line_keys)
+        await opened.until(lambda: "operator-box" in opened.app.window_state.fleet.agents)
         line = frames.encode_frame("ready", "operator-box", "r", "hello there", format_timestamp(home.clock.now()))
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         await opened.until(lambda: opened.fleet.get_mail("operator-box").unread == 1)

@@ -219,7 +219,7 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     user.open_dashboard()
     link.send_despite_cuts(fill_in_start_form, "C-s", retry=open_start_form)
     screen.wait_for_text_gone("^s start")
-    screen.wait_for_text("1 needs you")
+    screen.wait_for_text("1 asks")
     screen.press("Space")
     link.send_despite_cuts(read_request, "1")
     screen.wait_for_text("Finished")
@@ -237,7 +237,7 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     api.replies_allowed.set()
     link.cut_and_mend()
     user.expect_prompts()
-    screen.wait_for_text("1 needs you")
+    screen.wait_for_text("1 done")
     screen.press("Space")
     screen.wait_for_text("Finished")
 

@@ -12,6 +12,7 @@ import sys
 import time
 from contextlib import suppress
 from itertools import islice
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -19,15 +20,16 @@ from rich.cells import cell_len
 
 from sot_tui.base import processes
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
 from sot_tui.screens.terminal.question import READ_SECS
 from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
+from sot_tui.session.operators import is_operator_handle
 from sot_tui.wire import daemon_lock
 from tests.support.forking import dashboard as forked_dashboard
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from pathlib import Path
 
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long to wait for a condition. This only ends a hung test."""
@@ -43,6 +45,21 @@ _TOO_SOON = "This question has only just appeared"
 _MAX_ANSWER_ATTEMPTS = 3
 _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
 """Some shells export these variables, which go stale when the terminal is resized. The dashboard must ignore them."""
+
+
+def list_user_inboxes() -> list[Path]:
+    """Return the inbox of each user that a dashboard has put in the test's address book."""
+    home = CommHome(os.environ["SOT_COMM_HOME"])
+    contents = registry.read_registry(home)
+    handles = [] if isinstance(contents, registry.RegistryReadFailed) else contents.entries_by_handle
+    return [Path(home.path, "inbox", f"{handle}.jsonl") for handle in handles if is_operator_handle(home, handle)]
+
+
+def _is_list_ready(screen: str) -> bool:
+    inboxes = list_user_inboxes()
+    if any(inbox.is_file() and inbox.stat().st_size for inbox in inboxes):
+        return bool(re.search(r"^.\S You ", screen, re.MULTILINE))
+    return bool(inboxes) and "? help" in screen and "Loading" not in screen and "Read-only" not in screen
 
 
 class Terminal:
@@ -135,7 +152,7 @@ class Terminal:
         time.sleep(CLICK_GRACE_SECS)
         self.until(click_and_check, then)
 
-    def answer(self, text: str, key: str, *, mouse: bool = False, confirm: bool = False) -> None:
+    def answer(self, text: str, key: str, *, mouse: bool = False) -> None:
         """Answer the question that contains `text`, after the delay that the dashboard enforces for reading it.
 
         The delay starts again if the question is replaced, as an agent's own dialog is when its hook's request arrives.
@@ -159,10 +176,6 @@ class Terminal:
                 break
         else:
             raise AssertionError(f"the answer {key} came too soon every time\n{self.text()}")
-        if confirm:
-            self.wait_for_text("esc cancel")
-            self.press("Right")
-            self.press("Enter")
 
     def send(self, data: str) -> None:
         """Send raw input in a single write, as it arrives over a slow connection."""
@@ -201,8 +214,8 @@ class Terminal:
         self.until(lambda: not self.has_text(text), f"the end of {text!r}")
 
     def wait_until_joined(self) -> None:
-        """Wait until the list shows the user's own entry, "You"."""
-        self.until(lambda: re.search(r"^.\S You ", self.text(), re.MULTILINE), "the user's own entry")
+        """Wait until the user has an address, and the list has been read."""
+        self.until(lambda: _is_list_ready(self.text()), "the list, and the user's address")
 
     def wait_for_process_exit(self, pid: int, secs: float = DEADLINE_SECS) -> None:
         deadline = time.monotonic() + secs

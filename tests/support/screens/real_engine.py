@@ -133,6 +133,11 @@ class OpenDashboard(NamedTuple):
         else:
             await self.click_key("help")
             await self.until(lambda: self.widget_text("#help-text"), "the help")
+            if "Show all keys" in (text := self.widget_text("#help-text")):
+                self.app.screen.query_one("#help").scroll_end(animate=False)
+                await self.pilot.pause()
+                await self.pilot.click("#help-text", offset=(3, text.count("\n")))
+                await self.until(lambda: self.widget_text("#help-text") != text, "all keys")
             y = [line[:16].strip() for line in self.widget_text("#help-text").split("\n")].index(format_key(key))
             self.app.screen.query_one("#help").scroll_to(y=y, animate=False)
             await self.pilot.pause()

@@ -169,7 +169,14 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
         terminal.press("/", "C-e", "C-u", *name, "Enter")
 
     try:
-        see("6 need you", "2 messages", "Crashed (exit 134)", "Every link works", "Waiting for CI", "billing/ledger")
+        see(
+            "3 ask, 1 stopped, 2 done",
+            "2 messages",
+            "Crashed (exit 134)",
+            "Every link works",
+            "Waiting for CI",
+            "billing/ledger",
+        )
         see("shop · Coupon expiry", "Running pytest -q")  # only the transcripts have these
         select("limiter")
         see("Each key gets 600 calls a minute", "Claude Code in the background")

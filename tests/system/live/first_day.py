@@ -150,8 +150,8 @@ class NewUser:
         self.terminal.press("Enter")
         self.terminal.switch_to(home)
 
-    def answer(self, question, key, *, confirm=False):
-        self.terminal.answer(question, key, confirm=confirm)
+    def answer(self, question, key):
+        self.terminal.answer(question, key)
 
     def prompt(self, text):
         self.terminal.press("r")

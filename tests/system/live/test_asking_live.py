@@ -139,7 +139,7 @@ def give(machine, phone, open_dashboard, way, push):
         phone.tap(push, "Red")
         return
     terminal = open_dashboard(120, 40)
-    terminal.wait_for_text("1 needs you")
+    terminal.wait_for_text("1 asks")
     terminal.press("Space")
     terminal.answer("own words", "1" if way == "key" else "r")
     if way == "reply":

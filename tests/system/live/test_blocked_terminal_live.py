@@ -38,7 +38,7 @@ def test_question_when_the_hosts_terminal_is_blocked_then_it_is_pushed_and_answe
         prompted = time.monotonic()
         phone.wait_for_push(f"Colour of {word}?")
         pushed = time.monotonic()
-        second.wait_for_text("1 needs you")
+        second.wait_for_text("1 asks")
         second.press("Space")
         second.answer(f"Colour of {word}?", "1")
         answered = time.monotonic()

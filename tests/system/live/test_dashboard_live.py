@@ -33,10 +33,10 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
         terminal.press("Tab", "Tab", "Right")
         terminal.wait_for_text("● Codex")
     terminal.press("C-s")
-    terminal.wait_for_text("1 needs you")
-    terminal.answer("Trust this folder?", "2" if agent == "claude" else "1", confirm=True)
+    terminal.wait_for_text("1 asks")
+    terminal.answer("Trust this folder?", "2" if agent == "claude" else "1")
     if agent == "codex":
-        terminal.answer("Trust all and continue", "2", confirm=True)
+        terminal.answer("Trust all and continue", "2")
     terminal.wait_for_text("Api Idle")
 
     terminal.press("Enter")
@@ -73,6 +73,6 @@ def test_first_dashboard_when_a_session_runs_already_then_it_is_there_and_enter_
     set_up(agent)
     machine.start_in_tmux(f"{agent} 'please make one'").wait_for_text("1. Yes")
     terminal = open_dashboard()
-    terminal.wait_for_text("1 needs you")
+    terminal.wait_for_text("1 asks")
     terminal.press("Space", "Enter")
     terminal.wait_for_text("runs in tmux 0:0. To attach: tmux -S")  # the dashboard is in another tmux server

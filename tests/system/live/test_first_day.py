@@ -38,7 +38,7 @@ def test_first_day(user, machine, agent):
     user.open_dashboard()
     user.start_agent(TASK)
     screen.wait_for_text("trusts the folder")
-    user.answer("Trust this folder?", TRUST[agent], confirm=True)
+    user.answer("Trust this folder?", TRUST[agent])
     user.answer("touch one", "1")
     screen.wait_for_text("Finished")
     assert (machine.project / "one").exists()
@@ -93,7 +93,7 @@ def test_first_day_with_a_session_in_plain_tmux(tmux_user, agent):
     user.expect_prompts()
     screen.wait_for_text("1 working")
     user.api.replies_allowed.set()
-    screen.wait_for_text("1 needs you")
+    screen.wait_for_text("1 done")
     screen.press("Space")
     screen.until(lambda: f"│   {REPLY}" in screen.text(), "the answer in the pane")
 

@@ -104,7 +104,7 @@ async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_
 async def test_next_need_when_other_screens_lie_over_the_list_then_it_is_offered_and_closes_them(keys):
     async with open_scene({"a": "? make", "b": "o"}, (50, 20)) as one:
         await burst(one, f"j{keys}")
-        assert "1 needs you   F9 go" in one.screen_text()
+        assert "1 asks   F9 go" in one.screen_text()
         await burst(one, "\x1b[20~")
         assert (one.app.screen, one.lines.selected_key) == (one.nav, "a-box")
 

@@ -147,7 +147,7 @@ async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: 
 
     registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: len(opened.lines.line_keys) == 3, "the join")
+        await opened.until(lambda: len(opened.lines.line_keys) == 2, "both agents")
         for query in ("@anna", "@bob", "app.quit", ""):
             names = "\n".join(await open_palette(opened, query))
             assert "[/]␛]2;x␇[@click=app.quit]" in names, query
@@ -240,11 +240,12 @@ def _meaning(action: actions.UserAction) -> str:
 @pytest.mark.parametrize("where", [KeyContext.AGENTS, KeyContext.LOCKS, KeyContext.EVENTS])
 async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_home: Path, where: KeyContext) -> None:
     put_entries(comm_home, anna=WORKING)
-    async with joined_dashboard(comm_home, (120, 95)) as opened:
+    async with joined_dashboard(comm_home, (120, 140)) as opened:
         if where is not KeyContext.AGENTS:
             await opened.pilot.press("l" if where is KeyContext.LOCKS else "e")
         await opened.pilot.press("question_mark")
         await opened.until(lambda: isinstance(opened.app.screen, HelpScreen))
+        await opened.pilot.press("tab")
         text = " ".join(opened.screen_text().replace("│", " ").split())
         assert f"Keys {where.value}" in text
         for action in (*actions.actions_for_context(where), *actions.actions_for_context(KeyContext.EVERYWHERE)):
@@ -282,6 +283,6 @@ async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted
         ]
         assert told[-len(general) :] == general
         shown = told[: -len(general)]
-        assert shown == named[: len(shown)]
+        assert sorted(shown) == sorted(named[: len(shown)])
         assert shown
         assert len("  ".join(told)) <= width - 2

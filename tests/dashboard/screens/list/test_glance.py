@@ -57,6 +57,7 @@ async def test_help_when_asked_then_explains_the_signs_of_this_screen(
         await pilot.pause()
         await pilot.press("question_mark")
         await pilot.pause()
+        await pilot.press("tab")
         text = says(pilot, "#help-text")
         assert told in " ".join(text.split())
         assert untold not in " ".join(text.split())

@@ -51,7 +51,7 @@ async def test_filter_when_typed_then_shows_what_fits_and_says_so_and_esc_shows_
         everyone = handles(opened)
         await opened.pilot.press("slash", *"state:work")
         await opened.until(lambda: handles(opened) == ["busy", "far"], "only who works")
-        assert "2 of 5 · hides 2 that need you · esc shows all" in opened.screen_text()
+        assert "2 of 4 · hides 2 that need you · esc shows all" in opened.screen_text()
         await opened.pilot.press("space", *"!host:lap")
         await opened.until(lambda: handles(opened) == ["busy"], "both words count")
         await opened.pilot.press("enter")
@@ -131,7 +131,7 @@ async def test_need_when_set_aside_then_is_out_of_the_way_until_something_change
     put_entries(comm_home, asks=BLOCKED, busy=WORKING)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("asks")
-        await opened.until(lambda: "1 needs you" in opened.widget_text("#top"))
+        await opened.until(lambda: "1 asks" in opened.widget_text("#top"))
         await opened.pilot.press("z")
         await opened.until(lambda: "Nobody needs you" in opened.widget_text("#top"), "the header counts it no more")
         await opened.until(lambda: opened.widget_text("#message") == "Snoozed asks until something changes")
@@ -140,7 +140,7 @@ async def test_need_when_set_aside_then_is_out_of_the_way_until_something_change
         await opened.pilot.press("space")
         await opened.until(lambda: opened.widget_text("#message") == "Nobody needs you")
         put_entries(comm_home, asks={**BLOCKED, "status_at": "2002-02-02T02:02:02Z"})
-        await opened.until(lambda: "1 needs you" in opened.widget_text("#top"), "another dialog")
+        await opened.until(lambda: "1 asks" in opened.widget_text("#top"), "another dialog")
 
 
 # -- copy -------------------------------------------------------------------------------------------------------------
@@ -156,7 +156,7 @@ async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) ->
 
     registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: len(handles(opened)) == 2, "the join")
+        await opened.until(lambda: opened.app.window_state.fleet.operator and handles(opened), "the join")
         opened.nav.select("x; rm -rf ~")
         await opened.pilot.press("y")
         await opened.until(lambda: opened.widget_text("#message") == "That is not a valid address")

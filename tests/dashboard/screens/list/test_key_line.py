@@ -1,4 +1,4 @@
-"""The key line fits every width, keeps the help, and leads with what the selected agent's state calls for."""
+"""The key line fits every width, keeps the help, and has what the selected agent's state calls for."""
 
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from tests.answers.screens.test_safe_answers import PARTS, door
@@ -7,16 +7,16 @@ from tests.support.screens.scenes import open_scene, press
 SCENE = {"asks": "? make", "done": "+ Fixed", "busy": "* Testing", "over": "-", "crash": "x"}
 
 
-async def test_key_line_leads_with_the_keys_for_the_selected_state():
+async def test_key_line_has_the_keys_for_the_selected_state_in_the_order_of_a_day():
     async with open_scene(SCENE, (80, 24)) as one:
         for name, first in {
-            "asks": "1 2 3 answer  0 no  enter type  space who needs you",
-            "done": "r prompt  d mark seen",
-            "busy": "enter type  space who needs you  r prompt",
-            "over": "a run again  x remove",
+            "asks": "1 2 3 answer  0 no  space who needs you  enter type",
+            "done": "space who needs you  enter type  r prompt  d mark seen",
+            "busy": "space who needs you  enter type  r prompt",
+            "over": "a run again  n new agent  space who needs you  x remove",
         }.items():
             one.nav.select(f"{name}-box")
-            await one.until(lambda first=first: one.widget_text("#keys").startswith(first), first)
+            await one.until(lambda first=first: one.widget_text("#keys").count(first), first)
         await press(one, "plus", "up", "plus")
         assert "x end 2 marked" in one.widget_text("#keys")
 

@@ -24,7 +24,7 @@ async def test_order_when_agents_change_during_marking_then_it_holds_until_the_u
     async with open_scene(AGENTS) as opened:
         await mark_one_while_others_change(opened)
         assert order(opened) == "api blog docs shop"
-        assert "1 needs you" in opened.screen_text()
+        assert "1 done" in opened.screen_text()
         await press(opened, key)
         await opened.until(lambda: order(opened).startswith("shop blog"))
 

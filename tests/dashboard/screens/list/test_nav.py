@@ -45,7 +45,7 @@ async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_m
         assert " 2 unread" in lines["busy"]
         assert "✓ far" in lines["far"]
         assert "Offline" in lines["gone"]
-        assert "2 need you" in opened.widget_text("#top")
+        assert "1 asks, 1 done" in opened.widget_text("#top")
         assert not opened.widget_text("#lock-banner")
         assert set(opened.lines.line_keys[:2]) == {"asks", "ready"}
 
@@ -166,7 +166,7 @@ async def test_operator_when_a_dashboard_opens_then_joins_by_the_same_rules(comm
         assert own.read_text().splitlines()[0] == "operator-box"
         assert own.stat().st_mode & 0o777 == 0o600
         assert (comm_home / "inbox-lock-manager").exists()
-        assert "◇ You" in opened.screen_text()
+        assert "◇ You" not in opened.screen_text()
 
 
 async def test_operator_when_the_registry_was_made_anew_then_joins_again(comm_home: Path) -> None:

@@ -152,12 +152,14 @@ async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_nei
 @pytest.mark.parametrize(
     ("heading", "yes", "note", "title"),
     [
-        ("Folder access", "Trust and continue", "trusts the folder", "Let ask2 trust this folder?"),
-        ("Hooks need review", "Trust all and continue", "trusts the hooks", "Let ask2 trust these hooks?"),
+        ("Folder access", "Trust and continue", "trusts the folder", "Answered ask2"),
+        ("Hooks need review", "Trust all and continue", "trusts the hooks", "Answered ask2"),
         ("Folder access", "Yes, and don't ask again", "also allows later requests", "Allow ask2 from now on?"),
     ],
 )
-async def test_trust_when_confirmed_then_the_words_name_what_is_trusted(heading, yes, note, title):
+async def test_trust_takes_one_step_but_another_lasting_answer_under_its_heading_is_confirmed(
+    heading, yes, note, title
+):
     scene = Scene(NEEDS)
     show_startup_question(scene, "ask2", heading, yes)
     async with open_scene(scene) as opened:

@@ -189,7 +189,7 @@ async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(com
         await opened.until(lambda: opened.widget_text("#message") == "Snoozed asks until something changes")
         await opened.trigger_action(way, "z", "snooze")
         await opened.until(lambda: not snoozes.read_snoozes(home, os.environ).by_handle)
-        await opened.until(lambda: "1 needs you" in opened.widget_text("#top"))
+        await opened.until(lambda: "1 asks" in opened.widget_text("#top"))
         await opened.until(lambda: opened.widget_text("#message") == "asks needs you again")
         await choose(opened, "busy")
         await refused(opened, "z", "snooze")

@@ -1,0 +1,21 @@
+"""The list's everyday actions in the order of a day. The help opens on them, and the key line follows their order."""
+
+from __future__ import annotations
+
+EVERYDAY_ACTIONS = {
+    "new_agent": "Start an agent.",
+    "next_waiting": "Go to the next agent who needs you.",
+    "answer": "Answer its question; 0 is always No.",
+    "open": "Type in its terminal.",
+    "reply": "Give it a prompt.",
+    "changes": "Read its changes, and comment on them.",
+    "merge": "Merge its work, or open a pull request.",
+    "mark_seen": "Mark its finished work as seen.",
+    "end": "End it.",
+    "filter": "Filter the list.",
+    "messages": "Read messages.",
+}
+"""Each action's name, and a description that takes one line of the help at 80x24."""
+_REMEDIES = ("undo", "feedback", "continue_agents", "run_again", "account")
+"""These get a hint only when they are the likely next step, so they lead."""
+KEY_LINE_ORDER = (*_REMEDIES, *EVERYDAY_ACTIONS)

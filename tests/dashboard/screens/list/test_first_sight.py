@@ -1,0 +1,49 @@
+"""What a new user meets first: the help, the top bar and a list without mail."""
+
+import pytest
+
+from sot_tui.keys.everyday import EVERYDAY_ACTIONS
+from sot_tui.screens.messages.mail import InboxScreen
+from tests.support.screens.mail_fixtures import mail_to
+from tests.support.screens.real_engine import joined_dashboard
+from tests.support.screens.scenes import open_scene, press
+
+
+@pytest.mark.parametrize("key", ["tab", "down", "pagedown"])
+async def test_help_fits_one_screen_and_the_rest_is_one_key_further(key):
+    async with open_scene({"shop": "o"}, (80, 24)) as opened:
+        await press(opened, "question_mark")
+        lines = opened.widget_text("#help-text").split("\n")
+        assert len(lines) == len(EVERYDAY_ACTIONS) + 4, "each key takes one line"
+        assert all(line in opened.screen_text() for line in lines)
+        await press(opened, key)
+        assert "Show the event log" in opened.widget_text("#help-text")
+
+
+@pytest.mark.parametrize(("width", "text"), [(80, "1 asks, 1 stopped, 10 done"), (50, "1 asks, 11 more")])
+async def test_top_bar_counts_each_kind_of_need(width, text):
+    agents = {"asks": "? make", "crash": "x"} | {f"done{number}": "+ Fixed" for number in range(10)}
+    async with open_scene(agents, (width, 24)) as opened:
+        assert opened.widget_text("#top").strip() == text
+
+
+async def test_selection_when_the_last_question_is_answered_then_it_stays():
+    async with open_scene({"asks": "? make", "done": "+ Fixed"}) as opened:
+        await press(opened, "j", "k")
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        await press(opened, "1")
+        await opened.until(lambda: "Answered asks" in opened.screen_text())
+        await press(opened)
+        assert opened.nav.selected_entry.name == "asks"
+
+
+async def test_mail_takes_no_line_until_there_is_a_message_but_m_opens_it(comm_home):
+    async with joined_dashboard(comm_home) as opened:
+        await opened.until(lambda: "m messages" in opened.widget_text("#keys"))
+        assert not opened.lines.line_keys
+        assert opened.widget_text("#keys").startswith("n new agent")
+        await opened.pilot.press("m")
+        await opened.until(lambda: isinstance(opened.app.screen, InboxScreen))
+        await opened.pilot.press("escape")
+        mail_to(opened.home, "operator-box", "hello")
+        await opened.until(lambda: "◇ You" in opened.screen_text())
