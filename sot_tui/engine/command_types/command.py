@@ -6,15 +6,19 @@ dashboard whose engine runs in another process does not import them.
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import field, replace
 from enum import Enum
-from typing import Any, ClassVar, Generic, NamedTuple, Self, TypeVar, get_args, get_origin
+from typing import Any, ClassVar, Generic, NamedTuple, Self, TypeVar, cast, get_args, get_origin
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import OMITTED_IF_EMPTY
+from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 T = TypeVar("T")
+
+REPLY_LOST = "reply_lost"
+"""The `code` of a command that may have run on another machine. A notice will tell the user whether it did."""
 
 
 class AccessLevel(Enum):
@@ -83,9 +87,19 @@ class Command(Generic[T]):
         result: T = self.spec.result.failure(reason)
         return result
 
+    def build_lost_reply(self, reason: str) -> T:
+        """Return a failure with the code `REPLY_LOST`, if this command's result has a code."""
+        result: Any = self.build_failure(reason)
+        return cast("T", replace(result, code=REPLY_LOST) if isinstance(getattr(result, "code", None), str) else result)
+
     def build_refusal(self, reason: str) -> T:
         """Return a failure result that says the command was not run at all."""
         return self.build_failure(f"{reason}; {self.spec.if_refused}" if self.spec.if_refused else reason)
+
+
+def format_command_failure(action: str, reason: str, code: str) -> str:
+    """Format a failure, such as "Not sent: REASON", or "Perhaps not sent: REASON" if the command may have run."""
+    return f"{'Perhaps not' if code == REPLY_LOST else 'Not'} {action}: {reason}"
 
 
 class CommandResult:
@@ -114,6 +128,13 @@ class CommandOutcome(CommandResult):
     @classmethod
     def about_agent(cls, before: str, name: str, after: str, *, good: bool) -> Self:
         return cls(good, f"{before}{name}{after}", around_name=(before, after))
+
+    def format_with_name(self, name: str, mention: str, label: str) -> str:
+        """Return an answer's message with `name` in place of the agent's @address or its terminal's label.
+
+        Older engines send no `around_name`. Neither does a failed mail, whose sentence the protocol prescribes.
+        """
+        return name.join(self.around_name or released_texts.split_answer_at_name(self.sentence, mention, label))
 
     @classmethod
     def failure(cls, reason: str) -> Self:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import field
 from typing import Self
 
+from sot_tui.base.json_values import OMITTED_IF_EMPTY
 from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
@@ -25,6 +27,7 @@ class SendPromptResult(CommandResult):
     sentence: str = ""
     id: str = ""
     delivered: bool = False
+    code: str = field(default="", metadata=OMITTED_IF_EMPTY)
 
     @property
     def reason(self) -> str:

@@ -7,6 +7,8 @@ from typing import Self
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
+from sot_tui.base.json_values import OMITTED_IF_EMPTY
+from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import (
     READS,
     WRITES,
@@ -32,6 +34,28 @@ class StartRowResult(CommandResult):
     """What the new worktree was started from, such as `origin/main`."""
     warnings: tuple[str, ...] = ()
     """What the user should know about the new worktree, such as a failed fetch."""
+    cause: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    """Narrows `code`: `name_taken` or `no_base` for a worktree, and the name of a program that is not on the PATH."""
+
+    @property
+    def is_name_taken(self) -> bool:
+        """Whether no worktree was created because its branch or folder exists already."""
+        return self._get_worktree_cause() == released_texts.NAME_TAKEN
+
+    @property
+    def is_base_missing(self) -> bool:
+        return self._get_worktree_cause() == released_texts.NO_BASE
+
+    @property
+    def missing_program(self) -> str:
+        if self.code != "unsupported_agent_on_this_host":
+            return ""
+        return self.cause or released_texts.read_missing_program(self.sentence)
+
+    def _get_worktree_cause(self) -> str:
+        if self.code != "no_worktree":
+            return ""
+        return self.cause or released_texts.read_worktree_refusal_cause(self.sentence)
 
     @classmethod
     def failure(cls, reason: str) -> Self:

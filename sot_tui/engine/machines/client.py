@@ -29,7 +29,6 @@ from sot_tui.session import ancestry, user_check
 from sot_tui.wire import client as wire, versions
 from sot_tui.wire.machines import command_log, handshake, untrusted
 from sot_tui.wire.machines.status import (
-    FATE_FOLLOWS,
     ConnectionState,
     LoginFailed,
     MachineNeedsUpgrade,
@@ -352,8 +351,9 @@ class RemoteEngineClient:
                 asking.add_done_callback(partial(self._notify_user_of_late_result, sent.command))
         if asking.done() and not asking.cancelled():
             return asking.result()[1]
-        return sent.command.build_failure(
-            f"the connection to {self.machine.name} was lost before it replied; {FATE_FOLLOWS}"
+        return sent.command.build_lost_reply(
+            f"the connection to {self.machine.name} was lost before it replied; "
+            "once it is back, you will be told whether this arrived"
         )
 
     async def _fetch_result_after_lost_reply(self, sent: _CommandWithLostReply) -> tuple[bool | None, object]:

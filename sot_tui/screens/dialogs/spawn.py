@@ -16,7 +16,7 @@ from textual.widgets import Button, Input, TextArea
 
 from sot_tui.agents import catalog
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
-from sot_tui.engine.client import CreateRow, FolderSuggestions, ListFolders
+from sot_tui.engine.client import REPLY_LOST, CreateRow, FolderSuggestions, ListFolders
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -39,7 +39,6 @@ from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-from sot_tui.wire.machines.status import FATE_FOLLOWS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -472,7 +471,7 @@ class StartAgentDialog(Dialog[str]):
         if result.worktree:  # a retry reuses this worktree instead of creating another
             self._form.folder, self._form.where, self._form.branch = result.worktree, "", ""
             self._form.keeps_worktree = False
-        if self.is_open and result.sentence.endswith(FATE_FOLLOWS):  # trying again could start a second agent
+        if self.is_open and result.code == REPLY_LOST:  # trying again could start a second agent
             self.window_state.show_error(message)
             self.dismiss("")
         elif self.is_open:

@@ -14,12 +14,11 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.base.task_text import make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
-from sot_tui.engine.client import CreateRow
+from sot_tui.engine.client import CreateRow, format_command_failure
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.dialogs.worktree_names import is_branch_name_taken, make_unique
-from sot_tui.wire.machines.status import format_remote_command_failure
+from sot_tui.screens.dialogs.worktree_names import make_unique
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -243,7 +242,7 @@ def explain_start_failure(
 ) -> FormError:
     """Turn the engine's error into a form error. Unknown error codes keep the engine's message."""
     program = "command" if request.command else "agent"
-    missing, searched, _ = result.sentence.partition(" not found (searched")
+    missing = result.missing_program
     there = machine and f" on {machine}"
     not_found = f"{missing} was not found on your PATH{there}. Install it, or choose another {program}"
     field, message = {
@@ -252,21 +251,21 @@ def explain_start_failure(
         "state_root_inside_project": ("folder", "This folder contains sot-tui's own files. Choose a project folder"),
         "registry_unread": ("", "The address book cannot be read. Run sot-tui doctor"),
         "no_worktree": (
-            "base" if request.base and " to start from" in result.sentence else "branch",
+            "base" if request.base and result.is_base_missing else "branch",
             f"Could not create the worktree: {result.sentence}",
         ),
         "unknown_account": ("account", f"There is no account named {request.account}{there}"),
         "bad_arguments": ("command" if request.command else "arguments", f"Check the arguments: {result.sentence}"),
         "bad_agent": ("agent", f"There is no agent named {request.agent}{there}"),
-        "unsupported_agent_on_this_host": (program, not_found if searched else result.sentence),
+        "unsupported_agent_on_this_host": (program, not_found if missing else result.sentence),
     }.get(
         result.code,
         (
             "folder" if result.code in FOLDER_IN_USE_CODES else "",
-            format_remote_command_failure("started", result.sentence),
+            format_command_failure("started", result.sentence, result.code),
         ),
     )
-    if is_branch_name_taken(result):
+    if result.is_name_taken:
         return FormError("branch", f"That name is taken, so choose another Branch: {result.sentence}")
     if result.worktree:
         return FormError(

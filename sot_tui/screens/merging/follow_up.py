@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.engine.client import CommandOutcome, DismissFinishedMerge, MarkTurnSeen, PlanMergeUndo, UndoMerge
+from sot_tui.engine.client import (
+    CommandOutcome,
+    DismissFinishedMerge,
+    MarkTurnSeen,
+    PlanMergeUndo,
+    UndoMerge,
+    format_command_failure,
+)
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import recipient_for_agent
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_prompt_or_message
-from sot_tui.wire.machines.status import format_remote_command_failure
 
 if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
@@ -39,7 +45,7 @@ async def send_fix_prompt(
         await machine.client.run_command(MarkTurnSeen(line.agent.wire_key))
     sent = await send_prompt_or_message(machine, recipient_for_agent(line), prompt, source)
     if not sent.good:
-        return CommandOutcome.failure(format_remote_command_failure("sent", sent.sentence))
+        return CommandOutcome.failure(format_command_failure("sent", sent.sentence, sent.code))
     failure = find_unresolved_merge(machine.fleet.merges, line.agent.id)
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissFinishedMerge(failure.id, handed_back=True))

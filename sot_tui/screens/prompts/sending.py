@@ -8,11 +8,10 @@ from collections import defaultdict
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import CommandOutcome, SendMessage, SendPrompt, SendPromptResult
+from sot_tui.engine.client import CommandOutcome, SendMessage, SendPrompt, SendPromptResult, format_command_failure
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient
-from sot_tui.wire.machines.status import format_remote_command_failure
 
 if TYPE_CHECKING:
     from sot_tui.screens.messages.drafts import Draft
@@ -33,7 +32,7 @@ async def send_prompt_or_message(window_state: WindowState, recipient: str, text
     try:
         if is_mail_recipient(recipient):
             mailed = await state.client.run_command(SendMessage(key, text))
-            return SendPromptResult(mailed.good, mailed.sentence)
+            return SendPromptResult(mailed.good, mailed.sentence, code=mailed.code)
         line = find_recipient_entry(window_state, recipient)
         if line is None:
             return SendPromptResult(good=False, sentence=AGENT_REMOVED_MESSAGE)
@@ -44,7 +43,7 @@ async def send_prompt_or_message(window_state: WindowState, recipient: str, text
         return SendPromptResult(good=False, sentence=error.message)
     if outcome.good:
         return SendPromptResult(good=True, id=outcome.id or prompt_id, delivered=outcome.delivered)
-    return SendPromptResult(good=False, sentence=outcome.reason)
+    return SendPromptResult(good=False, sentence=outcome.reason, code=outcome.code)
 
 
 def _hash_prompt_into_id(source: str, recipient: str, text: str) -> str:
@@ -127,10 +126,11 @@ class PromptSender:
             )
         )
         outcomes = dict(zip(draft.recipients, sent, strict=True))
-        if failed := {key: outcome.sentence for key, outcome in outcomes.items() if not outcome.good}:
+        if failed := {key: outcome for key, outcome in outcomes.items() if not outcome.good}:
             draft.recipients = tuple(failed)
             draft.send_error = "\n".join(
-                format_remote_command_failure(f"sent to {names[key]}", reason) for key, reason in failed.items()
+                format_command_failure(f"sent to {names[key]}", outcome.sentence, outcome.code)
+                for key, outcome in failed.items()
             )
             await window_state.drafts.save(draft)
             summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"

@@ -52,4 +52,5 @@ async def send_answer(
             return make_too_late_to_answer_outcome(line)
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
-    return CommandOutcome(outcome.good, line.name.join(outcome.around_name) or outcome.sentence)
+    message = outcome.format_with_name(line.name, line.agent.mention, row.label if row else "")
+    return CommandOutcome(outcome.good, message)

@@ -7,14 +7,6 @@ from enum import Enum
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
 
-FATE_FOLLOWS = "once it is back, you will be told whether this arrived"
-"""Ends the failure message of a command that was cut off, and so may have run."""
-
-
-def format_remote_command_failure(action: str, reason: str) -> str:
-    """Format a failure, such as "Not sent: REASON", or "Perhaps not sent: REASON" if the command may have run."""
-    return f"{'Perhaps not' if reason.endswith(FATE_FOLLOWS) else 'Not'} {action}: {reason}"
-
 
 class ConnectionState(Enum):
     """The state of the connection to a remote machine. The value is the word shown to the user."""
