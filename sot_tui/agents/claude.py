@@ -10,6 +10,7 @@ _FOOTER = r"─\n(?:[^─\n]*\n){0,5} *[⏸⏵]+ %s on\b[^─]*\Z"
 TABLE = AgentDefinition(
     key="claude",
     name="Claude Code",
+    vendor="Anthropic",
     program="claude",
     search=("~/.local/bin", "~/.claude/local"),
     new=("--session-id", "{id}"),

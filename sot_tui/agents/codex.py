@@ -10,6 +10,7 @@ LOCKS = "thread-writer-locks"
 TABLE = AgentDefinition(
     key="codex",
     name="Codex",
+    vendor="OpenAI",
     program="codex",
     # Commands run in a login shell, whose profile may reset PATH so that `sot-tui` is not found.
     start=("-c", "shell_environment_policy.set.PATH={path}"),

@@ -8,6 +8,7 @@ from sot_tui.agents.definition import DAY_S, AgentCliOptionKinds, AgentDefinitio
 TABLE = AgentDefinition(
     key="copilot",
     name="Copilot CLI",
+    vendor="GitHub",
     program="copilot",
     new=("--session-id", "{id}"),
     resume=("--resume={id}",),

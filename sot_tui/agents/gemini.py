@@ -8,6 +8,7 @@ _FOOTER = r"^ *%s.*\n[▄╭─].*\n[ │]*[>*] [^▄╭]*\Z"
 TABLE = AgentDefinition(
     key="gemini",
     name="Gemini CLI",
+    vendor="Google",
     program="gemini",
     new=("--session-id", "{id}"),
     resume=("--resume", "{id}"),

@@ -88,6 +88,7 @@ _INHERITED_FIELDS = (
     "queues",
     "pull_requests",
     "merges",
+    "reviews",
 )
 """The fleet fields that a new engine copies from the previous one."""
 

@@ -11,7 +11,7 @@ from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import agent_keys
 from sot_tui.fleet.evidence import NO_ENTRY, NO_SESSION, AgentStateInputs, Moment, derive_agent_state, derive_task_state
-from sot_tui.fleet.terminals import describe_how_program_ended
+from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
 from sot_tui.fleet.values import (
     KEYS,
     MAIL,
@@ -95,6 +95,11 @@ class AgentView(_AgentParts):
     def address(self) -> str:
         """Its mail address (handle); empty if it is not registered."""
         return self.entry.handle
+
+    @property
+    def kind(self) -> str:
+        """The key of its program, such as `codex`; empty for a shell, or if unknown."""
+        return self.session.agent if self.session else agent_kind_in_terminal(self.row)
 
     @property
     def is_bare_session(self) -> bool:

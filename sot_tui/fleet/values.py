@@ -15,6 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
+from sot_tui.fleet.status.reviews import AgentReview  # noqa: TC001  (as above)
 from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
@@ -456,6 +457,8 @@ class Fleet(NamedTuple):
     """The tasks that wait to start, by id."""
     checks: Mapping[str, WorkCheck] = MappingProxyType({})
     """By `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""
+    reviews: Mapping[str, AgentReview] = MappingProxyType({})
+    """The reviews that were requested from agents, by work folder."""
 
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""

@@ -11,7 +11,7 @@ import re
 _ALIASES = {
     "esc": "escape", "return": "enter", "ret": "enter", "cr": "enter", "del": "delete", "ins": "insert",
     "bs": "backspace", "pgup": "pageup", "pgdn": "pagedown", "pgdown": "pagedown", "spacebar": "space",
-    "↑": "up", "↓": "down", "←": "left", "→": "right", " ": "space", "equalssign": "=",
+    "↑": "up", "↓": "down", "←": "left", "→": "right", " ": "space", "equalssign": "=", "asterisk": "*",
     "questionmark": "?", "at": "@", "slash": "/", "plus": "+", "minus": "-", "fullstop": ".", "comma": ",",
     "leftsquarebracket": "[", "rightsquarebracket": "]", "exclamationmark": "!", "backslash": "\\",
 }  # fmt: skip

@@ -37,6 +37,7 @@ _EDITOR = "Continue writing in your editor."
 _SWITCH = "Switch between the agent's terminal and its conversation."
 _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
 _PROJECT = "Choose the files that the project's worktrees get, and its set-up and check commands."
+_REVIEW = "Have Claude Code or Codex review the changes, or stop that. Asks first."
 _RECOVER = "Unlock the address book, the file that lists all agents, after a crash."
 
 _ACTIONS = (
@@ -150,6 +151,7 @@ _ACTIONS = (
         KeyContext.AGENTS, "details", ("I",), "details", "Show details: why it has this status, and since when."
     ),
     UserAction(KeyContext.AGENTS, "history", ("h",), "history", "Search all conversations, and resume or fork one."),
+    UserAction(KeyContext.AGENTS, "review", ("asterisk",), "", _REVIEW, writes=True, gives_way=True),
     UserAction(KeyContext.AGENTS, "finished_work", ("W",), "", "Show the work that was finished today and this week."),
     UserAction(
         KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, to prompt, merge, watch or end several."
@@ -254,6 +256,7 @@ _ACTIONS = (
         "Mark the file as viewed until it changes, or undo that.",
         writes=True,
     ),
+    UserAction(KeyContext.CHANGES, "review", ("asterisk",), "review", _REVIEW, writes=True, gives_way=True),
     UserAction(KeyContext.CHANGES, "search", ("slash",), "search", "Search the file names and the diff."),
     UserAction(KeyContext.CHANGES, "to_files", ("left",), "files", "Go to the list of files and comments."),
     UserAction(KeyContext.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
@@ -262,7 +265,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.CHANGES, "range", ("V",), "range", "Start a range of lines to comment on.", writes=True),
     UserAction(
-        KeyContext.CHANGES, "fold", ("enter",), "fold", "Show folded lines. On a file's name, fold or unfold the file."
+        KeyContext.CHANGES, "fold", ("enter",), "fold", "Show folded lines, fold or unfold a file, or keep a finding."
     ),
     UserAction(KeyContext.CHANGES, "delete", ("delete", "D"), "delete", "Delete the comment. Asks first.", writes=True),
     UserAction(
@@ -270,10 +273,14 @@ _ACTIONS = (
         "next_change",
         ("right_square_bracket",),
         "next change",
-        "Go to the next change; in a search, the next match.",
+        "Go to the next change, finding or match.",
     ),
     UserAction(
-        KeyContext.CHANGES, "previous_change", ("left_square_bracket",), "", "Go to the previous change or match."
+        KeyContext.CHANGES,
+        "previous_change",
+        ("left_square_bracket",),
+        "",
+        "Go to the previous change, finding or match.",
     ),
     UserAction(KeyContext.CHANGES, "copy", ("y",), "", "Copy the comments that are ready to send."),
     UserAction(KeyContext.CHANGES, "reload", ("R",), "refresh", "Read the changes again."),

@@ -1,6 +1,7 @@
 import pytest
 
 from tests.changes.repos import FakeGh, repository
+from tests.changes.scripted_reviewer import ScriptedReviewer
 from tests.support.screens.pilot import patient_pilot
 
 __all__ = ["patient_pilot"]
@@ -14,3 +15,8 @@ def repo(tmp_path):
 @pytest.fixture(autouse=True)
 def gh(tmp_path, monkeypatch):
     return FakeGh(tmp_path / "stand-in", monkeypatch)
+
+
+@pytest.fixture
+def reviewer(tmp_path, monkeypatch):
+    return ScriptedReviewer(tmp_path / "reviewer", monkeypatch)

@@ -18,7 +18,7 @@ from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, in
 from sot_tui.agents.sessions.background_commands import BackgroundCommandFinder
 from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
-from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, CachedFileReader
+from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, REVIEW_COPIES, CachedFileReader
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 from sot_tui.base import paths, processes, user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -163,6 +163,7 @@ class SessionScanner:
             self._add_worktree_to_session(self._add_terminal_location_to_session(session))
             for session in sessions
             if pids.isdisjoint(self._locations[session.id, session.pid].ancestors)
+            and f"/{REVIEW_COPIES}/" not in session.folder
         ]
         if not any(session.finished for session in top_level):
             return top_level

@@ -26,6 +26,8 @@ INTERRUPTED = "interrupted"
 """The `kind` of an `idle` report after the user interrupted a turn."""
 MENU = "menu"
 """The `kind` of a report while the user has a menu open."""
+REVIEW_COPIES = "reviewer-copies"
+"""The folder, in our state folder, below which reviewers run. They are jobs, and are not listed as sessions."""
 SET_UP, RESTART = "setup", "restart"
 """The values of `Session.missing_step`."""
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from sot_tui.base.git.status import GitStatus
-from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.engine.command_types.command import READS, USER_ONLY, WRITES, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 from sot_tui.work.review.values import DiffRange, ReviewComment, ReviewDiff, ReviewedVersion
 
 
@@ -104,3 +105,23 @@ class MarkFileViewed(Command[CommandOutcome], name="mark_file_viewed", access=WR
     folder: str
     fingerprint: str
     viewed: bool = True
+
+
+@frozen
+class RequestReview(
+    UsesCallerEnvironment, Command[CommandOutcome], name="request_review", access=USER_ONLY, if_refused=""
+):
+    """Have Claude Code or Codex review a folder's changes. Its findings become draft comments."""
+
+    folder: str
+    reviewer: str = ""
+    """The agent's key; empty for one that did not write the work."""
+    after_check: bool = False
+    """Wait until the work has passed its check."""
+
+
+@frozen
+class CancelReview(Command[CommandOutcome], name="cancel_review", access=USER_ONLY, if_refused=""):
+    """Stop an agent's review of a folder, or withdraw the request for one."""
+
+    folder: str

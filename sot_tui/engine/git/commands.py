@@ -9,6 +9,7 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.engine.client import (
     AnswerProjectQuestion,
+    CancelReview,
     CommandOutcome,
     DiffResult,
     EventTopic,
@@ -21,10 +22,12 @@ from sot_tui.engine.client import (
     ReadFileLinesForDiff,
     ReadProjectQuestion,
     RefreshGitStatus,
+    RequestReview,
     SavedCodeReview,
     SaveReviewComment,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.work.working_copy import question
@@ -54,7 +57,22 @@ async def _read_file_lines(context: CommandContext, command: ReadFileLinesForDif
 @command_handler(SaveReviewComment, rescan=False)
 async def _save_review_comment(context: CommandContext, command: SaveReviewComment) -> CommandOutcome:
     await context.get(ReviewService).update_review(command.folder, lambda store: store.save_comment(command.comment))
+    await context.get(ReviewerService).recount_findings(command.folder)
     return CommandOutcome(good=True)
+
+
+@command_handler(RequestReview, log=EventTopic.ROW, rescan=False)
+async def _request_review(context: CommandContext, command: RequestReview) -> CommandOutcome:
+    review = await context.get(ReviewerService).request(
+        command.folder, command.reviewer, after_check=command.after_check, caller_pid=command.asker
+    )
+    return CommandOutcome(good=True, sentence=review.describe())
+
+
+@command_handler(CancelReview, log=EventTopic.ROW, rescan=False)
+async def _cancel_review(context: CommandContext, command: CancelReview) -> CommandOutcome:
+    was_pending = await context.get(ReviewerService).cancel(command.folder)
+    return CommandOutcome(was_pending, "Stopped the review" if was_pending else "No review is running or planned")
 
 
 @command_handler(MarkChangesReviewed, rescan=False)

@@ -159,7 +159,8 @@ class ReviewService:
             if not await self._run_in_store_thread(store.is_worktree_removed):
                 return
             stored = await self._run_in_store_thread(store.load_comments)
-            unsent, name = [comment for comment in stored.comments if not comment.sent], os.path.basename(store.folder)
+            unsent = [comment for comment in stored.comments if not (comment.sent or comment.is_undecided)]
+            name = os.path.basename(store.folder)
             if unsent:
                 slot = f"{UNSENT_PROMPT}review-{unsent[0].id}"
                 draft = SavedDraft(slot, "", format_comments(unsent), f"Comments on {name}", "its worktree was removed")

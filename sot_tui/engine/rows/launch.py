@@ -320,10 +320,27 @@ def list_available_agents(
     """Return the key and name of each agent that is installed or defined by the user."""
     agents = {key: key for key in known.errors if names.is_file_safe_handle(key)}
     for key, table in known.tables.items():
-        with suppress(AgentUnavailable):
-            if key not in catalog.BUILT_IN or _find_program(table.program, environ, *table.search):
-                agents[key] = table.name
+        if key not in catalog.BUILT_IN or find_installed_program(table, environ):
+            agents[key] = table.name
     return tuple(agents.items())
+
+
+def find_installed_program(table: AgentDefinition, environ: Mapping[str, str]) -> str:
+    """Return the path of an agent's program, or "" if it is not installed."""
+    try:
+        return _find_program(table.program, environ, *table.search)
+    except AgentUnavailable:
+        return ""
+
+
+def build_job_environment(home: CommHome, agent: str, environ: Mapping[str, str], row: Row | None) -> dict[str, str]:
+    """Return the environment for an agent that runs without a terminal, under the account of `row`."""
+    table = custom_agents.load_agent_definitions(home.disk, environ).tables[agent]
+    inherited = {name: value for name, value in environ.items() if _is_inherited_variable(name)}
+    inherited |= {name: expand_home(value, environ) for name, value in table.environment}
+    if row and row.account and table.accounts:
+        inherited[table.folder_variable] = get_account_config_folder(environ, row.account)
+    return inherited
 
 
 def _select_conversation_to_resume(

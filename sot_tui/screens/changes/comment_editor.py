@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.prompts.field import ActionKeyTextArea
+from sot_tui.work.review.comments import format_location
 from sot_tui.work.review.values import ReviewComment
 
 if TYPE_CHECKING:
@@ -38,11 +39,15 @@ class CommentEditor:
     def save_typed_text(self) -> None:
         """Save the text of the comment being edited, and resize the text field to fit it."""
         if key := self.editing_id:
-            self._comments.save_comment(self._comments.by_id[key]._replace(text=self.field.text))
+            self._comments.save_comment(self._with_typed_text(self._comments.by_id[key]))
             if len(self._view.find_screen_rows_of_comment(key)) != len(self.wrap_comment(key, self._view.code_width)):
                 self._redraw_comments()
             self._view.move_cursor(self._view.find_screen_rows_of_comment(key)[-1])
             self.place_over_comment()
+
+    def _with_typed_text(self, comment: ReviewComment) -> ReviewComment:
+        edits_finding = bool(comment.author) and comment.text != self.field.text
+        return comment._replace(text=self.field.text, edited=comment.edited or edits_finding)
 
     def close(self, *, is_finished: bool) -> None:
         """Stop editing the comment and save it, or delete it if it is empty.
@@ -50,7 +55,7 @@ class CommentEditor:
         A new comment stays a draft unless `is_finished` is true.
         """
         comment, self.editing_id = self._comments.by_id[self.editing_id], ""
-        comment = comment._replace(text=self.field.text, draft=comment.draft and not is_finished)
+        comment = self._with_typed_text(comment)._replace(draft=comment.draft and not is_finished)
         (self._comments.save_comment if comment.text.strip() else self._comments.delete_comment)(comment)
         if self.field.screen.focused is self.field:
             self.field.screen.set_focus(self._view)
@@ -72,6 +77,13 @@ class CommentEditor:
         lines = map(show.sanitize_long_line, comment.text.split("\n"))
         rows = [row for line in lines for row in show.wrap_text(line, width - 2)]
         if key == self.editing_id:
-            return [f"Your comment on {comment.line_range}", *[""] * min(len(rows), _MAX_EDITOR_ROWS)]
-        heading = f"Your comment on {comment.line_range} · {self._comments.get_delivery_status_label(comment)}"
+            return [self._format_heading(comment), *[""] * min(len(rows), _MAX_EDITOR_ROWS)]
+        heading = f"{self._format_heading(comment)} · {self._comments.get_delivery_status_label(comment)}"
         return [*show.wrap_text(heading, width), *rows]
+
+    def _format_heading(self, comment: ReviewComment) -> str:
+        if not comment.author:
+            return f"Your comment on {comment.line_range}"
+        place = comment.line_range if comment.path in self._view.rows else comment.path and format_location(comment)
+        parts = (comment.author + ", edited" * comment.edited, comment.severity or "summary", place)
+        return show.sanitize(" · ".join(filter(None, parts)))

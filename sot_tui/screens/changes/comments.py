@@ -13,6 +13,8 @@ from sot_tui.screens.prompts.sending import describe_successful_send, send_promp
 from sot_tui.work.review.comments import format_comments
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from sot_tui.engine.client import Command, CommandOutcome
     from sot_tui.screens.window_state import WindowState
     from sot_tui.work.review.values import ReviewComment, ReviewedVersion
@@ -30,6 +32,7 @@ class ReviewComments:
         self.viewed: set[str] = set()
         """The fingerprints of the file changes that are marked as viewed."""
         self._unsaved: dict[str, Command[CommandOutcome]] = {}
+        self._changed: set[str] = set()
         self._save_task: asyncio.Task[None] | None = None
         self._delivery_status: dict[str, str] = {}
         self.send_task: asyncio.Task[None] | None = None
@@ -45,6 +48,8 @@ class ReviewComments:
 
     def get_delivery_status_label(self, comment: ReviewComment) -> str:
         """Return a comment's status label, such as "Draft", "Queued" or "Delivered"."""
+        if comment.author and not comment.sent:
+            return "Draft" if comment.draft else "Kept, not sent yet"
         if comment.sent.startswith(_PROMPT_PREFIX):
             queued = {prompt.id for queue in self._window_state.fleet.queues.values() for prompt in queue.prompts}
             return "Queued" if comment.sent.removeprefix(_PROMPT_PREFIX) in queued else "Sent"
@@ -56,9 +61,15 @@ class ReviewComments:
             else "Not sent yet"
         )
 
+    def merge_stored(self, stored: Iterable[ReviewComment]) -> None:
+        """Take in the saved comments, but keep what the user has written, kept or deleted on this screen."""
+        own = {key: comment for key, comment in self.by_id.items() if key in self._changed or not comment.is_undecided}
+        self.by_id = {comment.id: comment for comment in stored if comment.id not in self._changed} | own
+
     def save_comment(self, comment: ReviewComment) -> None:
         """Add or replace a comment, and save it in the background."""
         self.by_id[comment.id] = comment
+        self._changed.add(comment.id)
         self._queue_comment_save_command(comment.id, SaveReviewComment(self._folder, comment))
 
     def mark_diff_version_seen(self, version: ReviewedVersion) -> None:
@@ -113,7 +124,8 @@ class ReviewComments:
             return
         sent = _PROMPT_PREFIX + outcome.id if outcome.id else short_hash(text[:HEAD_CHARS])
         for comment in list(self.by_id.values()):
-            if comment.sent:
+            is_summary = comment.is_undecided and not comment.severity  # of the work as it was until now
+            if comment.sent or is_summary:
                 self.delete_comment(comment)
             elif comment in ready:
                 self.save_comment(comment._replace(sent=sent))

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Sequence
 
     from rich.style import Style
+    from textual.strip import Strip
 
     from sot_tui.base.git.status import ChangedFile
     from sot_tui.work.review.values import ReviewComment
@@ -45,6 +46,8 @@ _TOKEN_STYLES = {
 _BACKGROUNDS = {diff.ADDED: "plus", diff.REMOVED: "minus"}
 _REVEALED_CHARACTER = re.compile(r"<[0-9A-F]{2}>|<U\+[0-9A-F]{4,6}>")
 HEADER_ROW = -1
+_SUMMARY_ROW = -2
+"""Above the first file: a reviewer's summary, and its findings on files that are not in the diff."""
 
 
 class DiffScreenRow(NamedTuple):
@@ -126,6 +129,8 @@ class DiffView(LineList):
         self.range_from: DiffScreenRow | None = None
         self._code_rows: list[DiffScreenRow] = []
         self._anchors: dict[str, tuple[int, int]] = {}
+        self.painted_comment_rows: set[tuple[str, int]] = set()
+        """The id of a comment and the index of its row, for each that has been on the screen."""
         self._digits = self._layout_width = 0
         self._partners: dict[str, dict[int, int]] = {}
         self._syntax_cache: dict[tuple[str, int], list[list[str]]] = {}
@@ -167,7 +172,7 @@ class DiffView(LineList):
         first, last = sorted((spot.row, (self.range_from or spot).row))
         return [
             row
-            for row in self.rows[self.files[spot.file].path][max(0, first) : last + 1]
+            for row in self.rows[self.files[spot.file].path][max(0, first) : max(0, last + 1)]
             if row.sign in diff.CODE_SIGNS
         ]
 
@@ -228,6 +233,8 @@ class DiffView(LineList):
     def wrap_code(self, width: int) -> None:
         """Wrap the code into screen rows for a width. Call `insert_comments_under_lines` afterwards."""
         self._digits = len(str(max((max(r.old, r.new) for rows in self.rows.values() for r in rows[-2:]), default=0)))
+        if width != self._layout_width:
+            self.painted_comment_rows.clear()
         self._layout_width, self._partners, self._runs_cache = width, {}, {}
         self._code_rows = list(self._iter_screen_rows(self.code_width))
 
@@ -252,11 +259,17 @@ class DiffView(LineList):
             self._code_rows[:-1],
             {comment.path: number for number, comment in enumerate(self.files)},
         )
-        for comment in (comment for comment in comments if comment.path in numbers):
-            row = (
-                None if comment.path in self.collapsed else find_diff_line_for_comment(comment, self.rows[comment.path])
-            )
-            file, row = self._anchors[comment.id] = numbers[comment.path], HEADER_ROW if row is None else row
+        for comment in comments:
+            if comment.path in numbers:
+                line = find_diff_line_for_comment(
+                    comment, [] if comment.path in self.collapsed else self.rows[comment.path]
+                )
+                file, row = numbers[comment.path], HEADER_ROW if line is None else line
+            elif comment.author and numbers and not comment.sent:
+                file, row = 0, _SUMMARY_ROW
+            else:
+                continue
+            self._anchors[comment.id] = file, row
             at, count = (
                 self.find_screen_row_of_diff_line(file, row + 1),
                 len(self._wrap_comment(comment.id, self.code_width)),
@@ -271,6 +284,12 @@ class DiffView(LineList):
             )
 
     # -- painting ------------------------------------------------------------------------------------------------------
+
+    def render_line(self, y: int) -> Strip:
+        at = y + self.scroll_offset.y
+        if at < len(self.screen_rows) and (spot := self.screen_rows[at]).comment:
+            self.painted_comment_rows.add((spot.comment, spot.start))
+        return super().render_line(y)
 
     def _paint_row(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         spot = self.screen_rows[int(key) - 1]

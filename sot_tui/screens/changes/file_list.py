@@ -46,9 +46,8 @@ class ChangedFileList(LineList):
             heading = f"{state.removeprefix('Delivered, ').removeprefix('agent ').capitalize()} ({len(members)})"
             spans[f"heading:{members[0].id}"] = [StyledTextSpan(heading, "dim")]
             for comment in members:
-                spans[f"comment:{comment.id}"] = [
-                    StyledTextSpan(f"{os.path.basename(comment.path)}, {comment.line_range}", "second")
-                ]
+                place = f"{os.path.basename(comment.path)}, {comment.line_range}" if comment.path else "In general"
+                spans[f"comment:{comment.id}"] = [StyledTextSpan(place, "second")]
                 spans[f"text:{comment.id}"] = [StyledTextSpan(" ".join(comment.text.split()))]
         self._spans_by_key = spans
         self.set_line_keys(list(spans), "file:0")

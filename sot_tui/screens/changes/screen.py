@@ -17,6 +17,7 @@ from textual.widgets import TextArea
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import LoadReview
+from sot_tui.fleet.status.reviews import DONE, NO_REVIEW, AgentReview
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -26,7 +27,9 @@ from sot_tui.screens.changes.comment_editor import CommentEditor
 from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
+from sot_tui.screens.changes.findings import FindingTriage
 from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
+from sot_tui.screens.changes.review_request import request_or_cancel_review
 from sot_tui.screens.changes.search import DiffSearchBar
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
@@ -66,6 +69,10 @@ class ChangesScreen(BaseScreen[None]):
         self.comments, self.files = ReviewComments(window_state, folder), ChangedFileList()
         self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
         self._editor = CommentEditor(self.comments, self.diff, self._show_comments)
+        self._findings, self._last_review = (
+            FindingTriage(self.comments, self.diff, self._show_comments),
+            self._agent_review,
+        )
         self.search = DiffSearchBar(self.diff, self._go_to_row)
         self._shown = make_empty_diff_with_note("Reading the changes …")
         self._loading_lock = asyncio.Lock()
@@ -108,6 +115,8 @@ class ChangesScreen(BaseScreen[None]):
         rest.
         """
         await self._load_review()
+        if self._findings.undecided_ids:  # they are about all of the work
+            self._loader.range = DiffRange.SINCE_BASE
         self._diff_requested.set()
         try:
             return await self._loader.load_diff(quick=True)
@@ -120,10 +129,21 @@ class ChangesScreen(BaseScreen[None]):
     async def _load_review(self) -> None:
         """Load the saved review comments and viewed-file marks, keeping any that the user added while they loaded."""
         review = await self.window_state.client.run_command(LoadReview(self._folder))
-        self.comments.by_id = {comment.id: comment for comment in review.comments} | self.comments.by_id
+        self.comments.merge_stored(review.comments)
         self.comments.viewed |= set(review.viewed)
         self._loader.seen = review.seen
         self.window_state.show_error(review.fault and f"Comments could not be read: {review.fault}")
+
+    @property
+    def _agent_review(self) -> AgentReview:
+        return self.window_state.fleet.reviews.get(self._folder, NO_REVIEW)
+
+    @work(group="findings", exit_on_error=False)
+    async def _load_findings(self) -> None:
+        seen = self._loader.seen
+        await self._load_review()
+        self._loader.seen = seen
+        self._show_comments()
 
     async def on_mount(self) -> None:
         """Start loading, and wait briefly for the result to avoid painting an empty screen first."""
@@ -135,6 +155,7 @@ class ChangesScreen(BaseScreen[None]):
     @work(group=OPENING, exit_on_error=False)
     async def _show_initial_diff(self) -> None:
         self._show_review_diff(await asyncio.shield(self._initial_load))
+        self.call_after_refresh(self._findings.go_to_next, 0)
         self.call_after_refresh(self.action_reload)
 
     @work(group="changes", exit_on_error=False)
@@ -211,6 +232,9 @@ class ChangesScreen(BaseScreen[None]):
         if line and self._last_delivery_state != (now := (line.agent.mail, fleet.events, line.state, fleet.queues)):
             self._last_delivery_state = now
             self._update_delivery_status(line.agent.wire_key)
+        earlier, self._last_review = self._last_review, self._agent_review
+        if self._last_review.state == DONE and (earlier.id, earlier.state) != (self._last_review.id, DONE):
+            self._load_findings()
         status = fleet.git.get(self._folder)
         busy = self._editor.editing_id or self.diff.range_from or self._loading_lock.locked()
         if status and status.at >= self._shown.status.at and not busy:
@@ -250,6 +274,7 @@ class ChangesScreen(BaseScreen[None]):
         self.get_cached_child("changes-views", show.ClickableButtonLine).set_buttons(tabs, 3)
         self.set_widget_text("changes-facts", header.format_branch_status_line(shown, self.comments.viewed, now))
         notes = header.list_notices_above_diff(shown, self._loader.range, self._loader.seen.at, now)
+        notes += filter(None, [self._findings.describe(self._agent_review, shown.status)])
         self.get_cached_child("changes-note", show.SanitizedTextWidget).display = bool(notes)
         self.set_widget_text("changes-note", Content("\n").join(map(show.make_sanitized_content, notes)))
 
@@ -284,6 +309,7 @@ class ChangesScreen(BaseScreen[None]):
             self.files.show_files_and_comments(self._shown.diff.files, self.comments, self._editor.editing_id)
             self._editor.place_over_comment()
             self.update_key_hint_line()
+            self.refresh_on_clock_tick()
 
     def _wrap_comment(self, key: str, width: int) -> list[str]:
         return self._editor.wrap_comment(key, width)
@@ -322,6 +348,8 @@ class ChangesScreen(BaseScreen[None]):
         self.action_to_diff()
         if self.search.display:
             self.search.go_to_next_match(direction)
+        elif self._findings.undecided_ids:
+            self._findings.go_to_next(self.diff.cursor_screen_row_index + direction, direction)
         elif not self.diff.jump_to_change(direction):
             self.window_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
 
@@ -330,7 +358,7 @@ class ChangesScreen(BaseScreen[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_fold(self) -> None:
-        """Expand hidden context lines or, on a file header, collapse or expand the file."""
+        """Expand hidden context lines. On a file header, collapse or expand the file. On a finding, keep it."""
         view, spot, row = (
             self.diff,
             self.diff.screen_row_at_cursor,
@@ -338,6 +366,8 @@ class ChangesScreen(BaseScreen[None]):
         )
         if spot is None or self.focused is self.files:
             self.action_to_diff()
+        elif finding := self._findings.at_cursor:
+            self._findings.toggle_kept(finding)
         elif row and row.sign == diff.FOLD:
             file, rows = view.files[spot.file], view.rows[view.files[spot.file].path]
             try:
@@ -399,7 +429,8 @@ class ChangesScreen(BaseScreen[None]):
         if self.diff.range_from:
             self.action_range()
             return
-        if count := sum(not comment.sent for comment in self.comments.by_id.values()) * (not self.comments.is_sending):
+        count = sum(not (comment.sent or comment.is_undecided) for comment in self.comments.by_id.values())
+        if count and not self.comments.is_sending:
             self.window_state.show_success(
                 f"{show.pluralize(count, 'comment')} for {self._agent_name} not sent yet. Press "
                 f"{key_label_for('changes')} to go on"
@@ -420,7 +451,7 @@ class ChangesScreen(BaseScreen[None]):
             f"No comment is ready. Press {key_label_for('comment', KeyContext.CHANGES)} to write or finish one": name
             in {"send", "copy"}
             and not self.comments.comments_ready_to_send,
-            f"{self._agent_name} is no longer in the list": name in {"send", "merge"} and line is None,
+            f"{self._agent_name} is no longer in the list": name in {"send", "merge", "review"} and line is None,
             (
                 f"{self._agent_name} cannot get messages until it runs sot-tui join. Press "
                 f"{key_label_for('copy', KeyContext.CHANGES)} to copy the comments"
@@ -436,6 +467,8 @@ class ChangesScreen(BaseScreen[None]):
         return super().should_show_key_hint(name) and not (name == "fold" and self.diff.selected_code_rows())
 
     def get_key_hint_label(self, action: UserAction) -> str:
+        if action.name == "fold" and self._findings.at_cursor:
+            return "keep"
         return "next match" if action.name == "next_change" and self.search.display else action.label
 
     def get_text_field_key_context(self) -> KeyContext | None:
@@ -462,6 +495,10 @@ class ChangesScreen(BaseScreen[None]):
         )
         self.action_reload(by_user=False)
 
+    def action_review(self) -> None:
+        if line := self.window_state.find_agent_list_entry(self._key):
+            self.start_worker(lambda: request_or_cancel_review(self, self.window_state, line))
+
     def action_merge(self) -> None:
         if line := self.window_state.find_agent_list_entry(self._key):
             open_merge_dialog(self.app, self.window_state, [line])
@@ -483,8 +520,11 @@ class ChangesScreen(BaseScreen[None]):
                 self.window_state.show_error("Select lines of code in one file first")
                 return
             new = create_empty_comment(view.get_path_and_line_at_cursor()[0], view.selected_code_rows())
-            comment = next((old for old in self.comments.by_id.values() if not old.sent and old[1:6] == new[1:6]), new)
-        if comment.path not in view.rows:
+            own = (old for old in self.comments.by_id.values() if not (old.sent or old.author))
+            comment = next((old for old in own if old[1:6] == new[1:6]), new)
+        if self._findings.scroll_to_unseen_part(comment):
+            return
+        if comment.path not in view.rows and not comment.author:
             self.window_state.show_error(
                 f"That file is not in this view. Press {key_label_for('next_view', KeyContext.CHANGES)} for another"
             )
@@ -529,11 +569,13 @@ class ChangesScreen(BaseScreen[None]):
 
     @work(group="delete", exit_on_error=False)
     async def action_delete(self) -> None:
-        """Delete the selected comment, after confirmation."""
+        """Delete the selected comment. Asks first, unless it is a finding that the user has not kept or edited."""
         comment = self._selected_comment()
         if comment is None:
             return
-        if await self.push_screen_and_await_result(
+        if comment.is_undecided:
+            self._findings.drop(comment)
+        elif await self.push_screen_and_await_result(
             ConfirmDialog(self.window_state, "Delete this comment?", (("Comment", comment.text),), "Delete")
         ):
             self.comments.delete_comment(comment)

@@ -66,6 +66,13 @@ def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int)
     return [StyledTextSpan(f"  conflicts with {branch}{others}", "removed")]
 
 
+def format_review_badge(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
+    review = fleet.reviews.get(find_agent_folder(line)) if fleet.reviews else None
+    if review is None or not (badge := review.format_badge(find_git_status(fleet, line))):
+        return []
+    return [StyledTextSpan(f" {badge}", "removed" if review.error else "strong" if review.open_findings else "dim")]
+
+
 def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
     """Return the end of an agent's list entry: its pull request number and its added and removed line counts."""
     status = find_git_status(fleet, line)

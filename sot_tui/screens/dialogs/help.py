@@ -31,7 +31,7 @@ _BORDER = Spacing.all(1)
 _GROUPS = {
     KeyContext.AGENTS: {
         "Keys to watch agents": "switch_view scroll_back to_terminal tool_calls zoom wall details",
-        "Keys to review work": "undo feedback merge_queue finished_work history shell",
+        "Keys to review work": "undo feedback merge_queue review finished_work history shell",
         "Keys to manage agents": "queue run_again continue_agents account away",
         "Keys to organize the list": "snooze pin rename mark back",
         "Keys for messages": "compose broadcast drafts copy",
@@ -41,7 +41,7 @@ _GROUPS = {
     },
     KeyContext.CHANGES: {
         "Keys to move around": "next_change previous_change to_files to_diff fold open_editor reload",
-        "Keys to manage comments": "range delete copy",
+        "Keys to manage comments": "review range delete copy",
         "Keys for troubleshooting": "clear_lock",
     },
     KeyContext.MESSAGES: {

@@ -47,7 +47,7 @@ _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
 _FOR_MARKED = frozenset({"reply", "merge", "end"})
 _NEED_ADDRESS = frozenset({"messages", "copy"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "mark_seen"}
-_NEED_AGENT |= {"feedback"}
+_NEED_AGENT |= {"review", "feedback"}
 _NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "snooze", "answer", "details"}
 _NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
 _MOST_USEFUL = {
@@ -192,7 +192,7 @@ class ActionAvailability:
             return (
                 f"Press {key_label_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
             )
-        if name in {"shell", "changes"} and not (agent.is_local and (agent.root or agent.row)):
+        if name in {"shell", "changes", "review"} and not (agent.is_local and (agent.root or agent.row)):
             return f"{line.name} has no folder on this machine"
         return "That is not a valid address" if name == "copy" and not is_valid_handle(agent.address) else ""
 

@@ -91,6 +91,7 @@ def _format_message_counts_and_age(
     tail = [StyledTextSpan(context, "strong")] if context else []
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
     tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, list_width)
+    tail += status_text.format_review_badge(fleet, line)
     if (queue := line.agent.queue).prompts:
         tail.append(
             StyledTextSpan(

@@ -591,6 +591,12 @@ class AgentListScreen(BaseScreen[None]):
             ChangesScreen(self.selection.selected_agent_machine_state, self.selection.identity, line.name, folder)
         )
 
+    def action_review(self) -> None:
+        from sot_tui.screens.changes.review_request import request_or_cancel_review
+
+        machine, line = self.selection.selected_agent_machine_state, self.selection.get_selected_entry_or_raise()
+        self.start_worker(lambda: request_or_cancel_review(self, machine, line))
+
     def action_merge(self) -> None:
         from sot_tui.screens.merging.opening import open_merge_dialog
 

@@ -10,7 +10,7 @@ _EVERYDAY = {
 }
 """The short help has to fit on a 24-line screen, together with the shell's next prompt."""
 _OTHERS = {
-    "More about your agents": "explain finished away web probe",
+    "More about your agents": "explain review finished away web probe",
     "Messages": "send poll ask wait relay",
     "Worktrees": "worktree-status worktree-sync worktree-clean",
     "Installation": "machine hooks service install completion man",

@@ -34,6 +34,8 @@ def find_diff_line_for_comment(comment: ReviewComment, rows: Sequence[diff.DiffL
     It is the line that matches the last code line quoted in the comment. If several match, the one nearest to the
     comment's original line number is used.
     """
+    if not comment.quote:
+        return None
     last = comment.quote.rpartition("\n")[2]
     signs = (diff.REMOVED,) if last.startswith(diff.REMOVED) else (diff.ADDED, diff.SAME)
     matches = [
@@ -42,13 +44,19 @@ def find_diff_line_for_comment(comment: ReviewComment, rows: Sequence[diff.DiffL
     return min(matches, key=lambda index: abs((rows[index].new or rows[index].old) - comment.last), default=None)
 
 
+def format_location(comment: ReviewComment) -> str:
+    if not comment.first:
+        return sanitize_line(comment.path) or "In general"
+    lines = str(comment.first) if comment.first == comment.last else f"{comment.first}-{comment.last}"
+    return f"{sanitize_line(comment.path)}:{lines}" + " (in the old file)" * comment.removed
+
+
 def format_comments(comments: Sequence[ReviewComment]) -> str:
     """Format review comments as one message. Every code line is quoted, so none can pass for the user's own words."""
     parts = [f"{len(comments)} comment{'s' * (len(comments) > 1)} on your changes."]
     for comment in sorted(comments, key=lambda comment: (comment.path, comment.first)):
-        location = f"{sanitize_line(comment.path)}:{comment.first}" + f"-{comment.last}" * (
-            comment.last != comment.first
-        )
-        quoted = (f"> {line}" for line in sanitize_lines(comment.quote).split("\n"))
-        parts.append("\n".join((location + " (in the old file)" * comment.removed, *quoted, comment.text.strip())))
+        origin = ", ".join(filter(None, (f"from a review by {comment.author}", comment.severity)))
+        heading = format_location(comment) + f" ({sanitize_line(origin)})" * bool(comment.author)
+        quoted = (f"> {line}" for line in sanitize_lines(comment.quote).split("\n") if comment.quote)
+        parts.append("\n".join((heading, *quoted, comment.text.strip())))
     return "\n\n".join(parts)

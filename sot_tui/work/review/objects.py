@@ -15,7 +15,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import changes, diff
+from sot_tui.work import changes, diff, git
 from sot_tui.work.review import views
 from sot_tui.work.review.store import reviews_folder
 from sot_tui.work.timed_process import GitReader
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.work.review.values import DiffRange, ReviewDiff, ReviewedVersion
 
 _OBJECT_EXPIRY_S = 30 * 86400
+_EXPORT_TIMEOUT_S = 600
 
 
 class ReviewDiffReader:
@@ -62,6 +63,19 @@ class ReviewDiffReader:
         content = self._create_git_reader(work_tree).read_output_bytes("cat-file", "blob", blob)
         return diff.decode_file_content(content).removesuffix("\n").split("\n")
 
+    def export_files(self, snapshot: GitSnapshot, target: str) -> None:
+        """Write a snapshot's files to a new folder. A link becomes a text file, so that none leads out of it."""
+        reader = self._create_git_reader(snapshot.work_tree, _EXPORT_TIMEOUT_S)
+        reader.environ |= {"GIT_INDEX_FILE": f"{target}.index", "GIT_LFS_SKIP_SMUDGE": "1"}
+        options = ("-c", "core.symlinks=false", "-c", "core.sparseCheckout=false")
+        reader.read_output_bytes(*options, "read-tree", "--no-recurse-submodules", snapshot.tree)
+        names = os.fsdecode(reader.read_output_bytes(*options, "ls-files", "-z")).split("\0")[:-1]
+        # A sparse clone may not have the contents of the files that it leaves out.
+        present = git.join_with_nul(name for name in names if os.path.lexists(f"{reader.folder}/{name}"))
+        os.mkdir(target)
+        reader.read_output_bytes(*options, "checkout-index", f"--prefix={target}/", "-z", "--stdin", stdin=present)
+        os.unlink(f"{target}.index")
+
     def remove_expired_objects(self) -> None:
         """Remove the stored git objects that have not been used for a month."""
         for folder, _, names in os.walk(self._objects) if self._writes else ():
@@ -89,8 +103,8 @@ class ReviewDiffReader:
                 self._scratch = tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True)
             return self._scratch.name
 
-    def _create_git_reader(self, work_tree: Checkout) -> GitReader:
-        reader = GitReader(work_tree.top, changes.TIMEOUT_S)
+    def _create_git_reader(self, work_tree: Checkout, timeout: float = 0) -> GitReader:
+        reader = GitReader(work_tree.top, timeout or changes.TIMEOUT_S)
         stored = filter(os.path.isdir, [self._objects])
         changes.redirect_git_object_writes(reader, work_tree, self._choose_object_folder(), *stored)
         return reader

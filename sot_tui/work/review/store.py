@@ -7,6 +7,7 @@ it is about, so that a later worktree at the same path does not inherit it.
 from __future__ import annotations
 
 import os
+import time
 from contextlib import suppress
 
 from sot_tui.base import paths
@@ -19,10 +20,12 @@ from sot_tui.work import git
 from sot_tui.work.review.values import ReviewComment, ReviewedVersion
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
     from typing import Any
 
 MAX_VIEWED_MARKS = 10_000
+_NEWER_FIELDS = {"author": "", "severity": "", "edited": False}
+"""The fields that comments of earlier releases lack."""
 _SEEN, _VIEWED, _WORKTREE = "seen.json", "viewed.json", "worktree.json"
 
 
@@ -97,10 +100,29 @@ class ReviewStore:
     def count_unsent_comments(self) -> int:
         """Return the number of readable comments on the current worktree that have not been sent."""
         with suppress(OSError):
-            return (
-                0 if self.is_worktree_removed() else sum(not comment.sent for comment in self.load_comments().comments)
-            )
+            comments = () if self.is_worktree_removed() else self.load_comments().comments
+            return sum(not (comment.sent or comment.is_undecided) for comment in comments)
         return 0
+
+    def count_open_findings(self) -> int:
+        """Return the number of readable findings that the user has neither sent nor dropped."""
+        with suppress(OSError):
+            return sum(bool(comment.severity) and not comment.sent for comment in self.load_comments().comments)
+        return 0
+
+    def replace_findings(self, comments: Sequence[ReviewComment]) -> None:
+        """Save a reviewer's comments in place of the earlier ones that the user has neither kept nor edited."""
+        earlier = self.load_comments().comments
+        for number, comment in enumerate(comments, time.time_ns()):
+            self.save_comment(comment._replace(id=str(number)))
+        for comment in earlier:
+            if comment.is_undecided:
+                self._remove_review_file(f"{comment.id}.json")
+
+    def read_worktree_id(self) -> str | None:
+        """Return what tells this worktree from others at the same path: "" if it is missing, None if unreadable."""
+        identity = self._identify_current_worktree()
+        return identity.modified_ns if identity else None
 
     def save_comment(self, comment: ReviewComment) -> None:
         """Save a comment, or delete it if its text is empty. Raises RefusedError for an invalid id."""
@@ -172,7 +194,7 @@ def _read_json_as_named_tuple(path: str, empty: Any) -> Any:
 
     Returns None if the file is missing, unreadable or malformed.
     """
-    fields = JsonFile(Disk(), path).read_fields_or_empty()
+    fields = _NEWER_FIELDS | JsonFile(Disk(), path).read_fields_or_empty()
     if all(type(fields.get(key)) is type(value) for key, value in empty._asdict().items()):
         return type(empty)(*(fields[key] for key in empty._fields))
     return None

@@ -31,10 +31,23 @@ class ReviewComment(NamedTuple):
     draft: bool = True
     sent: str = ""
     """Identifies the prompt or message in which the comment was sent."""
+    author: str = ""
+    """The name of the reviewing agent that wrote it; empty for the user. Its draft is never sent."""
+    severity: str = ""
+    """Set for a finding, but not for a reviewer's summary."""
+    edited: bool = False
+    """Whether the user has changed a reviewer's text."""
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether a reviewer wrote it, and the user has neither kept nor edited it."""
+        return bool(self.author) and self.draft and not self.edited
 
     @property
     def line_range(self) -> str:
         """The comment's line range for display, such as `lines 3-5`."""
+        if not self.first:
+            return "no line"
         span = f"line {self.first}" if self.first == self.last else f"lines {self.first}-{self.last}"
         return "removed " * self.removed + span
 

@@ -118,7 +118,7 @@ def prepare_entries_for_display(entries: Iterable[TranscriptEntry], position: in
     """
     return [
         entry._replace(
-            text=_truncate_middle(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),
+            text=truncate_middle(entry.text, TOOL_CHARS if entry.kind in {CALL, RESULT} else MESSAGE_CHARS),
             key=(position, index),
             at=at,
         )
@@ -137,7 +137,7 @@ def entry_matches_query(entry: TranscriptEntry, query: str) -> bool:
     return entry.kind != RESULT and query in normalize_for_search(f"{entry.verb} {entry.text}")
 
 
-def _truncate_middle(text: str, limit: int) -> str:
+def truncate_middle(text: str, limit: int) -> str:
     if len(text) <= limit:
         return text
     return f"{text[: limit // 2]}\n… {len(text) - limit:,} characters left out …\n{text[-limit // 2 :]}"

@@ -1,0 +1,18 @@
+"""The process that runs one review. It stops the reviewer when the engine closes the socket."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sot_tui.base.json_values import decode_value
+from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_task
+from sot_tui.work.review.reviewer_run import ReviewResult, ReviewTask, run_review
+
+
+def _run_review_task(engine: WorkerConnection, request: dict[str, Any]) -> ReviewResult:
+    task = decode_value(ReviewTask, request["review"], lenient=True)
+    return run_review(task, lambda: engine.call_engine_function("ping"))
+
+
+if __name__ == "__main__":
+    receive_and_run_one_task(_run_review_task)

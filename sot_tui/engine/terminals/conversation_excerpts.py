@@ -1,0 +1,44 @@
+"""Reads an excerpt of an agent's current conversation, also after the agent has ended."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog, conversations
+from sot_tui.agents.transcripts.reading import logs
+from sot_tui.agents.transcripts.reading.excerpt import ConversationExcerpt, read_excerpt
+from sot_tui.base import paths
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.agent_view import AgentView
+
+
+def read_agent_conversation(
+    core: EngineCore, agent: AgentView, kinds: Collection[str], max_chars: int
+) -> ConversationExcerpt:
+    """Return the excerpt, which is empty if the agent has no log that we can read. Blocks, and raises OSError."""
+    kind, path, conversation = _find_transcript(core, agent)
+    if not (path and logs.has_transcript_reader(kind)):
+        return ConversationExcerpt()
+    try:
+        return read_excerpt(logs.open_transcript(kind, path, conversation), kinds, max_chars)
+    except FileNotFoundError:  # an agent creates its log at the first prompt
+        return ConversationExcerpt()
+
+
+def _find_transcript(core: EngineCore, agent: AgentView) -> tuple[str, str, str]:
+    session, row = agent.session, agent.row
+    if session and session.transcript:
+        return session.agent, session.transcript, session.id
+    if row is None or not row.is_agent:
+        return "", "", ""
+    table, row_folder = catalog.get_agent_definition(row.agent), paths.row_folder(core.environ, row.id)
+    conversation = conversations.read_conversation_id(core.home, row_folder, row.agent)
+    if not (conversation and table.conversation):
+        return "", "", ""
+    folder = conversations.read_stored_agent_config_folder(core.home, row_folder, row.agent)
+    files = conversations.find_transcript_files(table, folder or table.config_folder(core.environ), conversation)
+    return row.agent, "".join(files[:1]), conversation

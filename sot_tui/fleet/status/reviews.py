@@ -1,0 +1,84 @@
+"""The state of a review by an agent, its wording, and its file `tui/reviewers.json`, which only the engine writes."""
+
+from __future__ import annotations
+
+from sot_tui.agents import catalog
+from sot_tui.base import paths
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.base.git.status import GitStatus
+    from sot_tui.comm.home import CommHome
+
+AFTER_CHECK, RUNNING, DONE, FAILED = "after_check", "running", "done", "failed"
+
+
+class AgentReview(NamedTuple):
+    """The last review that the user requested of one folder."""
+
+    id: str = ""
+    state: str = ""
+    reviewer: str = ""
+    """The agent's key. Empty until the review starts, if the user chose none."""
+    findings: int = 0
+    open_findings: int = 0
+    """The findings that the user has neither sent nor dropped."""
+    error: str = ""
+    version: str = ""
+    """The `GitStatus.version` that was reviewed; empty if unknown."""
+    worktree: str = ""
+    """Tells the worktree from a later one at the same path; empty until it exists."""
+
+    @property
+    def is_pending(self) -> bool:
+        return self.state in {AFTER_CHECK, RUNNING}
+
+    @property
+    def reviewer_name(self) -> str:
+        return catalog.get_agent_definition(self.reviewer).name if self.reviewer else "Another agent"
+
+    def is_outdated(self, git: GitStatus | None) -> bool:
+        return bool(git and git.version and self.version and git.version != self.version)
+
+    def format_badge(self, git: GitStatus | None) -> str:
+        """Return the words for the agent's line. A verdict lapses when the work changes, but open findings stay."""
+        if self.is_pending:
+            return "in review" if self.state == RUNNING else "review planned"
+        is_current = not self.is_outdated(git)
+        if self.state == FAILED and is_current:
+            return "review failed"
+        if self.open_findings:
+            return _count_findings(self.open_findings)
+        return "no findings" if self.state == DONE and is_current and not self.findings else ""
+
+    def describe(self) -> str:
+        name = self.reviewer_name
+        return {
+            AFTER_CHECK: f"{name} will review this work once its check has passed",
+            RUNNING: f"{name} is reviewing this work",
+            DONE: f"{name} reviewed this work: {_count_findings(self.findings)}",
+            FAILED: f"Review failed: {self.error}",
+        }.get(self.state, "")
+
+
+NO_REVIEW = AgentReview()
+
+
+def _count_findings(count: int) -> str:
+    return f"{count or 'no'} finding{'s' * (count != 1)}"
+
+
+def reviews_file_path(environ: Mapping[str, str]) -> str:
+    return f"{paths.tui_state_folder(environ)}/reviewers.json"
+
+
+def read_reviews(home: CommHome, environ: Mapping[str, str]) -> dict[str, AgentReview]:
+    """Return the reviews by folder. Raises UnreadableError."""
+    from sot_tui.base.json_file import JsonFile  # noqa: PLC0415  (not needed for the first frame)
+    from sot_tui.base.json_values import decode_stored  # noqa: PLC0415  (as above)
+
+    return JsonFile(home.disk, reviews_file_path(environ)).read_or_default_only_if_missing(
+        lambda fields: {folder: decode_stored(AgentReview, review) for folder, review in fields["reviews"].items()}, {}
+    )

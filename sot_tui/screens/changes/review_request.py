@@ -1,0 +1,46 @@
+"""Asks the user which agent should review some work, or whether to cancel its review."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog
+from sot_tui.agents.reviewers import NO_REVIEWER, rank_reviewers
+from sot_tui.engine.client import CancelReview, ListFolders, RequestReview
+from sot_tui.fleet.status.reviews import AFTER_CHECK, NO_REVIEW
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.window_state import WindowState
+
+
+async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowState, line: AgentListEntry) -> None:
+    folder = line.agent.work_folder
+    review = machine.fleet.reviews.get(folder, NO_REVIEW)
+    if review.is_pending:
+        start_now = "Review now" if review.state == AFTER_CHECK else ""
+        dialog = ConfirmDialog(
+            machine, f"Stop the review of {line.name}?", (("Now", review.describe()),), "Stop", start_now
+        )
+        if choice := await screen.push_screen_and_await_result(dialog):
+            command = CancelReview(folder) if choice == 1 else RequestReview(folder, review.reviewer)
+            machine.show_command_result(await machine.client.run_command(command))
+        return
+    installed = await machine.client.run_command(ListFolders(""))
+    reviewers = [catalog.get_agent_definition(key) for key in rank_reviewers(line.agent.kind, dict(installed.agents))]
+    if not reviewers:
+        machine.show_error(installed.fault or NO_REVIEWER)
+        return
+    vendors = " or ".join(f"{reviewer.vendor} ({reviewer.name})" for reviewer in reviewers)
+    replaces = " They replace those that you have not kept." * bool(review.open_findings)
+    facts = (
+        ("Reviewer", "Reads a copy of the work, and cannot write."),
+        ("Sent", f"Your prompts, the diff and the files it reads go to {vendors}."),
+        ("Findings", f"Arrive as draft comments.{replaces}"),
+    )
+    names = (reviewer.name for reviewer in reviewers)
+    dialog = ConfirmDialog(machine, f"Who should review {line.name}?", facts, *names)
+    if choice := await screen.push_screen_and_await_result(dialog):
+        machine.show_command_result(await machine.client.run_command(RequestReview(folder, reviewers[choice - 1].key)))

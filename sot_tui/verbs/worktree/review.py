@@ -1,0 +1,103 @@
+"""`sot-tui review`: have Claude Code or Codex review an agent's changes."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.agents.reviewers import REVIEWERS
+from sot_tui.base import options
+from sot_tui.base.errors import ExitCode, RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line, sanitize_lines
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.status import reviews
+from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
+from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
+from sot_tui.work.review.comments import format_location
+from sot_tui.work.review.store import ReviewStore
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+
+USAGE = """\
+Examples:
+  sot-tui review @shop                  have the other agent review the changes, and print its findings
+  sot-tui review @shop --by claude      choose the reviewer: claude or codex
+  sot-tui review @shop --after-check    review once the check has passed; do not wait
+  sot-tui review @shop --cancel         stop the review
+
+Usage: sot-tui review @AGENT [--by REVIEWER] [--json | --after-check]
+       sot-tui review @AGENT --cancel
+
+The reviewer's vendor gets your prompts, the diff and the files that it reads. The reviewer cannot write.
+Its findings become draft comments in the dashboard. The exit code is 1 if the review failed, and 0 with any findings.
+"""
+_POLL_SECS = 0.5
+
+
+def main(argv: list[str]) -> int:
+    """Run `sot-tui review`. Exit codes: 0, 1 (refused, failed or cancelled), 2 (usage)."""
+    args = options.parse_args(argv, USAGE)
+    reviewer = args.values_by_option_name.get("--by", "")
+    as_json, after_check, cancels = map(args.has_option, ("--json", "--after-check", "--cancel"))
+    errors = {
+        args.error: bool(args.error),
+        "name one agent": len(args.positionals) != 1,
+        f"--by takes {' or '.join(REVIEWERS)}": reviewer and reviewer not in REVIEWERS,
+        "these options do not go together": as_json + after_check + cancels > 1 or (cancels and reviewer),
+    }
+    if error := next((text for text, applies in errors.items() if applies), ""):
+        return report_usage_error(USAGE, f"sot-tui review: {error}")
+    home = get_current_comm_home()
+    if (code := agent_lookup.run_on_agents_machine(home, ["review", *argv], args.positionals)) is not None:
+        return code
+    engine = LocalEngineClient(home, os.environ)
+    if not engine.endpoint:
+        return report_failure(f"sot-tui review: {NO_ENGINE}")
+    if (fleet := fleet_snapshot.read_all_agent_states(home)) is None:
+        return ExitCode.FAILED
+    try:
+        folder = agent_lookup.require_local_agent_folder(agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
+        if cancels:
+            outcome = engine.run_command("cancel_review", folder=folder)
+        else:
+            outcome = engine.run_command("request_review", folder=folder, reviewer=reviewer, after_check=after_check)
+        if cancels or after_check:
+            print_result(sanitize_line(outcome["sentence"]))
+        else:
+            print_stderr(f"{outcome['sentence']}. Ctrl+C stops waiting, but not the review")
+            _print_findings(folder, _wait_for_review(home, engine, folder), as_json=as_json)
+    except RefusedError as refused:
+        return report_failure(f"sot-tui review: {sanitize_line(refused.message)}")
+    return ExitCode.OK
+
+
+def _wait_for_review(home: CommHome, engine: LocalEngineClient, folder: str) -> reviews.AgentReview:
+    while True:
+        review = reviews.read_reviews(home, os.environ).get(folder, reviews.NO_REVIEW)
+        if review.state == reviews.DONE:
+            return review
+        if review.state != reviews.RUNNING:
+            raise RefusedError(review.describe() if review.error else "the review was cancelled")
+        engine.send_request("ping")  # without an engine, the review would never end
+        home.clock.sleep(_POLL_SECS)
+
+
+def _print_findings(folder: str, review: reviews.AgentReview, *, as_json: bool) -> None:
+    comments = [comment for comment in ReviewStore(os.environ, folder).load_comments().comments if comment.is_undecided]
+    summary = next((comment.text for comment in comments if not comment.severity), "")
+    findings = [comment for comment in comments if comment.severity]
+    if as_json:
+        listed = [
+            {"file": item.path or None, "line": item.first or None, "severity": item.severity, "text": item.text}
+            for item in findings
+        ]
+        print_json({"reviewer": review.reviewer, "summary": summary, "findings": listed})
+        return
+    parts = (
+        review.describe(),
+        summary,
+        *(f"{format_location(item)} ({item.severity})\n{item.text}" for item in findings),
+    )
+    print_result(sanitize_lines("\n\n".join(filter(None, parts))))
