@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.engine.client import AnswerAgentRequest, SetAwayMode
+from sot_tui.engine.client import AnswerAgentRequest, SetAwayMode, format_command_failure
 from sot_tui.engine.machines import client as client_module
 from sot_tui.engine.ops import command_receipts
 from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandResultCache
@@ -64,7 +64,9 @@ async def test_command_when_the_machine_stays_away_then_a_notice_follows(atlas, 
     notices = []
     async with atlas.client() as client:
         client.subscribe_to_late_command_results(notices.append)
-        assert "you will be told" in (await client.run_command(SetAwayMode(away=True))).sentence
+        outcome = await client.run_command(SetAwayMode(away=True))
+        assert "you will be told" in outcome.sentence
+        assert format_command_failure("set", outcome.sentence, outcome.code).startswith("Perhaps not set: ")
         if restart:
             await asyncio.to_thread(subprocess.run, [f"{BIN}/sotd", "stop"], env=atlas.env, check=True)
         atlas.reconnect()

@@ -434,6 +434,22 @@ async def test_the_outcome_uses_the_name_in_the_list():
         assert one.widget_text("#message") == f"Sent “Yes” to {line.name} (Bash)"
 
 
+@pytest.mark.parametrize(
+    ("good", "sent", "shown"),
+    [
+        (True, "sent “Yes” to {} (Bash)", "Sent “Yes” to {} (Bash)"),
+        (False, "FAILED -> {}: the disk is full", "FAILED -> {}: the disk is full"),
+    ],
+    ids=["older engine", "failed mail"],
+)
+async def test_an_outcome_that_is_only_a_sentence_uses_the_name_in_the_list(good, sent, shown):
+    async with open_scene(door()) as one:
+        line = one.nav.selected_entry
+        one.engine.answers[AnswerAgentRequest] = CommandOutcome(good, sent.format(line.agent.mention))
+        await press(one, "1")
+        assert one.widget_text("#message") == shown.format(line.name) != shown.format(line.agent.mention)
+
+
 async def test_a_tile_of_the_wall_shows_the_request():
     scene = Scene({"shop": "? hidden", "api": "* Busy"})
     asked = asking(**EDIT)
