@@ -63,11 +63,18 @@ class AgentListScreenLayout:
         )
         return shape.with_room_for_prompt_box() if self.prompt_bar.draft_being_edited else shape
 
-    def get_focused_terminal_size(self, *, filtered: bool = False) -> tuple[int, int]:
-        """Return the (columns, rows) of a focused agent terminal. `filtered` leaves a row for the list filter."""
+    def get_focused_terminal_size(self, covered_rows: int = 0) -> tuple[int, int]:
+        """Return the (columns, rows) of a focused agent terminal.
+
+        A new terminal starts with no rows covered: a banner may show only for a moment, and the terminal would stay too
+        short until the user enters it.
+        """
         width, height = self._screen.app.size
-        banners = self._screen.get_cached_child("banners", Vertical).outer_size.height
-        return self.list_and_pane_layout.get_focused_terminal_size(width, height - 3 - filtered - banners)
+        return self.list_and_pane_layout.get_focused_terminal_size(width, height - 3 - covered_rows)
+
+    def count_covered_rows(self) -> int:
+        """Return how many rows the banners and the list's filter take at the moment."""
+        return self._screen.get_cached_child("banners", Vertical).outer_size.height + self._selection.filter.display
 
     def _refresh_git_status_of_selected_agent(self, line: AgentListEntry | None) -> None:
         """When the selection moves to an agent in another folder, ask the engine to refresh that folder's git status.

@@ -177,7 +177,7 @@ class TerminalFocusController:
         if view.is_typing:
             owner = f"{self._window_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
             view.queue_resize_to_dashboard_size(
-                self._cockpit.get_focused_terminal_size(filtered=selection.filter.display), owner
+                self._cockpit.get_focused_terminal_size(self._cockpit.count_covered_rows()), owner
             )
         is_done = selection.get_selected_entry_or_raise().state is State.DONE
         if is_done and not self._was_done and screen.is_active and screen.app.app_focus:

@@ -89,6 +89,7 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
     api_is("working", "cleaning")
     terminal.wait_for_text("Nobody needs you")
     terminal.wait_for_text_gone("who needs you")
+    terminal.wait_for_text_gone("lost. ^r")  # after a slow write, the lock's banner takes a row from a focused terminal
 
     # Pane and wall live, and change no size; typing does.
     if has_pane:

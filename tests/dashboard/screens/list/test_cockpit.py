@@ -7,6 +7,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.engine.client import AnswerDialog, CommandOutcome, KeyPress, MarkTurnSeen, SendMessage, TerminalUnavailable
 from sot_tui.fleet.overview import AgentListSection
+from sot_tui.fleet.values import RegistryLockPhase
 from sot_tui.screens.list import agent_list, layout
 from sot_tui.screens.list.layout import AgentListRow, ListRowKind
 from sot_tui.screens.terminal import live, question
@@ -125,6 +126,18 @@ async def test_size_when_a_terminal_is_looked_at_then_it_stays_and_typing_sets_i
         assert size_of(viewer) == one.nav.pane.view.size == typed
         await press(one, "f12", "Z")
         assert size_of(viewer) == one.nav.pane.view.size == (size[0], size[1] - 4)
+
+
+async def test_size_when_a_banner_shows_then_a_new_terminal_ignores_it_and_a_focused_one_follows_it():
+    async with open_scene({"a": "o"}, (200, 60)) as one:
+        free = one.engine.fleet
+        one.engine.show(free._replace(lock=free.lock._replace(phase=RegistryLockPhase.UNREADABLE, looks=2, age_s=3.0)))
+        await one.until(lambda: one.nav.query_one("#banners").outer_size.height == 1)
+        assert one.nav.terminal_size() == (120, 50)
+        await press(one, "enter")
+        await one.until(lambda: size_of(one.engine.viewers["a"]) == (120, 49))
+        one.engine.show(free)
+        await one.until(lambda: size_of(one.engine.viewers["a"]) == (120, 50))
 
 
 async def test_cursor_when_it_passes_ten_lines_then_none_of_their_terminals_is_opened(monkeypatch):
