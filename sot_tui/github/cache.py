@@ -36,6 +36,8 @@ class CachedRepositoryPullRequests(NamedTuple):
     error: str = ""
     """Why the last request failed or was incomplete."""
     pulls: tuple[PullRequest, ...] = ()
+    allowance_left: float = 1.0
+    """The share of the user's hourly points that was left at the last answer."""
 
 
 class FolderPullRequestLink(NamedTuple):
@@ -150,6 +152,7 @@ def _parse_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContent
             float(cached["fetched_at"]),
             str(cached["error"]),
             tuple(_parse_named_tuple(PullRequest(0), pull) for pull in cached["pulls"]),
+            float(cached.get("allowance_left", 1.0)),
         )
         for git_dir, cached in fields["repositories"].items()
     }

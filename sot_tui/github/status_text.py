@@ -12,14 +12,23 @@ if TYPE_CHECKING:
 _RELEASED_JSON_KEYS = ("number", "url", "state", "branch", "head", "passed", "running")
 
 
+def _summarize_checks(pull: PullRequest) -> str:
+    results = {"failed": pull.failed, "running": pull.running, "cancelled": pull.cancelled, "passed": pull.passed}
+    return next((word for word, checks in results.items() if checks), "")
+
+
+def _describe_state(pull: PullRequest) -> str:
+    return "queued" if pull.queued else pull.state
+
+
 def describe_pull_request(pull: PullRequest, *, name_checks: bool = True, is_at_local_head: bool = True) -> str:
     """Describe a pull request's state, checks and review, such as `PR #7 open, checks failed: lint`."""
     if pull.is_ready_to_merge and is_at_local_head:
         return f"PR #{pull.number} ready to merge"
-    checks = "failed" if pull.failed else "running" if pull.running else "passed" if pull.passed else ""
+    checks = _summarize_checks(pull)
     names = f": {', '.join(pull.failed)}" if name_checks and pull.failed else ""
     review = {APPROVED: "approved", CHANGES_REQUESTED: "changes requested"}.get(pull.review, "")
-    parts = [f"PR #{pull.number} {pull.state}"]
+    parts = [f"PR #{pull.number} {_describe_state(pull)}"]
     if pull.is_open:
         parts += [review, "conflicts" * (pull.merge_state == "dirty"), "auto-merge on" * pull.auto_merge]
     parts.append(checks and f"checks {checks}{'' if is_at_local_head else ' on another commit'}{names}")
@@ -59,9 +68,9 @@ def format_pull_request_badge(status: PullRequestStatus) -> str:
     """Return a pull request's number with a symbol for its checks, such as `#7✗`. `?` means that the fetch failed."""
     if (pull := status.pull) is None:
         return ""
-    if not pull.is_open:
-        return f"#{pull.number} {pull.state}"
-    symbol = "✗" if pull.failed else "◌" if pull.running else "✓" if pull.passed else ""
+    if pull.queued or not pull.is_open:
+        return f"#{pull.number} {_describe_state(pull)}" + "?" * bool(pull.queued and status.error)
+    symbol = {"failed": "✗", "running": "◌", "passed": "✓"}.get(_summarize_checks(pull), "")
     return f"#{pull.number}{'?' if status.error else symbol * status.is_for_checked_out_commit}"
 
 
@@ -75,6 +84,8 @@ def serialize_pull_request_status(status: PullRequestStatus) -> dict[str, object
         "at": format_timestamp(status.fetched_at),
         "review": pull.review or None,
         "ready": pull.is_ready_to_merge and status.is_for_checked_out_commit,
+        "cancelled": pull.cancelled,
+        "queued": pull.queued,
         "auto_merge": pull.auto_merge,
         "new_feedback": len(pull.new_feedback),
         "error": status.error or None,

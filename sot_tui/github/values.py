@@ -65,6 +65,10 @@ class PullRequest(NamedTuple):
     """When the newest feedback was first fetched."""
     omitted: str = ""
     """A sentence about the checks or comments that did not fit in GitHub's reply, or empty."""
+    cancelled: int = 0
+    """How many checks were cancelled. They have neither passed nor failed."""
+    queued: bool = False
+    """It is in GitHub's merge queue."""
 
     @property
     def is_open(self) -> bool:
@@ -82,7 +86,7 @@ class PullRequest(NamedTuple):
         return (
             self.state == OPEN
             and self.review == APPROVED
-            and not (self.failed or self.running)
+            and not (self.failed or self.running or self.cancelled or self.queued)
             and self.merge_state not in {"dirty", "blocked", "behind"}
         )
 

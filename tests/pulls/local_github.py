@@ -64,6 +64,7 @@ class ServerPull:
     merge_state: str = "CLEAN"
     auto_merge: str = ""
     merge_commit: str = ""
+    queued: bool = False
     commits: list = field(default_factory=list)
     checks: dict = field(default_factory=dict)
     """Lists of check runs, by commit."""
@@ -80,6 +81,7 @@ class LocalGitHub:
         self._git_lock = threading.RLock()
         self.exchanges = []
         """Each GraphQL request with its reply."""
+        self.points_left = 5000
         self.http_failure = None
         """A status and a JSON body with which every request is answered."""
         self.settings = {"autoMergeAllowed": True, "viewerDefaultMergeMethod": "SQUASH", "rebaseMergeAllowed": False}
@@ -183,7 +185,7 @@ class LocalGitHub:
             "headRepositoryOwner": {"__typename": "User", "id": pull.owner, "login": pull.owner},
             "author": {"__typename": "User", "login": pull.author}, "viewerDidAuthor": pull.author == USER,
             "reviewDecision": None, "mergeStateStatus": pull.merge_state,
-            "isInMergeQueue": False, "isMergeQueueEnabled": False,
+            "isInMergeQueue": pull.queued, "isMergeQueueEnabled": False,
             "mergeCommit": {"oid": pull.merge_commit} if pull.merge_commit else None,
             "autoMergeRequest": {"enabledAt": _NOW} if pull.auto_merge else None,
             "commits": _last([{"commit": {"oid": commit}} for commit in pull.commits], items),
@@ -212,8 +214,12 @@ class LocalGitHub:
         fields = {name: page(value) for name, value in variables.items() if name.startswith("branch")}
         for alias, number in re.findall(r"(\w+): pullRequest\(number: (\d+)\)", query):
             fields[alias] = self._describe(self.pulls[int(number) - 1], *sizes)
-        repository = self._describe_repository() | fields | {"pullRequests": page(variables.get("headBranch"))}
-        return {"viewer": {"login": USER}, "repository": repository}
+        if "headRefName: $headBranch" in query:
+            fields["pullRequests"] = page(variables.get("headBranch"))
+        if set(re.findall(r"\$(\w+):", query)) != set(re.findall(r": \$(\w+)", query)):
+            raise GraphQLError("variableNotUsed", "The declared variables are not those that are used")
+        allowance = {"limit": 5000, "remaining": self.points_left} if "rateLimit" in query else None
+        return {"viewer": {"login": USER}, "rateLimit": allowance, "repository": self._describe_repository() | fields}
 
     def _answer_PullRequest_fields(self, _, query):  # noqa: N802
         """Answer gh's questions about the schema, as a server without merge queues."""

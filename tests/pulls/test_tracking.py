@@ -56,6 +56,9 @@ def parse(github, pull, items=100):
     ("checks", "words"),
     [
         ([run("lint", "SUCCESS", "2"), run("lint", "FAILURE")], "PR #7 open, checks passed"),
+        ([run("a", "CANCELLED"), run("b", "FAILURE")], "PR #7 open, checks failed: b"),
+        ([run("a", "CANCELLED"), run("b", "SUCCESS")], "PR #7 open, checks cancelled"),
+        ([run("a", "TIMED_OUT"), run("b", "FAILURE")], "PR #7 open, checks failed: b, a"),
         ([run("lint", "FAILURE")], "PR #7 open, checks failed: lint"),
         ([run("lint", None, None), run("lint", "SUCCESS")], "PR #7 open, checks running"),
         ([run("lint", "SKIPPED"), run("", "") | {"context": "ci", "state": "ERROR"}],
@@ -125,6 +128,27 @@ def test_github_when_many_ask_then_it_gets_one_request_a_minute_and_none_for_unp
     assert tracker_at(60).poll_repository(f"{shop.work}/.git", [checkout.find_checkout(str(tree)) for tree in trees])
     assert [describe(tree, 60)[:10] for tree in trees] == ["PR #1 open", "PR #2 open"]
     assert len(github.exchanges) == 2
+
+
+def test_poll_asks_only_for_the_followed_pull_request_and_backs_off_when_few_points_are_left(shop, github):
+    tree = push(shop, "a")
+    github.open_pull("wt/a")
+    describe(tree)
+    now = 60
+    for points, interval in ((900, 300), (100, 900), (5000, 60)):
+        github.points_left = points
+        assert tracker_at(now).poll_repository(f"{shop.work}/.git")
+        assert "pullRequests(" not in github.exchanges[-1][0]["query"]
+        assert describe(tree, now).startswith("PR #1 open (just now)")
+        now += interval
+        assert not tracker_at(now - 1).poll_repository(f"{shop.work}/.git")
+
+
+def test_pull_request_when_in_the_merge_queue_then_it_reads_queued_and_is_not_offered(shop, github):
+    tree = push(shop, "a")
+    github.review(github.open_pull("wt/a", queued=True), "bob", "APPROVED")
+    assert describe(tree).startswith("PR #1 queued")
+    assert "is in GitHub's merge queue" in shop.merge("a", "--on-github", code=1)
 
 
 def test_pull_request_when_only_a_wrapper_of_gh_knows_the_repository_then_it_is_shown(shop, github, monkeypatch):

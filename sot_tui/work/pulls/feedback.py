@@ -67,11 +67,13 @@ def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Ch
     text, included, notes = _PREAMBLE.format(number=pull.number), [], [pull.omitted]
     if pull.head != checkout.head:
         text += f"\nIt is about commit {sanitize_line(pull.head[:10])}, which is not the one that you have checked out."
+    logs_left = MAX_LOGS
     for index, item in enumerate(items):
         log: list[str] = []
-        if item.kind == FAILED_CHECK and (job := _JOB_URL.search(item.url)):
+        if logs_left and item.kind == FAILED_CHECK and (job := _JOB_URL.search(item.url)):
+            logs_left -= 1
             try:
-                log = _download_log_excerpt(layout.project, job[1]) if index < MAX_LOGS else []
+                log = _download_log_excerpt(layout.project, job[1])
             except RefusedError as error:
                 notes.append(f"The log of {item.subject} could not be read: {error.message}")
         section = _format_feedback_item(item, log)

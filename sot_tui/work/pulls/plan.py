@@ -290,6 +290,9 @@ def _plan_for_branch_changed_after_merge(
 def _plan_for_open_pull_request(
     plan: PullRequestPlan, pull: PullRequest, push_plan: push.PushPlan, fetch: str, *, allows_auto_merge: bool
 ) -> PullRequestPlan:
+    if pull.queued:  # GitHub also refuses a push to its branch
+        blocker = f"#{pull.number} is in GitHub's merge queue. Wait for it, or take it out there to change it"
+        return plan._replace(step=PullRequestStep.MERGE, blocker=blocker)
     has_unpushed = not push_plan.remote_tip or push.list_commits_in_range(
         plan.checkout.top, [push_plan.head], [push_plan.remote_tip]
     )
@@ -325,7 +328,13 @@ def _plan_merge_on_github(plan: PullRequestPlan, pull: PullRequest, *, allows_au
         return plan
     if allows_auto_merge:
         return plan._replace(step=PullRequestStep.AUTO_MERGE)
-    missing = "a review" if pull.review == REVIEW_REQUIRED else "its checks" if pull.running or pull.failed else ""
+    missing = (
+        "a review"
+        if pull.review == REVIEW_REQUIRED
+        else "its checks"
+        if pull.running or pull.failed or pull.cancelled
+        else ""
+    )
     return plan._replace(
         blocker=f"#{pull.number} is waiting for {missing or 'the rules of ' + plan.base}, "
         "and the repository does not allow auto-merge"

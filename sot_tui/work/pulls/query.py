@@ -35,6 +35,7 @@ MAX_ITEMS = 100
 MAX_THREAD_COMMENTS = 20
 UNREADABLE = "gh's answer could not be read"
 _PASSED, _RUNNING = {"SUCCESS", "NEUTRAL", "SKIPPED"}, {"", "PENDING", "EXPECTED"}
+_CANCELLED = {"CANCELLED", "STALE"}
 _MERGE_METHODS = {"squash": "squashMergeAllowed", "merge": "mergeCommitAllowed", "rebase": "rebaseMergeAllowed"}
 _LIST_FIELDS = "number,url,state,isDraft,headRefName,headRefOid,statusCheckRollup"
 _ORDER = "first: $limit, orderBy: {field: UPDATED_AT, direction: DESC}"
@@ -43,7 +44,7 @@ _FRAGMENT = """
 fragment pull on PullRequest {
   number url state isDraft baseRefName headRefName headRefOid isCrossRepository headRepositoryOwner { login }
   author { login } viewerDidAuthor reviewDecision mergeStateStatus autoMergeRequest { enabledAt } mergeCommit { oid }
-  commits(last: $items) { nodes { commit { oid } } }
+  isInMergeQueue commits(last: $items) { nodes { commit { oid } } }
   statusCheckRollup: commits(last: 1) { nodes { commit { statusCheckRollup { state contexts(first: $items) {
     pageInfo { hasNextPage }
     nodes {
@@ -93,6 +94,8 @@ class GitHubReply(NamedTuple):
     allows_auto_merge: bool
     omitted: str
     """A sentence about pull requests that did not fit in the reply, or empty."""
+    allowance_left: float = 1.0
+    """The share of the user's hourly points that is left."""
 
 
 def fetch_pull_requests(
@@ -105,14 +108,14 @@ def fetch_pull_requests(
 ) -> GitHubReply:
     """Fetch the pull requests with these branch names or numbers. Raises RefusedError with a one-line reason.
 
-    Unless exactly one branch is named, the most recently updated pull requests are fetched too, so that new ones are
-    noticed early.
+    A list costs about eleven of the user's points and a number one, so no list is fetched if only numbers are given.
+    With several branches, the most recently updated pull requests are fetched too.
     """
     only_branch = next(iter(branches)) if len(branches) == 1 else None
     by_alias = {} if only_branch else {f"branch{index}": name for index, name in enumerate(branches)}
     by_field = {"pullRequests": only_branch} if only_branch else by_alias
     strings = {
-        "query": build_pull_requests_graphql_query(by_alias, numbers),
+        "query": build_pull_requests_graphql_query(by_alias, numbers, with_list=bool(branches or not numbers)),
         "owner": project.owner,
         "repo": project.name,
     }
@@ -152,8 +155,10 @@ def _restore_graphql_nesting_of_checks(item: Any) -> Any:
     return item | {"statusCheckRollup": {"nodes": [{"commit": commit}]}}
 
 
-def build_pull_requests_graphql_query(branch_variables: Collection[str], numbers: Collection[int]) -> str:
-    """Return the GraphQL query that lists a repository's pull requests.
+def build_pull_requests_graphql_query(
+    branch_variables: Collection[str], numbers: Collection[int], *, with_list: bool
+) -> str:
+    """Return the GraphQL query for a repository's pull requests. `with_list` lists the latest ones.
 
     It also asks for each pull request in `numbers`, and for those of certain branches. `branch_variables` names the
     GraphQL variables that will hold those branches' names.
@@ -161,14 +166,16 @@ def build_pull_requests_graphql_query(branch_variables: Collection[str], numbers
     declarations = "".join(f", ${name}: String!" for name in branch_variables)
     fields = [f"{name}: pullRequests(headRefName: ${name}, {_ORDER}) {_PAGE}" for name in branch_variables]
     fields += [f"number{number:d}: pullRequest(number: {number:d}) {{ ...pull }}" for number in sorted(numbers)]
+    if with_list:  # GitHub refuses a query that declares an unused variable
+        declarations += ", $headBranch: String, $limit: Int!"
+        fields.append(f"pullRequests(headRefName: $headBranch, {_ORDER}) {_PAGE}")
     return f"""query PullRequestList(
-  $owner: String!, $repo: String!, $headBranch: String, $limit: Int!, $items: Int!, $replies: Int!, $text: Boolean!
+  $owner: String!, $repo: String!, $items: Int!, $replies: Int!, $text: Boolean!
   {declarations}
 ) {{
-  viewer {{ login }}
+  viewer {{ login }} rateLimit {{ limit remaining }}
   repository(owner: $owner, name: $repo) {{
     defaultBranchRef {{ name }} autoMergeAllowed viewerDefaultMergeMethod {" ".join(_MERGE_METHODS.values())}
-    pullRequests(headRefName: $headBranch, {_ORDER}) {_PAGE}
     {" ".join(fields)}
   }}
 }}{_FRAGMENT}"""
@@ -199,6 +206,7 @@ def _parse_pull_requests_reply(data: Any, branch_by_field: dict[str, Any]) -> Gi
     crowded = [
         name for key, name in branch_by_field.items() if _get_nested_value(repository, key, "pageInfo", "hasNextPage")
     ]
+    limit = _get_nested_value(data, "rateLimit", "limit")  # an Enterprise server may have none
     return GitHubReply(
         pulls=tuple(parsed[number][0] for number in sorted(parsed, reverse=True)),
         feedback={number: items for number, (_, items) in parsed.items()},
@@ -207,6 +215,7 @@ def _parse_pull_requests_reply(data: Any, branch_by_field: dict[str, Any]) -> Gi
         merge_methods=tuple(methods),
         allows_auto_merge=bool(repository.get("autoMergeAllowed")),
         omitted=f"Only the latest {MAX_PER_BRANCH} pull requests from {crowded[0]} were read" if crowded else "",
+        allowance_left=data["rateLimit"]["remaining"] / limit if limit else 1.0,
     )
 
 
@@ -219,7 +228,7 @@ def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...
         None,
     )
     head, state = _get_nested_string(node, "headRefOid"), node["state"].lower()
-    passed, running, failed = _tally_checks(rollup, head)
+    passed, running, cancelled, failed = _tally_checks(rollup, head)
     verdicts = _list_latest_review_verdicts(node)
     states = {_get_nested_string(review, "state").lower() for review in verdicts}
     decision = next((verdict for verdict in (CHANGES_REQUESTED, APPROVED) if verdict in states), "")
@@ -235,6 +244,8 @@ def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...
         head=head,
         passed=passed,
         running=running,
+        cancelled=cancelled,
+        queued=state == OPEN and bool(node.get("isInMergeQueue")),
         failed=tuple(item.subject for item in failed),
         base=_get_nested_string(node, "baseRefName"),
         head_owner=(_get_nested_string(node, "headRepositoryOwner", "login") or "?")
@@ -253,10 +264,10 @@ def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...
     return pull, feedback
 
 
-def _tally_checks(rollup: Any, head: str) -> tuple[int, int, list[FeedbackItem]]:
-    """Return (number passed, number running, list of failures) for a pull request's checks.
+def _tally_checks(rollup: Any, head: str) -> tuple[int, int, int, list[FeedbackItem]]:
+    """Return how many checks have passed, are running and were cancelled, and the failures.
 
-    A check that was rerun counts once.
+    A check that was rerun counts once. Plain failures come before time-outs and the like, so they get their logs first.
     """
     latest = {}
     # Unfinished runs sort last, because a queued run has no start time.
@@ -269,11 +280,12 @@ def _tally_checks(rollup: Any, head: str) -> tuple[int, int, list[FeedbackItem]]
         latest[
             _get_nested_string(workflow_run, "workflow", "name"), _get_nested_string(workflow_run, "event"), name
         ] = run
-    passed, running, failed = 0, 0, []
-    for (_, _, name), run in latest.items():
+    passed, running, cancelled, failed = 0, 0, 0, []
+    for (_, _, name), run in sorted(latest.items(), key=lambda item: item[1].get("conclusion") != "FAILURE"):
         result = _get_nested_string(run, "conclusion") or _get_nested_string(run, "state")
         passed, running = passed + (result in _PASSED), running + (result in _RUNNING)
-        if result not in _PASSED | _RUNNING:
+        cancelled += result in _CANCELLED
+        if result not in _PASSED | _RUNNING | _CANCELLED:
             text = "\n".join(
                 filter(None, (_get_nested_string(run, key) for key in ("title", "summary", "description")))
             )
@@ -286,7 +298,7 @@ def _tally_checks(rollup: Any, head: str) -> tuple[int, int, list[FeedbackItem]]
         running = running or int(total in _RUNNING)
         if total not in _PASSED | _RUNNING:
             failed.append(FeedbackItem(f"{FAILED_CHECK}:{head}", f"a check after the first {MAX_ITEMS}", ()))
-    return passed, running, failed
+    return passed, running, cancelled, failed
 
 
 def _list_latest_review_verdicts(node: Any) -> list[Any]:

@@ -137,7 +137,9 @@ def _run_pull_request_step(context: MergeContext, plan: PullRequestPlan, options
         return _mark_ready_or_merge_pull_request(context, plan, pull, options)
     # The checks of the old commit no longer count. Everything else is corrected by the next poll.
     comments = tuple(item for item in pull.feedback if not item.startswith(FAILED_CHECK))
-    pushed = pull._replace(head=plan.checkout.head, passed=0, running=0, failed=(), merge_state="", feedback=comments)
+    pushed = pull._replace(
+        head=plan.checkout.head, passed=0, running=0, cancelled=0, failed=(), merge_state="", feedback=comments
+    )
     tracker.cache_pushed_pull_request(plan.folder, plan.checkout, plan.project, pushed._replace(review=""))
     if plan.step is PullRequestStep.OPEN:
         return f"Opened a {'draft ' * options.draft}pull request: {pull.url}"
@@ -187,6 +189,8 @@ def _mark_ready_or_merge_pull_request(
         raise RefusedError(f"GitHub refused: {_GH_DECORATION.sub('', result.error)}")
     if plan.step is PullRequestStep.MARK_READY:
         return f"Pull request #{pull.number} is ready for review"
+    if status.pull and status.pull.queued:
+        return f"Pull request #{pull.number} is queued on GitHub. Clean up when it shows as merged"
     if plan.step is PullRequestStep.AUTO_MERGE:
         return f"GitHub will merge pull request #{pull.number} when its requirements are met"
     return f"Asked GitHub to merge pull request #{pull.number}. Clean up when it shows as merged"

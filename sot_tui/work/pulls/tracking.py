@@ -26,12 +26,19 @@ if TYPE_CHECKING:
 
 POLL_INTERVAL_S, RATE_LIMITED_INTERVAL_S = 60, 900
 _MAX_UNLINKED_PULLS = 100
+_BACK_OFF = ((0.05, RATE_LIMITED_INTERVAL_S), (0.2, 300))
+"""Longer intervals for when less than a share of the allowance is left. The agents' own gh needs it too."""
+
+
+def _choose_poll_interval(cached: CachedRepositoryPullRequests) -> int:
+    left = 0.0 if cached.error == gh.RATE_LIMITED else cached.allowance_left
+    return next((interval for share, interval in _BACK_OFF if left < share), POLL_INTERVAL_S)
 
 
 def seconds_until_next_poll(contents: PullRequestCacheContents, address: GitHubRepository, now: float) -> float:
     """Return the seconds until GitHub may next be polled for a repository. All its clones share one rate limit."""
     waits = (
-        (RATE_LIMITED_INTERVAL_S if cached.error == gh.RATE_LIMITED else POLL_INTERVAL_S) - abs(now - cached.polled_at)
+        _choose_poll_interval(cached) - abs(now - cached.polled_at)
         for cached in contents.repositories.values()
         if cached.address.is_same_as(address)
     )
@@ -220,7 +227,10 @@ class PullRequestTracker:
             linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
             linked |= {pull.number for pull in (*fetched, *pulls[:_MAX_UNLINKED_PULLS])}
             contents.repositories[git_dir] = cached._replace(
-                fetched_at=now, error=reply.omitted, pulls=tuple(pull for pull in pulls if pull.number in linked)
+                fetched_at=now,
+                error=reply.omitted,
+                allowance_left=reply.allowance_left,
+                pulls=tuple(pull for pull in pulls if pull.number in linked),
             )
         return tuple(fetched)
 
