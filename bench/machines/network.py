@@ -83,7 +83,7 @@ class Laptop(SimulatedAgents):
         self.ssh = folder / "bin/ssh"
         self.ssh.parent.mkdir()
         relay = shlex.join([sys.executable, "-IS", slow_ssh.__file__, str(folder.parent)])
-        self.ssh.write_text(f'#!/bin/sh\nexec {relay} "$@"\n')
+        self.ssh.write_text(f'#!/bin/sh\n[ "$1" = -G ] || exec {relay} "$@"\n')
         self.ssh.chmod(0o700)
         for host in hosts:
             stored.save_machine(self.home, self.environ, stored.RemoteMachine(host, host, COMMAND))

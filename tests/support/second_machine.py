@@ -29,6 +29,7 @@ from tests.support.machine import DEADLINE_SECS, until
 BIN = os.path.dirname(sys.executable)
 _SSH = """\
 #!/bin/sh
+[ "$1" = -G ] && exit 0
 echo "$*" >> {folder}/calls
 while [ $# -gt 2 ]; do shift; done
 [ "$1" = -- ] && exit 0

@@ -14,6 +14,7 @@ from sot_tui.engine.daemon_channel import DaemonChannel, RequestNotSent
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import ssh, untrusted
+from sot_tui.wire.machines.ssh_timeouts import read_ssh_timeouts
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
@@ -55,6 +56,7 @@ class SshDaemonConnection(DaemonChannel):
         self._stderr = _StderrTail()
         self._silent_checks = self._banner_bytes = 0
         self._has_answered = False
+        self._login_secs = FIRST_FRAME_SECS
         self._tasks: list[asyncio.Task[None]] = []
 
     @classmethod
@@ -68,13 +70,17 @@ class SshDaemonConnection(DaemonChannel):
     ) -> Self:
         """Start ssh. `on_event` gets each event in order, and raises ValueError for a malformed one."""
         command = ssh.build_remote_command(machine, ssh.SERVE)
-        starting = asyncio.ensure_future(in_thread(lambda: ssh.start_ssh(home, environ, machine, command)))
+        timeouts = await in_thread(lambda: read_ssh_timeouts(environ, machine.target))
+        starting = asyncio.ensure_future(
+            in_thread(lambda: ssh.start_ssh(home, environ, machine, command, timeouts=timeouts))
+        )
         try:
             connection = cls(home, machine, await asyncio.shield(starting), on_event)
         except asyncio.CancelledError:
             with suppress(MachineUnreachable):
                 await cls(home, machine, await starting, on_event).close()
             raise
+        connection._login_secs += timeouts.extra_login_secs
         try:
             await connection._attach_pipes()
         except BaseException:
@@ -165,7 +171,7 @@ class SshDaemonConnection(DaemonChannel):
         pause, checks = SILENCE_SECS / _SILENCE_CHECKS, 0
         while not await wait_for_event(self.lost, pause):
             self._silent_checks, checks = self._silent_checks + 1, checks + 1
-            limit = SILENCE_SECS if self._has_answered else FIRST_FRAME_SECS
+            limit = SILENCE_SECS if self._has_answered else self._login_secs
             if self._silent_checks * pause >= limit:
                 self.abort(f"no answer for {limit:g} s")
             elif checks % round(PING_SECS / pause) == 1:

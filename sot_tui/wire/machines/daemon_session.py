@@ -16,6 +16,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.wire import client as wire, versions
 from sot_tui.wire.machines import command_log, handshake, ssh, untrusted
+from sot_tui.wire.machines.ssh_timeouts import read_ssh_timeouts
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
@@ -89,13 +90,19 @@ class RemoteDaemonSession:
         if self._process is None:
             command = ssh.build_remote_command(self.machine, self._serve_command)
             may_prompt = self._login_secs is None
-            self._process = ssh.start_ssh(self._home, self._environ, self.machine, command, may_prompt=may_prompt)
+            timeouts = read_ssh_timeouts(self._environ, self.machine.target)
+            login_secs = self._login_secs or _PROMPT_SECS
+            if login_secs >= LOGIN_SECS:  # a survey of all machines stays quick
+                login_secs += timeouts.extra_login_secs
+            self._process = ssh.start_ssh(
+                self._home, self._environ, self.machine, command, may_prompt=may_prompt, timeouts=timeouts
+            )
             self._buffer = self._stderr = self._unsent = b""
             hello = handshake.build_hello(
                 names.get_configured_host_name(self._environ, self._home.procs), is_dashboard=False
             )
             try:
-                welcome = self._send_and_read_response("hello", hello, self._login_secs or _PROMPT_SECS)
+                welcome = self._send_and_read_response("hello", hello, login_secs)
                 self.daemon = handshake.parse_hello_response(self.machine, welcome)
             except BaseException:
                 self.close()

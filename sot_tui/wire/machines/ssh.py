@@ -14,6 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.base.text import sanitize_line
 from sot_tui.wire import endpoints
+from sot_tui.wire.machines.ssh_timeouts import SshTimeouts, read_ssh_timeouts
 from sot_tui.wire.machines.status import LoginFailed, MachineNeedsUpgrade, MachineUnreachable, NotInstalledOnMachine
 
 if TYPE_CHECKING:
@@ -45,9 +46,6 @@ _OPTIONS = (
     "ClearAllForwardings=yes",
     "Tunnel=no",
     "RemoteCommand=none",
-    "ConnectTimeout=10",
-    "ServerAliveInterval=5",  # a shared connection that has died must end soon, because reconnecting goes through it
-    "ServerAliveCountMax=2",
 )
 _SHARING_SECS = 600
 _CONTROL_PATH_SUFFIX = 17
@@ -91,10 +89,12 @@ def build_ssh_command(
     *,
     may_prompt: bool = False,
     tty: bool = False,
+    timeouts: SshTimeouts | None = None,
 ) -> list[str]:
     """Return the arguments that run a shell command on a machine. Only with `may_prompt` can ssh ask the user."""
     options = [
         *_OPTIONS,
+        *(timeouts or read_ssh_timeouts(environ, machine.target)).options,
         *(() if may_prompt else ("BatchMode=yes",)),
         *_build_connection_sharing_options(home, environ, machine),
     ]
@@ -103,7 +103,13 @@ def build_ssh_command(
 
 
 def start_ssh(
-    home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, command: str, *, may_prompt: bool = False
+    home: CommHome,
+    environ: Mapping[str, str],
+    machine: RemoteMachine,
+    command: str,
+    *,
+    may_prompt: bool = False,
+    timeouts: SshTimeouts | None = None,
 ) -> Popen[bytes]:
     """Run a shell command on a machine, with pipes for all three streams. Raises MachineUnreachable."""
     import subprocess  # noqa: PLC0415  (slow to import, and most subcommands reach no other machine)
@@ -113,7 +119,7 @@ def start_ssh(
     pipe = subprocess.PIPE
     try:
         return subprocess.Popen(
-            build_ssh_command(home, environ, machine, command, may_prompt=may_prompt),
+            build_ssh_command(home, environ, machine, command, may_prompt=may_prompt, timeouts=timeouts),
             # The ssh for a jump host does not inherit BatchMode. Without a terminal or askpass it cannot ask either.
             env=dict(environ) if may_prompt else {**environ, "SSH_ASKPASS_REQUIRE": "never"},
             start_new_session=not may_prompt,
