@@ -37,6 +37,11 @@ _GENERATED = re.compile(r"term\d*|[0-9a-f]{6}")
 """The infix that a join adds between project and machine to make a handle unique."""
 
 
+def spell_agent_kind(key: str) -> str:
+    """Return a kind of agent as its maker spells it, such as "Claude Code" for `claude`."""
+    return catalog.BUILT_IN[key].name if key in catalog.BUILT_IN else key
+
+
 class AgentLabel(NamedTuple):
     """An agent's name, title, kind and location, for display. All of these strings are untrusted."""
 
@@ -56,16 +61,21 @@ class AgentLabel(NamedTuple):
         return SEPARATOR.join(filter(None, (self.name, self.title)))
 
     @property
+    def kind(self) -> str:
+        return spell_agent_kind(self.agent)
+
+    @property
     def kind_and_location(self) -> str:
         """The agent's kind and location, such as "Codex in tmux 2:api"."""
-        kind = catalog.BUILT_IN[self.agent].name if self.agent in catalog.BUILT_IN else self.agent
-        return " ".join(filter(None, (kind, self.place and f"in {self.place}", self.machine and f"on {self.machine}")))
+        return " ".join(
+            filter(None, (self.kind, self.place and f"in {self.place}", self.machine and f"on {self.machine}"))
+        )
 
     @property
     def short_kind_and_location(self) -> str:
-        """The agent's kind and location, shortened for a narrow list: "codex tmux"."""
+        """The agent's kind and location, shortened for a narrow list: "Codex tmux"."""
         place = self.place.removeprefix("the ").removeprefix("a ").partition(" ")[0]
-        return " ".join(filter(None, (self.agent, place, self.machine and f"on {self.machine}")))
+        return " ".join(filter(None, (self.kind, place, self.machine and f"on {self.machine}")))
 
 
 def build_agent_label(fleet: Fleet, agent: AgentView, marks: UserMarks | None = None) -> AgentLabel:

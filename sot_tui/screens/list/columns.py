@@ -78,7 +78,7 @@ def format_location_for_heading_row(label: AgentLabel, heading: AgentNameAndTitl
     free = room - heading.width
     forms = ((label.kind_and_location, 0 if narrow else free), (label.short_kind_and_location, free))
     return _first_text_that_fits(
-        *forms, (label.agent if narrow else label.short_kind_and_location, room - _MIN_HEADING_CELLS)
+        *forms, (label.kind if narrow else label.short_kind_and_location, room - _MIN_HEADING_CELLS)
     )
 
 

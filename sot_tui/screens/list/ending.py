@@ -20,6 +20,7 @@ from sot_tui.engine.client import (
     RemoveStaleAddress,
     StopAgentTerminal,
 )
+from sot_tui.fleet.labels import spell_agent_kind
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -176,11 +177,12 @@ async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
 def _describe_ending_one_agent(agent: _AgentToEnd, discard: DiscardPreview | None) -> list[tuple[str, str]]:
     facts = [("Now", agent.state_and_summary_text)]
     if agent.terminal and agent.is_running:
+        program = spell_agent_kind(get_terminal_program_name(agent.terminal))
         shell = ", including its shell" * agent.has_shell_open_beside_agent
         facts.append(
             (
                 "End",
-                (f"Stops {get_terminal_program_name(agent.terminal)} and all it started{shell}. You can run it again."),
+                (f"Stops {program} and all it started{shell}. You can run it again."),
             )
         )
     shell = ", and closes its shell" * (agent.has_shell_open_beside_agent and not agent.is_running)

@@ -78,7 +78,7 @@ def count_rows_needed_for_entry(line: AgentListEntry, text: EntryText, list_widt
         and show.cell_width(f"{label.name_and_title}  {label.kind_and_location}") > first_room
     )
     if line.mark.name:  # the user chose this name, so it gets a row of its own rather than be cut
-        pin, place = " *" * line.mark.pinned, label.kind_and_location if is_wide else label.agent
+        pin, place = " *" * line.mark.pinned, label.kind_and_location if is_wide else label.kind
         wraps = show.cell_width(f"{label.name_and_title}{pin}  {place}".rstrip()) > first_room
     word_rows = len(list(show.wrap_text(summary, room - _sum_span_widths(text.diff_stat)))) if summary else 1
     return EntryRowCounts(1 + wraps, min(word_rows, layout.MAX_SUMMARY_ROWS))

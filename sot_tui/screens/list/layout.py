@@ -54,6 +54,11 @@ class ListAndPaneLayout(NamedTuple):
         is_low = self.kind == "below" and not self.has_typing_room
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
 
+    def with_room_for_edit(self, rows: int, height: int) -> ListAndPaneLayout:
+        """Shrink a short window's list, if an edit of `rows` rows then fits in the `height` that they share."""
+        cells = height - 1 - rows  # one row is the pane's header
+        return self._replace(list_cells=cells) if _SCROLLED_ROWS <= cells < self.list_cells else self
+
     def get_focused_terminal_size(self, width: int, height: int) -> tuple[int, int]:
         """Return the (columns, rows) of a focused agent terminal, given the area that it shares with the list."""
         if self.kind == "beside":

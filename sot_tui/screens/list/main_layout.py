@@ -13,6 +13,7 @@ from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data
+from sot_tui.screens.requests.questions import question_from_request
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -61,7 +62,18 @@ class AgentListScreenLayout:
             if self.full_screen
             else layout.choose_window_split(*size, len(glance.entries), needs)
         )
+        if line and line.state is State.BLOCKED and shape.kind == "below" and not shape.has_typing_room:
+            other_rows = 3 + self._selection.filter.display + bool(line.agent.queue.prompts)
+            shape = shape.with_room_for_edit(self._count_rows_of_edit(line, size.width - 1), size.height - other_rows)
         return shape.with_room_for_prompt_box() if self.prompt_bar.draft_being_edited else shape
+
+    def _count_rows_of_edit(self, line: AgentListEntry, width: int) -> int:
+        """Return the height of the edit that an agent asks for, or 0 if it asks something else."""
+        waiting = line.agent.answerable_requests(self._window_state.machine_state_for_entry(line).now())
+        if not waiting or waiting[0].body_format != "diff":
+            return 0
+        question = question_from_request(waiting[0], line.agent.work_folder)
+        return self.pane.request_view.count_rows_needed_for_question(question, width)
 
     def get_focused_terminal_size(self, covered_rows: int = 0) -> tuple[int, int]:
         """Return the (columns, rows) of a focused agent terminal.

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.agents.sessions.session import RESTART, SET_UP
-from sot_tui.base import paths
 from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.program import get_own_command_name_or_path
 from sot_tui.comm.home import PROTOCOL_VERSION
@@ -21,14 +20,14 @@ from sot_tui.engine.client import MessageKind
 from sot_tui.fleet import explanation
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.from_registry import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE
-from sot_tui.fleet.labels import SEPARATOR
 from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
 from sot_tui.fleet.status.display import build_display_status, describe_pull_request_updates
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
-from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER, get_terminal_program_name
+from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.requests.edits import shorten_summary
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -91,7 +90,7 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
     """Return the summary shown after an agent's name in the list."""
     agent, state = line.agent, line.state
     derived = build_display_status(fleet, agent, now)
-    text = derived.summary
+    text = shorten_summary(derived.summary, agent.work_folder)
     if line.why is AttentionReason.UNDELIVERED:
         text = "A prompt was not delivered"
     elif line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE} and (
@@ -133,44 +132,6 @@ def format_agent_state_and_summary(fleet: Fleet, line: AgentListEntry, now: floa
         if text.startswith(state_name) or line.state in _DASHBOARD_SUMMARY_STATES | {State.ENDED}
         else f"{state_name}: {text}"
     )
-
-
-def format_pane_header(
-    fleet: Fleet, line: AgentListEntry, now: float, view_status: str, width: int, git: Sequence[str] = ()
-) -> Content:
-    """Return the header line above the terminal. `view_status` is shown at its right end."""
-    agent, row, session = line.agent, line.agent.row, line.agent.session
-    folder = agent.work_folder
-    if folder == agent.root:
-        folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
-    home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
-    status = agent.status(now)
-    state_name = line.state_label + "?" * (status.state is State.WORKING and status.is_doubted)
-    program = session.agent if session else get_terminal_program_name(row)
-    is_outside = bool(line.label.place)
-    title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()
-    stray_folder = agent.stray_folder
-    details = [
-        state_name,
-        stray_folder and f"works in {paths.abbreviate_home(stray_folder, home)}, not in its own folder",
-        line.label.kind_and_location if is_outside else "",
-        *git,
-        "" if is_outside or program == state_name.lower() else program,
-        paths.abbreviate_home(folder, home),
-    ]
-    details = [*([] if line.state is State.YOU else details), agent.mention if agent.is_registered else ""]
-    left = Content("  ").join(
-        filter(
-            None,
-            (
-                show.make_sanitized_content(line.name, "b") + show.make_sanitized_content(title and SEPARATOR + title),
-                show.make_sanitized_content(line.mark.note, "i"),
-                show.make_sanitized_content(" · ".join(filter(None, details)), "$second"),
-            ),
-        )
-    )
-    right = f"  {view_status} " if view_status else ""
-    return left.truncate(max(1, width - len(right)), ellipsis=True, pad=True) + Content.styled(right, "$faint")
 
 
 def describe_where_agent_runs(line: AgentListEntry) -> str:

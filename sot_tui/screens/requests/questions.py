@@ -54,6 +54,8 @@ class AgentQuestion(NamedTuple):
     dialog: TerminalDialogContent | None = None
     unfinished: frozenset[str] = frozenset()
     """The keys after which a dialog stays open, because they only tick a box or open a field in it."""
+    project: str = ""
+    """The folder to which an edit's paths are shown as relative."""
 
     def answer_for_key(self, key: str) -> AnswerOption | None:
         """Return the answer for a key, or None if it has none."""
@@ -79,13 +81,13 @@ class AgentQuestion(NamedTuple):
         return next((answer for answer in self.answers if answer.effect == FREE_TEXT), None)
 
 
-def question_from_request(request: PendingAgentRequest) -> AgentQuestion:
+def question_from_request(request: PendingAgentRequest, project: str = "") -> AgentQuestion:
     """Build the question for an agent's request.
 
     If the request accepts free text, an extra answer after the last option opens the text field.
     """
     if not request.options and not request.words:
-        return AgentQuestion(request.lines or (request.title,), (), request)
+        return AgentQuestion(request.lines or (request.title,), (), request, project=project)
     is_question = request.kind == QUESTION
     answers = [
         AnswerOption(key, label, TICK if request.several else _classify_answer_option(request, index))
@@ -96,7 +98,7 @@ def question_from_request(request: PendingAgentRequest) -> AgentQuestion:
     answers.append(AnswerOption(NO_KEY, "No, decline to answer" if is_question else NO, effects.DENY))
     if request.several:
         answers.append(AnswerOption(SUBMIT_KEY, "Submit", effects.CHOICE))
-    return AgentQuestion(request.lines, tuple(answers), request)
+    return AgentQuestion(request.lines, tuple(answers), request, project=project)
 
 
 def _classify_answer_option(request: PendingAgentRequest, index: int) -> str:

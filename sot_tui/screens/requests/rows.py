@@ -15,6 +15,7 @@ from textual.content import Content
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import show
 from sot_tui.screens.actions import format_answer_key
+from sot_tui.screens.requests.edits import shorten_edit
 from sot_tui.screens.requests.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 
 if TYPE_CHECKING:
@@ -49,6 +50,8 @@ def render_question_text(
     if request and request.asker:
         rendered += _render_plain_text([f"Asked by {request.asker}, not by the main agent"], room, "b")
     head, body = question.lines[:start], question.lines[start:]
+    if request and body_format == "diff":
+        head, body = shorten_edit(request, question.project)
     rendered += _render_plain_text(head[:1], room, "$state-blocked") + _render_plain_text(head[1:], room)
     if body:
         rendered += _render_diff(body, room, tinted=tinted) if body_format == "diff" else _render_markdown(body, room)

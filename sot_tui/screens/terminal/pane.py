@@ -30,6 +30,7 @@ from sot_tui.screens.list import wording
 from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.requests.view import AgentQuestionView
 from sot_tui.screens.terminal import question
+from sot_tui.screens.terminal.heading import format_pane_header
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.widgets.field import TextField
 
@@ -233,7 +234,7 @@ class AgentPane(Horizontal):
             self._labels["known"].styles.max_height = max(needed, _PLACEHOLDER_ROWS)
         git_details = status_text.format_git_summary_for_pane(fleet, line, now) if line else ()
         header = (
-            wording.format_pane_header(fleet, line, now, self._format_view_status_for_header(asked), width, git_details)
+            format_pane_header(fleet, line, now, self._format_view_status_for_header(asked), width, git_details)
             if line
             else Content("")
         )
@@ -369,7 +370,7 @@ class AgentPane(Horizontal):
         self._further_requests = max(0, len(waiting) - 1)
         if not waiting:
             return None, None if self.view.is_typing else self._detect_dialog_on_terminal_screen()
-        request = questions.question_from_request(waiting[0])
+        request = questions.question_from_request(waiting[0], line.agent.work_folder)
         if waiting[0].door == MAIL:  # it blocks nothing in the terminal
             return None if self.is_entered else request, None
         return request, self._detect_dialog_on_terminal_screen()

@@ -193,7 +193,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
             return Content("")
         waiting = line.agent.answerable_requests(now)
         asked = (
-            questions.question_from_request(waiting[0])
+            questions.question_from_request(waiting[0], line.agent.work_folder)
             if waiting
             else AgentQuestion((wording.format_agent_summary(fleet, line, now),), ())
         )

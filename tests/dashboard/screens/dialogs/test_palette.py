@@ -185,7 +185,8 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
     meanings: dict[str, set[str]] = {}
     for action in TABLE:
         # Any key that a person might press closes the help; Enter in a list of locks goes into the first of them.
-        keys = {"escape"} if action.where in {KeyContext.HELP, KeyContext.DETAILS} else set(action.keys)
+        closes = action.name == "back" and action.where in {KeyContext.HELP, KeyContext.DETAILS}
+        keys = {"escape"} if closes else set(action.keys)
         if (action.where, action.name) == (KeyContext.WALL, "back"):
             keys.discard("w")  # what opens it closes it
         if (action.where, action.name) in {

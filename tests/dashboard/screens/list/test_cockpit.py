@@ -57,7 +57,7 @@ async def test_forty_agents_when_eleven_need_me_then_each_takes_two_keys_at_most
                 keys.append({"BLOCKED": "1", "CRASHED": "z", "DONE": "d"}[one.nav.selected_entry.why.name])
                 await press(one, keys[-1])
             counts.append(len(keys))
-        assert counts == [2 if size[0] < 60 else 1] * 6 + [1, 2, 2, 2, 2]
+        assert counts == [2 if size[0] < 60 else 1] * 6 + [2] * 5
         assert [asked.row for asked in one.engine.commands_of_type(AnswerDialog)] == [f"ask{at}" for at in range(6)]
         assert "Nobody needs you" in one.widget_text("#top")
 
@@ -72,9 +72,9 @@ async def test_mouse_when_it_is_all_there_is_then_it_answers_clears_undoes_types
         await click_words(one, "✓ docs")
         assert "Nobody needs you" in one.widget_text("#top")
         await click_words(one, "backspace")
-        await click_words(one, "1 needs you")
+        await click_words(one, "1 done")
         assert list(one.lines.line_keys) == ["docs-box"]
-        await click_words(one, "1 needs you")
+        await click_words(one, "1 done")
         await click_words(one, "2 working")
         assert list(one.lines.line_keys) == ["api-box", "shop-box"]
         await click_words(one, "● shop", times=2)
@@ -184,7 +184,7 @@ async def test_finished_work_when_it_is_cleared_then_it_stays_until_the_cursor_l
         assert one.lines.line_keys[0] == one.lines.selected_key == "a-box"
         await press(one, "backspace")
         assert one.lines.line_keys[0] == one.lines.selected_key == "z-box"
-        assert "1 needs you" in one.widget_text("#top")
+        assert "1 done" in one.widget_text("#top")
         assert not one.fleet.agents["z-box"].done
         await press(one, "d")
         assert "Nobody needs you" in one.widget_text("#top")
@@ -206,7 +206,7 @@ async def test_lines_when_the_pointer_is_over_them_then_none_moves_until_it_has_
         one.engine.put("c", "? make")
         await press(one)
         assert list(one.lines.line_keys[:3]) == ["a-box", "b-box", "c-box"]
-        assert "1 needs you" in one.widget_text("#top")
+        assert "1 asks" in one.widget_text("#top")
         await one.pilot.hover("#card")
         await one.until(lambda: one.lines.line_keys[0] == "c-box")
 
@@ -215,7 +215,7 @@ async def test_top_bar_when_any_screen_is_open_then_it_counts_and_f9_goes_to_the
     async with open_scene({"a": "? make", "b": "o"}) as one:
         for keys in ("enter", "Z", "m", "e", "l", "u", "w", "n", "I", "T", "x", "question_mark", "slash", "r h i"):
             await press(one, "j", *keys.split())
-            assert "1 needs you" in one.screen_text().split("\n")[0], keys
+            assert "1 asks" in one.screen_text().split("\n")[0], keys
             await press(one, "f9")
             assert (one.app.screen, one.app.focused, one.lines.selected_key) == (one.nav, one.lines, "a-box"), keys
         assert [draft.text for draft in one.engine.drafts.values()] == ["hi"]
@@ -314,7 +314,11 @@ async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
 def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working, quiet, height):
     lines = [
         AgentListRow(ListRowKind.LINE, part, f"{part}{at}")
-        for part, count in zip(AgentListSection, (needs, working, quiet), strict=True)
+        for part, count in (
+            (AgentListSection.NEEDS, needs),
+            (AgentListSection.WORKING, working),
+            (AgentListSection.QUIET, quiet),
+        )
         for at in range(count)
     ]
     kinds = [

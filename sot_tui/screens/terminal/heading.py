@@ -1,0 +1,81 @@
+"""The line above the pane. Where it is too long, what repeats the list or the agent's name goes before any fact."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+
+from sot_tui.base import paths
+from sot_tui.fleet.labels import SEPARATOR
+from sot_tui.fleet.terminals import get_terminal_program_name
+from sot_tui.fleet.values import State
+from sot_tui.screens import show
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values import Fleet
+
+
+def format_pane_header(
+    fleet: Fleet, line: AgentListEntry, now: float, view_status: str, width: int, git: Sequence[str] = ()
+) -> Content:
+    """Return the header line above the terminal. `view_status` is shown at its right end."""
+    right = f"  {view_status} " if view_status else ""
+    room = max(1, width - len(right))
+    title = show.fit_to_width(show.sanitize(line.label.title), width // 3).rstrip()
+    details, repeats = _list_details(fleet, line, now, git)
+    left = _join(line, title, details)
+    for repeat in filter(None, repeats):
+        if left.cell_length > room and repeat in details:
+            details.remove(repeat)
+            left = _join(line, title, details)
+    if left.cell_length > room:
+        left = _join(line, "", details)
+    return left.truncate(room, ellipsis=True, pad=True) + Content.styled(right, "$faint")
+
+
+def _list_details(fleet: Fleet, line: AgentListEntry, now: float, git: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the phrases after the name, and those among them that say nothing new, the least useful first."""
+    agent, row, session = line.agent, line.agent.row, line.agent.session
+    address = agent.mention if agent.is_registered else ""
+    if line.state is State.YOU:
+        return [address], []
+    folder = agent.work_folder
+    if folder == agent.root:
+        folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
+    home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
+    folder = paths.abbreviate_home(folder, home)
+    status = agent.status(now)
+    state_name = line.state_label + "?" * (status.state is State.WORKING and status.is_doubted)
+    program = "" if line.label.place else line.label.kind or get_terminal_program_name(row)
+    details = [
+        state_name,
+        agent.stray_folder and f"works in {paths.abbreviate_home(agent.stray_folder, home)}, not in its own folder",
+        line.label.kind_and_location if line.label.place else "",
+        *git,
+        "" if program == state_name.lower() else program,
+        folder,
+        address,
+    ]
+    name = line.name.partition("@")[0].rpartition("/")[2]
+    repeats = [
+        "all committed" if "no changes" in git else "",
+        address if name in address else "",
+        folder if folder.endswith(name) else "",
+        f"wt/{name}",
+        line.label.kind,
+    ]
+    return details, repeats
+
+
+def _join(line: AgentListEntry, title: str, details: Sequence[str]) -> Content:
+    parts = (
+        show.make_sanitized_content(line.name, "b") + show.make_sanitized_content(title and SEPARATOR + title),
+        show.make_sanitized_content(line.mark.note, "i"),
+        show.make_sanitized_content(" · ".join(filter(None, details)), "$second"),
+    )
+    return Content("  ").join(filter(None, parts))
