@@ -56,6 +56,7 @@ quiet_hours = "22:00-07:00"
 _TYPES = {
     SettingType.TEXT: "string",
     SettingType.SWITCH: "`true` or `false`",
+    SettingType.COUNT: "a number",
     SettingType.SECONDS: "seconds",
     SettingType.HOURS: "hours",
     SettingType.LINES: "list of strings",

@@ -45,6 +45,7 @@ def fetch_agents(session: RemoteDaemonSession) -> dict[str, Any]:
     }
     others = {agent["handle"] for agent in listing["agents"] if not agent["here"]} - {None}
     needs = untrusted.validate_json_object_list(listing.get("needs_you"), {"kind": str, "handle": _TEXT})
+    own["planned"] = untrusted.validate_json_object_list(listing.get("planned", []), {"listed_as": str, "summary": str})
     return {**own, "needs_you": [need for need in needs if need["handle"] not in others]}
 
 
@@ -103,7 +104,7 @@ def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply])
     """Combine the local `list --json` output with other machines' replies. Agents that need the user come first."""
     if not replies:
         return local
-    combined = {key: [{**one, "machine": None} for one in local[key]] for key in ("agents", "sessions", "needs_you")}
+    combined = {key: [{**one, "machine": None} for one in local[key]] for key in ("agents", "sessions", "planned", "needs_you")}
     counts = dict(local["counts"])
     shared = {(agent["handle"], agent["host"]): agent for agent in combined["agents"] if not agent["here"]}
     for reply in replies:
@@ -119,6 +120,9 @@ def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply])
                 if isinstance(counts.get(agent["state"]), int):
                     counts[agent["state"]] += 1
                 counts["needs_you"] += agent["needs_you"] is not None
+        for task in reply.payload.get("planned", ()):
+            combined["planned"].append({**task, "listed_as": f"{task['listed_as']}@{name}", "machine": name})
+            counts["needs_you"] += bool(task.get("needs_you"))
         needs = reply.payload.get("needs_you", ())
         combined["needs_you"] += [{**need, "machine": name} for need in needs if need["handle"] not in already_listed]
     for key in ("agents", "sessions"):
@@ -138,5 +142,6 @@ def format_remote_agents(replies: Sequence[MachineReply]) -> str:
             lines.append(f"  {agent['listed_as'] + '@' + name:<19} {agent['root'] or ''}")
             lines.append(f"    [{agent['state']}] {agent['summary']}".rstrip() + when)
             lines += [f"    {agent['title']}"] if agent["title"] else []
+        lines += [f"  {task['listed_as']}@{name}  planned: {task['summary']}" for task in reply.payload["planned"]]
         lines.append("")
     return "".join(f"{sanitize_line(line)}\n" for line in lines)
