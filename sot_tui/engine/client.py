@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
+from sot_tui.engine.command_types.checks import *  # noqa: F403
 from sot_tui.engine.command_types.command import *  # noqa: F403
 from sot_tui.engine.command_types.command import (
     IN_PROCESS as IN_PROCESS,

@@ -9,6 +9,8 @@ from __future__ import annotations
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, usage
+from sot_tui.fleet.checks.current import get_check_to_show
+from sot_tui.fleet.checks.wording import check_as_json
 from sot_tui.fleet.status.attention import (
     collect_attention_items,
     compute_dashboard_header_counts,
@@ -101,6 +103,7 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "run": _serialize_terminal_process(row),
         "session": session and _serialize_session(session),
         "usage": session and usage.serialize_usage(session.usage, now),
+        "check": check_as_json(get_check_to_show(agent, now)),
         "limited_until": _format_timestamp(verdict.until or None),
         "repo": agent.repo or None,
         "root": agent.root or None,

@@ -140,6 +140,7 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     Raises like `read_snapshot_of_all_agents`.
     """
     from sot_tui.fleet import open_questions, queue_file  # noqa: PLC0415  (as above)
+    from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (as above)
     from sot_tui.fleet.planned import task_file  # noqa: PLC0415  (as above)
 
     scanned = from_registry.build_fleet_from_registry(home, environ, settings, snapshot)
@@ -170,7 +171,14 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
         scanned, task_error = scanned._replace(planned=task_file.read_task_file(home, environ).planned), ""
     except UnreadableError as error:
         task_error = error.message
+    try:
+        checks, check_error = read_checks(home, environ), ""
+    except UnreadableError as error:
+        checks, check_error = {}, error.message
+    if checks and endpoints.find_running_engine(home, environ):  # only an engine notices that a result has lapsed
+        scanned = scanned._replace(checks=checks)
     errors = {
+        "checks": check_error,
         "planned tasks": task_error,
         "prompts": queue_error,
         "rows": "the background service did not list its agents, so they are missing here"

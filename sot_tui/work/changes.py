@@ -67,10 +67,12 @@ class GitSnapshot(NamedTuple):
     """Whether commits were made on the branch, and its base holds them all."""
     earlier_files: int = 0
     """How many uncommitted files are not in `files`, because they are as they were before the agent started."""
+    is_stacked: bool = False
+    """Whether it started from a snapshot of another checkout's uncommitted files."""
 
     def is_outdated(self) -> bool:
         """Return whether `.git` has changed since this snapshot, without running git."""
-        return any(_file_fingerprint(path) != previous for path, previous in self.fingerprints)
+        return any(fingerprint_file(path) != previous for path, previous in self.fingerprints)
 
     @property
     def content_hash(self) -> str:
@@ -149,7 +151,7 @@ def read_git_snapshot(
     except RefusedError as refused:
         watched = [f"{folder}/.git"] * (refused.message == checkout.NO_REPOSITORY)
         return GitSnapshot(
-            snapshot.at, (refused.message,), fingerprints=tuple((path, _file_fingerprint(path)) for path in watched)
+            snapshot.at, (refused.message,), fingerprints=tuple((path, fingerprint_file(path)) for path in watched)
         )
     except (UnreadableError, OSError) as error:
         return snapshot._replace(notes=(*snapshot.notes, f"changes not known: {describe_error(error)}"))
@@ -165,7 +167,7 @@ def redirect_git_object_writes(reader: GitReader, work_tree: checkout.Checkout, 
     reader.environ["GIT_OBJECT_DIRECTORY"] = store
 
 
-def _file_fingerprint(path: str) -> object:
+def fingerprint_file(path: str) -> object:
     try:
         status = os.stat(path)
     except OSError:
@@ -174,7 +176,7 @@ def _file_fingerprint(path: str) -> object:
 
 
 def _fingerprint_files(folder: str, names: tuple[str, ...]) -> tuple[tuple[str, object], ...]:
-    return tuple((f"{folder}/{name}", _file_fingerprint(f"{folder}/{name}")) for name in names)
+    return tuple((f"{folder}/{name}", fingerprint_file(f"{folder}/{name}")) for name in names)
 
 
 def _fingerprint_refs(work_tree: checkout.Checkout) -> tuple[tuple[str, object], ...]:
@@ -205,7 +207,9 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
     snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
     if not comparison.fork:
         return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
-    notes += (SQUASHED,) * bool(comparison.squashed) + (f"reverted in {snapshot.base}",) * bool(comparison.reverted)
+    notes += (SQUASHED,) * bool(comparison.squashed and not comparison.has_snapshot) + (
+        f"reverted in {snapshot.base}",
+    ) * bool(comparison.reverted)
     return snapshot._replace(
         fork=comparison.fork,
         notes=notes,
@@ -214,6 +218,7 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         has_landed=bool(
             work_tree.base and comparison.is_merged and landed.has_commit_made_on_branch(reader, work_tree.branch)
         ),
+        is_stacked=comparison.has_snapshot,
         base_commit=(commit or reader.read_output_text("rev-parse", "--verify", ref)) if comparison.behind else "",
     )
 

@@ -155,7 +155,7 @@ class _TrialMerger:
     def merge_with_base(self, snapshot: GitSnapshot, paths: _ChangedPaths) -> _TrialMergeConflicts:
         def find_conflicting_files(reader: GitReader) -> tuple[str, ...]:
             fork = snapshot.fork  # it may be a commit that only the remote branch has
-            if changes.SQUASHED not in snapshot.notes:
+            if changes.SQUASHED not in snapshot.notes and not snapshot.is_stacked:
                 fork = reader.read_output_text("merge-base", snapshot.base_commit, snapshot.work_tree.head) or fork
             changed = reader.read_output_text("diff-tree", "-r", "-z", "--name-only", fork, snapshot.base_commit, "--")
             if not paths.overlaps(_collect_files_and_parent_folders(changed.split("\0"))):

@@ -28,6 +28,8 @@ _POLL_SECS, _KILL_WAIT_SECS = 0.1, 2.0
 _FIRST_EXIT_POLL_SECS = 0.0005
 """A program that has closed its output is usually about to exit."""
 _READ_BYTES = 1 << 20
+KEPT_OUTPUT_LINES, KEPT_OUTPUT_BYTES = 500, 1 << 16
+"""How much of the end of the output of a merge or a check is kept."""
 
 
 class ProjectSettings(NamedTuple):
@@ -42,6 +44,11 @@ class ProjectSettings(NamedTuple):
     """Patterns for the ignored files to copy into each worktree, in the syntax of `.gitignore`."""
     teardown: str = ""
     was_asked: bool = False
+
+    @property
+    def check_recipe(self) -> tuple[object, ...]:
+        """The settings on which the result of a check depends."""
+        return self.setup, self.check, self.teardown, self.copy, self.generated
 
 
 def read_project_settings(folder: str) -> ProjectSettings:

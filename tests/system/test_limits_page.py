@@ -13,7 +13,6 @@ from sot_tui.engine.answers import hook_requests
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, hub, replay, server
-from sot_tui.engine.jobs import worker_main
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import search
 from sot_tui.engine.merges import execution, queue as merge_queue
@@ -33,7 +32,7 @@ from sot_tui.verbs import send
 from sot_tui.wake import passthrough
 from sot_tui.wire import client as socket_client
 from sot_tui.wire.machines import stored, untrusted
-from sot_tui.work import changes, diff
+from sot_tui.work import changes, diff, project
 from sot_tui.work.pulls import feedback, query
 from sot_tui.work.working_copy import teardown
 
@@ -80,7 +79,7 @@ LIMITS = {
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
-    "Output of a merge in the dashboard": [worker_main.OUTPUT_LINES, worker_main._OUTPUT_BYTES],
+    "Output of a merge in the dashboard": [project.KEPT_OUTPUT_LINES, project.KEPT_OUTPUT_BYTES],
     "Teardown of a worktree": [teardown.TIMEOUT_S],
     "Finished merges in the queue": [merge_queue.MAX_FINISHED_MERGES],
     "Builds of a queued merge whose target keeps moving": [execution.MAX_ATTEMPTS],

@@ -48,6 +48,8 @@ class WorkCheck(NamedTuple):
     """How many attempts the user allowed, counting the first."""
     will_retry: bool = False
     """The failure is on its way to the agent."""
+    has_tries_left: bool = False
+    """The tries have not yet ended with a pass, with their last failure or by the user's wish."""
 
     @property
     def is_final(self) -> bool:

@@ -8,19 +8,15 @@ import os
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.base import json_values, paths
+from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.git.check import MAX_TRIES, WorkCheck
-from sot_tui.base.json_file import JsonFile
-from sot_tui.work.checks.values import CheckDetails
+from sot_tui.base.git.check import MAX_TRIES, CheckState, WorkCheck
+from sot_tui.fleet.checks.check_file import open_check_file
+from sot_tui.work.checks.values import CheckDetails, CheckReport
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
-
-_MAX_FILE_BYTES = 1 << 26
+    from sot_tui.fleet.agent_view import AgentView
 
 
 class CheckRequest(NamedTuple):
@@ -29,6 +25,11 @@ class CheckRequest(NamedTuple):
     folder: str
     tries: int
     at: float
+
+    def is_for(self, agent: AgentView) -> bool:
+        """Tries are for a task that runs in our terminal, and must not prompt the user's other agents in its folder."""
+        row = agent.row
+        return not self.tries or (row is not None and row.is_agent and not agent.ended)
 
 
 class CheckRecord(NamedTuple):
@@ -39,21 +40,30 @@ class CheckRecord(NamedTuple):
     """Those of the last check that finished."""
     is_requested: bool = False
     """It is checked whatever the project chose."""
-    may_retry: bool = False
+    reruns: int = 0
+    """How often it was checked again since its turn, because its files changed."""
     tried: tuple[str, ...] = ()
     """The trees that were sent back."""
     prompt_id: str = ""
     """That of the last try's prompt. It is stored first, so that a restart cannot send the prompt twice."""
     is_prompt_queued: bool = False
 
+    def restart(self, state: CheckState) -> CheckRecord:
+        """Return this record without its result. If a try was on its way, that attempt begins."""
+        old = self.check
+        check = old._replace(state=state, summary="", commit="", changed_tests=(), will_retry=False)
+        return self._replace(check=check._replace(attempt=old.attempt + old.will_retry))
+
+    def with_result(self, report: CheckReport) -> CheckRecord:
+        kept = {
+            name: getattr(self.check, name) for name in ("turn", "repository", "attempt", "tries", "has_tries_left")
+        }
+        return self._replace(check=report.check._replace(**kept), details=report.details)
+
 
 class StoredChecks(NamedTuple):
     records: tuple[CheckRecord, ...] = ()
     requests: tuple[CheckRequest, ...] = ()
-
-
-def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
-    return JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/checks.json", _MAX_FILE_BYTES)
 
 
 def _parse(fields: dict[str, Any]) -> StoredChecks:
@@ -65,7 +75,7 @@ class CheckStore:
     """Change `records` and `requests`, then call `save`. Failures raise RefusedError."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._file = core, _open_file(core.home, core.environ)
+        self._core, self._file = core, open_check_file(core.home, core.environ)
         self.records: dict[str, CheckRecord] = {}
         self.requests: dict[str, CheckRequest] = {}
         self.changed = asyncio.Event()

@@ -28,3 +28,5 @@ class AnswerProjectQuestion(Command[CommandOutcome], name="save_project_settings
 
     folder: str
     answer: ProjectRecipe | None = None
+    check_turns: bool | None = None
+    """Whether the check runs at each turn's end. None leaves that as it is."""

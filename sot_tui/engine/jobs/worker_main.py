@@ -20,8 +20,6 @@ if TYPE_CHECKING:
 
     from sot_tui.work.merge.context import MergeStage
 
-OUTPUT_LINES, _OUTPUT_BYTES = 500, 1 << 16
-"""How much of the end of a merge's output is kept."""
 _REPORT_SECS = 0.1
 
 
@@ -71,7 +69,7 @@ class ProgressReporter:
 
     def add_output(self, data: bytes) -> None:
         if data:
-            self._output, self._is_output_new = (self._output + data)[-_OUTPUT_BYTES:], True
+            self._output, self._is_output_new = (self._output + data)[-project.KEPT_OUTPUT_BYTES :], True
 
     def set_stage(self, stage: MergeStage) -> None:
         self._step = stage.value.capitalize()
@@ -83,7 +81,9 @@ class ProgressReporter:
         return self._is_cancelled
 
     def send_progress_to_engine(self) -> None:
-        lines = project.split_output_into_lines(self._output)[-OUTPUT_LINES:] if self._is_output_new else None
+        lines = (
+            project.split_output_into_lines(self._output)[-project.KEPT_OUTPUT_LINES :] if self._is_output_new else None
+        )
         self._is_output_new, self._reported_at = False, time.monotonic()
         try:
             self._engine.call_engine_function("progress", {"step": self._step, "output": lines})

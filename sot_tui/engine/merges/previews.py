@@ -138,7 +138,8 @@ def _predict_conflicts_in_queue(planned: dict[AgentToMerge, MergePlan], *, commi
         try:
             head = _make_trial_commit(plan) if commits else plan.source.head
             onto = tips.get(target, plan.commits.start)
-            result = dry_run.compute_trial_merge(plan.checkout, onto, head, list(plan.commits.earlier_tips))
+            earlier = filter(None, (*plan.commits.earlier_tips, plan.commits.stacked_on))
+            result = dry_run.compute_trial_merge(plan.checkout, onto, head, list(earlier))
             if not result.tree:
                 names = (changed_by.get((plan.common, path), "the others") for path in result.conflicts)
                 culprits = join_names_with_limit(list(dict.fromkeys(names)), 3) or "the others"

@@ -44,7 +44,8 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
         fleet, agent, context.client.now(), turn_is_due=turn_is_due, awaits_reply=False
     )
     handle = agent.address if agent.is_registered else None
-    return OpReply({"key": agent.id, "handle": handle, **progress._asdict()})
+    checked = turn_progress.include_check(progress, agent, context.client.now())
+    return OpReply({"key": agent.id, "handle": handle, **progress._asdict(), "checked": checked._asdict()})
 
 
 async def get_project_and_saved_arguments(context: OpContext, request: OpRequest) -> OpReply:

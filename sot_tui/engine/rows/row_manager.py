@@ -151,6 +151,11 @@ class RowManager(CapsuleManager):
         managed = self._find_managed_terminal(key)
         return managed.row if managed else None
 
+    def get_start_environment(self, key: str) -> Mapping[str, str]:
+        """Return the environment of a terminal's last start; empty if that is unknown."""
+        managed = self._find_managed_terminal(key)
+        return managed.environ if managed else {}
+
     def get_last_capsule_status(self, key: str) -> CapsuleStatus | None:
         """Return the last status that an agent terminal's process reported, or None if it did not respond."""
         managed = self._find_managed_terminal(key)

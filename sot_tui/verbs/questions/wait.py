@@ -35,10 +35,11 @@ if TYPE_CHECKING:
 USAGE = """\
 Examples:
   sot-tui wait @Docs-mac --done --timeout 900             wait until its turn is over
+  sot-tui wait @Docs-mac --check                          wait until its work has passed or failed the check
   sot-tui wait @Docs-mac --reply 3fa9c210 --timeout 60    wait for the answer to a question, and print it
   sot-tui wait @Docs@atlas                                wait for an agent on the machine atlas
 
-Usage: sot-tui wait @AGENT [--done | --reply ID] [--timeout SECS] [--json]
+Usage: sot-tui wait @AGENT [--done | --check | --reply ID] [--timeout SECS] [--json]
 
 The defaults are --done and 600 seconds; --timeout 0 checks once. Waiting disturbs nobody and marks no message as read.
 Exit codes: 0 answered or done; 1 ended, failed or unanswered; 4 blocked (it prints what the agent asks); 124 timed out.
@@ -57,25 +58,26 @@ class AgentWaitResult(NamedTuple):
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Run `sot-tui wait`: wait for an agent and print the outcome. Exits with one of `EXIT_CODES`, or 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if args.error or len(args.positionals) != 1 or (args.has_option("--done") and args.has_option("--reply")):
+    if args.error or len(args.positionals) != 1 or sum(map(args.has_option, ("--done", "--check", "--reply"))) > 1:
         return report_usage_error(
-            USAGE, f"sot-tui wait: {args.error or 'give one @AGENT, and either --done or --reply ID'}"
+            USAGE, f"sot-tui wait: {args.error or 'give one @AGENT, and one of --done, --check and --reply ID'}"
         )
     home, seconds = get_current_comm_home(), parse_timeout(args)
+    as_json, check = args.has_option("--json"), args.has_option("--check")
     if remote := remote_agents.find_remote_agent(
         home, args.positionals[0], on, by_plain_name=not args.has_option("--reply")
     ):
         with remote.session:
             if args.has_option("--reply"):
                 raise RefusedError("--reply takes the address that the question was sent to, without a machine")
-            return RemoteAgentWaiter(home, remote).wait_and_report(seconds, as_json=args.has_option("--json"))
+            return RemoteAgentWaiter(home, remote).wait_and_report(seconds, as_json=as_json, check=check)
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError(f"the registry could not be read: {snapshot.why}")
     if not args.has_option("--reply") and (
         listed := _create_waiter_by_display_name(home, snapshot, args.positionals[0])
     ):
-        return listed.wait_and_report(seconds, as_json=args.has_option("--json"))
+        return listed.wait_and_report(seconds, as_json=as_json, check=check)
     (handle, _), question, own_handle = resolve_recipient(home, snapshot, args.positionals[0]), None, ""
     if args.has_option("--reply"):
         name, own_handle = args.values_by_option_name["--reply"].strip().lower(), identify_caller(home).name
@@ -88,7 +90,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         if not question and not (is_remote and re.fullmatch(questions.ID_PATTERN, name)):
             raise RefusedError(f"@{handle} was asked no question with the id {name[:40]}")
         question = question or questions.AgentToAgentQuestion(name, own_handle, handle, "", ())
-    return AgentWaiter(home, handle, question, own_handle).wait_and_report(seconds, as_json=args.has_option("--json"))
+    return AgentWaiter(home, handle, question, own_handle).wait_and_report(seconds, as_json=as_json, check=check)
 
 
 def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, target: str) -> AgentWaiter | None:
@@ -150,9 +152,11 @@ class AgentWaiter:
         self._home, self._handle, self._question, self._own_handle = home, handle, question, own_handle
         self._settings = config.load_config(os.environ, home.disk)
         self._state = "not known"
+        self._awaits_check = False
 
-    def wait_and_report(self, seconds: float, *, as_json: bool) -> int:
+    def wait_and_report(self, seconds: float, *, as_json: bool, check: bool = False) -> int:
         """Wait for the agent, print how the wait ended, and return the exit code for `sot-tui wait`."""
+        self._awaits_check = check
         gc.enable()  # subcommands start with it disabled, as most exit at once
         result, question_id = self._poll_until_finished(seconds), self._question.id if self._question else None
         if as_json:
@@ -215,6 +219,8 @@ class AgentWaiter:
         progress = turn_progress.check_whether_turn_has_ended(
             fleet, agent, self._home.clock.now(), turn_is_due=turn_is_due, awaits_reply=bool(self._question)
         )
+        if self._awaits_check:
+            progress = turn_progress.include_check(progress, agent, self._home.clock.now())
         self._state = progress.status
         return AgentWaitResult(progress.outcome, progress.text) if progress.outcome else None
 
@@ -235,6 +241,10 @@ class RemoteAgentWaiter(AgentWaiter):
         except MachineUnreachable as error:
             self._state = f"not known: {error.message}"
             return None
+        if self._awaits_check and isinstance(checked := reply.get("checked"), dict):
+            reply = checked
+        elif self._awaits_check and reply.get("outcome") != "ended":
+            raise RefusedError(f"--check needs a newer sot-tui on {self._agent.session.machine.name}")
         self._state, outcome = get_str(reply, "status"), get_str(reply, "outcome")
         return AgentWaitResult(outcome, get_str(reply, "text")) if outcome in EXIT_CODES else None
 

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work.branches import patches, refs
+from sot_tui.work.branches import patches, refs, stacked
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -48,6 +48,10 @@ class BranchComparison(NamedTuple):
     """The newest commit that the branch has from the target's remote copy, if the local target lacks it."""
     reverted: tuple[str, ...] = ()
     """Own commits that are in the target's history but were undone there. Merging again would not restore them."""
+    stacked_on: str = ""
+    """The snapshot of the target's uncommitted files that the branch started from, unless the target has them now."""
+    has_snapshot: bool = False
+    """Its history has a snapshot that is neither in the target's history nor counted as its own work."""
 
     @property
     def is_merged(self) -> bool:
@@ -103,12 +107,39 @@ def compare_commit_with_target_branch(
             older = _find_squashed_commits(reader, common, tip, unmerged, known_squashes or {})
             held = [[item for item in found if item not in older or all(held)] for found in held]
         squashed = [commit for found in held for commit in found]
+    records = stacked.read_records(reader) if unmerged else stacked.StackRecords({}, {})
+    squashed += _find_replaced_commit(reader, heads, unmerged, records.landings)
     if squashed:
-        comparison = comparison._replace(
-            unmerged=_list_commit_ids_in_range(reader, tip, [*heads, *squashed]),
-            fork=reader.read_output_text("merge-base", tip, *heads, *squashed),
-        )
+        comparison = _leave_out_commits(reader, comparison, tip, [*heads, *squashed])
+    if branch != target and (borrowed := [item for item in comparison.unmerged if records.owners.get(item) == target]):
+        comparison = _leave_out_commits(reader, comparison, tip, [*heads, *squashed, borrowed[-1]])
+        comparison = comparison._replace(stacked_on=borrowed[-1])
+    if not records.owners.keys().isdisjoint(set(unmerged) - set(comparison.unmerged)):
+        comparison = comparison._replace(has_snapshot=True)
     return comparison._replace(squashed=tuple(dict.fromkeys(squashed)), reverted=tuple(dict.fromkeys(reverted)))
+
+
+def _leave_out_commits(reader: GitReader, comparison: BranchComparison, tip: str, held: list[str]) -> BranchComparison:
+    return comparison._replace(
+        unmerged=_list_commit_ids_in_range(reader, tip, held), fork=reader.read_output_text("merge-base", tip, *held)
+    )
+
+
+def _find_replaced_commit(
+    reader: GitReader, heads: Sequence[str], unmerged: Sequence[str], landings: Mapping[str, str]
+) -> list[str]:
+    """Return the newest commit of a stack, if any, that was replaced by a merge which the target still holds."""
+    for commit in reversed(unmerged):
+        if (result := landings.get(commit)) and any(
+            refs.is_ancestor(reader, result, head) and not _is_merge_reverted(reader, head, result) for head in heads
+        ):
+            return [commit]
+    return []
+
+
+def _is_merge_reverted(reader: GitReader, head: str, result: str) -> bool:
+    paths = patches.read_changed_paths(reader, [(reader.read_output_text("rev-parse", f"{result}^"), result)])[0]
+    return result.startswith(_parse_reverted_commit_ids(_read_commit_messages(reader, result, head, paths)))
 
 
 def has_commit_made_on_branch(reader: GitReader, branch: str) -> bool | None:

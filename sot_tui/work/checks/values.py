@@ -9,11 +9,15 @@ from sot_tui.base.light_typing import NamedTuple
 class CheckInputs(NamedTuple):
     """Tells whether anything that a result depends on has changed."""
 
-    digest: str = ""
+    top: str = ""
+    common: str = ""
     refs: tuple[str, ...] = ()
     watched: tuple[str, ...] = ()
     """Files that change with the refs, the commands and their approval."""
     is_main_checkout: bool = False
+    commits_and_commands: str = ""
+    """This and `files`, which is about the uncommitted ones, are hashes."""
+    files: str = ""
 
 
 class CheckDetails(NamedTuple):

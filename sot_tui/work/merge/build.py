@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
-from sot_tui.work.merge import hooks, inspection, locking, messages, prompts, wording
+from sot_tui.work.merge import hooks, inspection, locking, messages, passed_trees, prompts, wording
 from sot_tui.work.merge.checking import ScratchCommands
 from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.work.merge.plan import MERGE, REBASE, SQUASH
@@ -26,6 +26,7 @@ class BuiltMergeCommit(NamedTuple):
     """The target's own commit if the branch changes nothing."""
     changes: Sequence[inspection.ChangedPath]
     used_rerere: bool = False
+    reused_check: bool = False
 
 
 def build_and_check_merge_commit(context: MergeContext, plan: MergePlan, options: MergeOptions) -> BuiltMergeCommit:
@@ -33,8 +34,9 @@ def build_and_check_merge_commit(context: MergeContext, plan: MergePlan, options
 
     Raises MergeStoppedError if the merge must not go ahead. The caller holds the repository's merge lock.
     """
-    if _is_plain_fast_forward(plan, options) and not (options.check and plan.settings.check):
-        return BuiltMergeCommit(plan.source.head, plan.changes)
+    has_check = bool(options.check and plan.settings.check)
+    if _is_plain_fast_forward(plan, options) and (not has_check or passed_trees.has_passed(plan, plan.result.tree)):
+        return BuiltMergeCommit(plan.source.head, plan.changes, reused_check=has_check)
     return _MergeCommitBuilder(context, plan, options).build_and_check()
 
 
@@ -44,7 +46,7 @@ def _is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
         plan.config
     )
     return options.method == MERGE and not (
-        plan.will_create_merge_or_squash_commit(options) or has_rules or plan.is_in_place
+        plan.will_create_merge_or_squash_commit(options) or has_rules or plan.is_in_place or plan.commits.above_snapshot
     )
 
 
@@ -56,14 +58,27 @@ def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: 
             on_branch = plan._replace(
                 target=plan.source.branch, commits=commits, source=plan.source._replace(head=commit)
             )
-            scratch = ScratchWorktree(context, on_branch)
-            scratch.check_out_target_branch()
-            commands = ScratchCommands(context, on_branch, scratch, (plan.target, plan.commits.fork))
-            try:
-                commands.set_up()
-                commands.check()
-            finally:
-                commands.close()
+            _check_start_commit(context, on_branch, (plan.target, plan.commits.fork))
+
+
+def check_predicted_result(context: MergeContext, plan: MergePlan) -> None:
+    """Run the set-up and the check on the tree that a plan predicts, without hooks. The caller holds the merge lock."""
+    commit, base = plan.source.head, plan.commits.start
+    if git.read_output(plan.source.path, "rev-parse", f"{commit}^{{tree}}") != plan.result.tree:
+        args = ("commit-tree", "-m", f"Merge {plan.source.branch}", "-p", base, "-p", commit, plan.result.tree)
+        commit = git.read_output(plan.source.path, *args, extra_env=git.PLACEHOLDER_IDENTITY)
+    _check_start_commit(context, plan._replace(commits=plan.commits._replace(start=commit)), (plan.target, base))
+
+
+def _check_start_commit(context: MergeContext, plan: MergePlan, base: tuple[str, str]) -> None:
+    scratch = ScratchWorktree(context, plan)
+    scratch.check_out_target_branch()
+    commands = ScratchCommands(context, plan, scratch, base)
+    try:
+        commands.set_up()
+        commands.check()
+    finally:
+        commands.close()
 
 
 def build_commit_refused_error(
@@ -117,6 +132,8 @@ class _MergeCommitBuilder:
             scratch.copy_objects_to_repository(commit)
         changes = plan.changes if tree == plan.result.tree else self._validate_unpredicted_merge_commit(commit)
         if self._options.check and plan.settings.check:
+            if passed_trees.has_passed(plan, tree):
+                return BuiltMergeCommit(commit, changes, self._used_rerere, reused_check=True)
             if self._runs_hooks:  # they may have edited files without committing them
                 scratch.restore_files(keep_untracked=set_up_tree == tree)
             if set_up_tree != tree:
@@ -145,6 +162,10 @@ class _MergeCommitBuilder:
         self._run_git_commit("--file", self._scratch.write_message_file(self._options.commit_message))
 
     def _create_merge_commit(self) -> None:
+        if self._plan.leaves_out_snapshot:
+            self._replay_commits()
+            if self._scratch.read_git_output("rev-parse", self._plan.source.branch) == self._plan.commits.start:
+                return
         message = self._options.message
         args = ("--no-ff", "--file", self._scratch.write_message_file(message)) if message else ()
         with self._treat_earlier_squashes_as_merges():
@@ -162,6 +183,10 @@ class _MergeCommitBuilder:
             self._run_git_commit("--file", scratch.write_message_file(message))
 
     def _rebase(self) -> None:
+        self._replay_commits()
+        self._run_git_merge("--ff-only", "--no-squash")
+
+    def _replay_commits(self) -> None:
         plan = self._plan
         with self._treat_earlier_squashes_as_merges():
             outcome = self._run_git("rebase", "--quiet", *self._no_verify, plan.target, plan.source.branch)
@@ -174,7 +199,6 @@ class _MergeCommitBuilder:
                 self._stage_rerere_resolutions(outcome)
                 outcome = self._run_git("rebase", "--continue")
         self._scratch.run_git_without_hooks("switch", "--quiet", plan.target)
-        self._run_git_merge("--ff-only", "--no-squash")
 
     def _run_git_merge(self, *args: str) -> None:
         common = ("--quiet", "--no-stat", "--no-edit", *self._no_verify)

@@ -24,6 +24,12 @@ class CommitsToMerge(NamedTuple):
     """How many commits were merged before and then reverted in the target, without the branch knowing."""
     needs_pull: bool
     """Whether part of the branch is on the target's remote copy, to which the target cannot be fast-forwarded."""
+    stacked_on: str = ""
+    """The snapshot of the target's uncommitted files that the branch started from, unless the target has them now."""
+    above_snapshot: tuple[str, ...] = ()
+    """The ids of the branch's own commits, if its history has another branch's snapshot."""
+    has_merges: bool = False
+    """Whether one of `above_snapshot` is a merge commit."""
 
 
 def select_commits_to_merge(
@@ -51,9 +57,14 @@ def select_commits_to_merge(
         stdin_data="\n".join(comparison.unmerged).encode(),
     ) if comparison.unmerged else ""  # fmt: skip
     knows_of_revert = comparison.reverted and landed.find_reverted_commits(reader, comparison.fork, comparison.reverted)
+    own = comparison.unmerged if comparison.has_snapshot else ()
+    merges = own and git.read_output(
+        folder, "rev-list", "--no-walk", "--merges", "--stdin", stdin_data="\n".join(own).encode()
+    )
     return CommitsToMerge(
         start, comparison.fork, tuple(line[1:] for line in subjects.split("\n") if line.startswith(">")), earlier,
         behind=comparison.behind if is_current
         else int(git.read_output(folder, "rev-list", "--count", f"{tip}..{onto}")),
         reverted=0 if knows_of_revert else len(comparison.reverted), needs_pull=needs_pull,
+        stacked_on=comparison.stacked_on, above_snapshot=own, has_merges=bool(merges),
     )  # fmt: skip

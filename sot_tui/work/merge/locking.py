@@ -1,4 +1,4 @@
-"""The lock that lets one merge or undo run at a time in a repository."""
+"""The lock that lets one merge, undo or check run at a time in a repository."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.context import MergeContext
 
 _POLL_SECS = 0.1
+_WAITING_FILE = "merge-waiting"
 
 
 def get_merge_state_folder(common: str) -> str:
@@ -27,20 +28,33 @@ def get_merge_state_folder(common: str) -> str:
 
 
 @contextmanager
-def lock_repository(context: MergeContext, common: str, target_folder: str = "") -> Iterator[None]:
+def lock_repository(
+    context: MergeContext, common: str, target_folder: str = "", *, gives_way: bool = False
+) -> Iterator[None]:
     """Wait for other merges in the repository to finish, then hold the lock. It is released if the process dies.
 
-    Also waits for the git process of a killed merge, which may still be updating `target_folder`.
+    Also waits for the git process of a killed merge, which may still be updating `target_folder`. A caller that
+    `gives_way` lets every merge go first, and must poll `is_merge_waiting` while it holds the lock.
     """
     os.makedirs(get_merge_state_folder(common), exist_ok=True)
     lock = os.open(f"{get_merge_state_folder(common)}/merge-lock", os.O_RDWR | os.O_CREAT, 0o666)
     try:
-        _wait_until_ready_or_cancelled(context, lambda: _try_lock_file(lock))
+        if gives_way:
+            _wait_until_ready_or_cancelled(context, lambda: not is_merge_waiting(common) and _try_lock_file(lock))
+        elif not _try_lock_file(lock):
+            with open(f"{get_merge_state_folder(common)}/{_WAITING_FILE}", "a+b") as waiting:
+                fcntl.flock(waiting, fcntl.LOCK_SH)
+                _wait_until_ready_or_cancelled(context, lambda: _try_lock_file(lock))
         if target_folder:
             wait_for_running_fast_forward(context, target_folder)
         yield
     finally:
         os.close(lock)
+
+
+def is_merge_waiting(common: str) -> bool:
+    with open(f"{get_merge_state_folder(common)}/{_WAITING_FILE}", "a+b") as waiting:
+        return not _try_lock_file(waiting.fileno())
 
 
 def wait_for_running_fast_forward(context: MergeContext, folder: str) -> None:

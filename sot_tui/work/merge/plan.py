@@ -14,6 +14,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.status_text import describe_pull_request_status
 from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
+from sot_tui.work.branches import stacked
 from sot_tui.work.earlier_changes import EarlierChanges, find_earlier_changes
 from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.work.merge.commits import CommitsToMerge, select_commits_to_merge
@@ -120,6 +121,11 @@ class MergePlan(NamedTuple):
         return self.commits.behind
 
     @property
+    def leaves_out_snapshot(self) -> bool:
+        """Whether even a plain merge replays the commits, to keep another branch's snapshot out of the history."""
+        return bool(self.commits.above_snapshot) and not self.commits.has_merges
+
+    @property
     def default_method(self) -> str:
         """The default merge method, used unless the user chooses another."""
         if self.is_in_place:
@@ -158,14 +164,16 @@ class MergePlan(NamedTuple):
             return False
         if options.method != MERGE:
             return options.method == SQUASH
+        has_diverged = self.commits_behind_target and not self.leaves_out_snapshot
         never_forwards = self.config.get("merge.ff", "").lower() in _FALSE_WORDS
         by_option = any(word in self.configured_git_merge_options for word in ("--no-ff", "--squash", "ours"))
-        return bool(self.commits_behind_target or options.message or never_forwards or by_option)
+        return bool(has_diverged or options.message or never_forwards or by_option)
 
     def hooks_to_run(self, options: MergeOptions) -> list[str]:
         """Return the names of the installed git hooks that will run before the merge result is committed."""
         names: list[str] = []
-        if options.method == REBASE and self.commits_behind_target:
+        replays = options.method == REBASE or (options.method == MERGE and self.leaves_out_snapshot)
+        if replays and self.commits_behind_target:
             names += hooks.REBASE_HOOKS
         if options.method == MERGE and self.will_create_merge_or_squash_commit(options):
             names += hooks.MERGE_HOOKS
@@ -309,6 +317,11 @@ def plan_merge_of_committed_work(
     settings = settings or project.read_project_settings(repo.main.path)
     if settings.method not in {"", *METHODS}:
         raise RefusedError(f"The git setting sot-tui.method must be merge, squash, rebase or pr, not {settings.method}")
+    waits_for_target = bool(commits.stacked_on) and _is_snapshot_uncommitted(repo, target, onto, commits.stacked_on)
+    if waits_for_target:  # plan as if the target had committed it
+        onto, commits = commits.stacked_on, commits._replace(start=commits.stacked_on, behind=0, earlier_tips=())
+    elif commits.stacked_on:  # the target has committed another version of those files
+        commits = commits._replace(earlier_tips=(*commits.earlier_tips, commits.stacked_on))
     start, result, changes = commits.start, dry_run.TrialMergeResult(onto), []
     if commits.subjects:
         result = dry_run.compute_trial_merge(user_checkout, start, tip, list(commits.earlier_tips))
@@ -322,6 +335,9 @@ def plan_merge_of_committed_work(
         and _has_target_branch_started_moving(state.folder, target, current)
     ):
         state = targets.TargetCheckout(state.folder)  # it is inspected again once that merge has finished
+    if waits_for_target:
+        blocker = f"{work_tree.branch} is built on uncommitted work in {target}. Merge or commit that first"
+        state = state._replace(blocker=blocker)
     config = dict(entries)
     defects = (
         inspection.find_merge_result_defects(top, user_checkout, start, result.tree)
@@ -335,6 +351,13 @@ def plan_merge_of_committed_work(
         defects=defects, shortstat=size,
         target_folder=state.folder, target_blocker=state.blocker, interrupted=state.interrupted,
     )  # fmt: skip
+
+
+def _is_snapshot_uncommitted(repo: Repository, branch: str, tip: str, snapshot: str) -> bool:
+    folders = [tree.path for tree in targets.find_checkouts_of_branch(repo, branch) if not tree.missing]
+    return git.run(repo.main.path, "merge-base", "--is-ancestor", tip, snapshot).ok or any(
+        stacked.holds_any_file(folder, snapshot, uncommitted.read_uncommitted_files(folder).names) for folder in folders
+    )
 
 
 def read_branch_tip(folder: str, branch: str) -> str:

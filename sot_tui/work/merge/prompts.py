@@ -78,6 +78,16 @@ def build_failed_command_prompt(plan: MergePlan, command: str, output: Sequence[
     return _append_command_output(request, output)
 
 
+def build_failed_check_prompt(plan: MergePlan, message: str, command: str, output: Sequence[str]) -> str:
+    """Return the prompt for a check at a turn's end. It asks for no commit, which a sandbox may forbid."""
+    merged = f", merged with the newer commits of {plan.target}" if plan.commits_behind_target else ""
+    return _append_command_output(
+        f"{sanitize_line(message)}. `{command}` ran on a clean copy of your work, uncommitted files included{merged}. "
+        "Please fix the cause in your folder, without weakening the tests or the check.",
+        output,
+    )
+
+
 def build_failed_hook_prompt(plan: MergePlan, hook: str, output: Sequence[str]) -> str:
     return _append_command_output(
         f"The repository's {hook} hook refuses your work on {plan.source.branch}, so it cannot be merged into "

@@ -14,6 +14,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import checkout, git, project, remove_worktree, worktrees
+from sot_tui.work.branches import stacked
 from sot_tui.work.merge import (
     build,
     cleanup,
@@ -37,6 +38,8 @@ from sot_tui.work.merge.merge_log import log_merge_event
 
 if TYPE_CHECKING:
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
+
+_ALREADY_CHECKED = ", already checked"
 
 
 def execute_merge_plan(context: MergeContext, shown: MergePlan, options: MergeOptions) -> MergeResult:
@@ -198,8 +201,9 @@ def _commit_in_place(context: MergeContext, plan: MergePlan, options: MergeOptio
     _raise_if_source_changed(plan)
     folder = _find_target_checkout_or_raise(context, plan, built._replace(changes=()))
     context.begin_stage(MergeStage.LANDING)
+    _record_replaced_commits(plan, built.commit)
     in_place.land_commit(plan, built)
-    summary = wording.format_merge_title(plan, options, done=True)
+    summary = wording.format_merge_title(plan, options, done=True) + _ALREADY_CHECKED * built.reused_check
     _log_landing(context, plan, options, summary, built.commit)
     _run_post_commit_hook(context, plan, folder)
     return MergeResult(ok=True, message=summary, commit=built.commit, previous_commit=plan.onto)
@@ -230,6 +234,7 @@ def _apply_merge_to_target_branch(
     folder = _find_target_checkout_or_raise(context, plan, built)
     context.begin_stage(MergeStage.LANDING)
     records.add_merge_record(context.home, plan.common, _build_merge_record(context, plan, options, new))
+    _record_replaced_commits(plan, new)
     if folder:
         fast_forward.fast_forward_checked_out_branch(folder, plan.target, plan.onto, new, source.branch, built.changes)
     else:
@@ -239,11 +244,18 @@ def _apply_merge_to_target_branch(
     summary = (
         wording.format_merge_title(plan, options, done=True)
         + ", with recorded conflict resolutions" * built.used_rerere
+        + _ALREADY_CHECKED * built.reused_check
     )
     _log_landing(context, plan, options, summary, new)
     if folder and options.method == plans.SQUASH:
         _run_post_commit_hook(context, plan, folder)
     return MergeResult(ok=True, message=summary, commit=new, previous_commit=plan.onto)
+
+
+def _record_replaced_commits(plan: MergePlan, result: str) -> None:
+    """Let the branches that are stacked on this work recognise it in the target."""
+    snapshots = stacked.list_superseded_snapshots(plan.source.path, plan.source.branch, plan.files_left_out)
+    stacked.record_landing(plan.source.path, {*snapshots, *plan.commits.above_snapshot}, result)
 
 
 def _log_landing(context: MergeContext, plan: MergePlan, options: MergeOptions, summary: str, new: str) -> None:

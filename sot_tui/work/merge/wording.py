@@ -170,7 +170,9 @@ def list_merge_plan_details(plan: MergePlan, options: MergeOptions) -> list[tupl
             ("Keeps", branch_and_folder),
             ("Reason", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
         ]
-    rewrites = options.method == SQUASH or (options.method == REBASE and plan.commits_behind_target)
+    rewrites = (
+        options.method == SQUASH or (options.method == REBASE and plan.commits_behind_target) or plan.commits.stacked_on
+    )
     if plan.commits.earlier_tips or (rewrites and has_work_to_merge(plan, options)):
         details.append(("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}"))
     return [(label, text) for label, text in details if text]
@@ -215,6 +217,7 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[t
         ("First", files if plan.will_commit_uncommitted_files(options) else ""),
         ("Adds", f"{_pluralize(len(plan.commit_subjects), 'commit')}, {size}" if plan.commit_subjects else ""),
         ("", join_names_with_limit([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; ")),
+        ("Stacked", "Only its own commits are copied" * (plan.leaves_out_snapshot and options.method == MERGE)),
         ("Conflicts", conflicts if plan.commit_subjects else ""),
         (
             "Pulls",

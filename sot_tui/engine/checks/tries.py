@@ -1,0 +1,79 @@
+"""Decides whether a failed check goes back to its agent, and sends it exactly once."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from sot_tui.base.git.check import CheckState
+from sot_tui.engine.checks.store import CheckStore
+from sot_tui.engine.client import SendPrompt
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+
+if TYPE_CHECKING:
+    from sot_tui.engine.checks.store import CheckRecord
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.agent_view import AgentView
+
+PATIENCE_SECS = 60.0
+"""How long an agent is given to come back after a reboot, or to begin the turn of a prompt that has left its queue."""
+
+
+def decide_next_try(record: CheckRecord) -> CheckRecord:
+    """Return a record that has a new result, with its next try or the end of its tries."""
+    check, tree = record.check, record.details.work_tree
+    if not check.has_tries_left or check.state not in {CheckState.PASSED, CheckState.FAILED}:
+        return record
+    if check.state is CheckState.PASSED or check.attempt >= check.tries:
+        return end_tries(record)
+    if tree in record.tried:
+        return end_tries(record, "the same files have failed before")
+    return record._replace(
+        check=check._replace(will_retry=True),
+        tried=(*record.tried, tree),
+        prompt_id=f"check-{os.urandom(8).hex()}",
+        is_prompt_queued=False,
+    )
+
+
+def end_tries(record: CheckRecord, reason: str = "") -> CheckRecord:
+    details = record.details
+    if reason:
+        details = details._replace(message=f"{details.message}. No more tries: {reason}")
+    check = record.check._replace(will_retry=False, has_tries_left=False)
+    return record._replace(check=check, details=details)
+
+
+def is_try_undelivered(record: CheckRecord, agent: AgentView) -> bool:
+    is_in_queue = any(prompt.id == record.prompt_id for prompt in agent.queue.prompts)
+    return record.check.will_retry and (is_in_queue or not record.is_prompt_queued)
+
+
+class TrySender:
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._store = core, core.get(CheckStore)
+        self._waiting_since: dict[str, tuple[str, float]] = {}
+
+    async def advance(self, agent: AgentView) -> None:
+        """Send the try that is due for an agent, or stop waiting for one that has led to no turn."""
+        records, now = self._store.records, self._core.home.clock.monotonic()
+        record = records[agent.id]
+        prompt_id, since = self._waiting_since.get(agent.id, ("", now))
+        if prompt_id != record.prompt_id or (record.is_prompt_queued and is_try_undelivered(record, agent)):
+            since = now
+        self._waiting_since[agent.id] = (record.prompt_id, since)
+        is_overdue = now - since > PATIENCE_SECS
+        if record.is_prompt_queued:
+            if is_overdue:  # the prompt was removed, or its turn ran while no engine did: the files tell which
+                records[agent.id] = record.restart(CheckState.CHECKING)
+            return
+        await self._store.save()
+        if records.get(agent.id) is not record:
+            return
+        refusal = "its queue is paused"
+        if not agent.queue.paused:
+            prompt = SendPrompt(agent.id, record.details.fix_prompt, record.prompt_id)
+            result = await self._core.get(PromptDispatcher).send_prompt(prompt, wait=False)
+            refusal = "" if result.good else result.reason
+        if records.get(agent.id) is record and (is_overdue or not refusal):
+            records[agent.id] = end_tries(record, refusal) if refusal else record._replace(is_prompt_queued=True)

@@ -1,0 +1,36 @@
+"""The check worker: a process that checks one agent's work at low priority, and stops if the engine goes away."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import Any
+
+from sot_tui.base.json_values import decode_value
+from sot_tui.comm.home import CommHome
+from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
+from sot_tui.work.checks.run import TurnCheck
+from sot_tui.work.checks.values import CheckDetails
+from sot_tui.work.merge.context import MergeContext
+
+NICENESS = 10
+
+
+def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
+    with suppress(OSError):
+        os.nice(NICENESS)
+    reporter = ProgressReporter(engine)
+    context = MergeContext(
+        CommHome(task["home"]),
+        engine.list_agents_with_folders,
+        lambda _: None,
+        reporter.add_output,
+        on_stage=reporter.set_stage,
+        is_cancelled=reporter.is_cancelled,
+    )
+    earlier = decode_value(CheckDetails, task["earlier"], lenient=True)
+    return TurnCheck(context, task["folder"], earlier, task["time_limit"]).run(reuse_pass=task["reuse_pass"])
+
+
+if __name__ == "__main__":
+    receive_and_run_one_task(_run_check)

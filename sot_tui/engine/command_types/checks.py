@@ -1,0 +1,39 @@
+"""Commands about the check of an agent's work. `Fleet.checks` has the results."""
+
+from __future__ import annotations
+
+from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+
+
+@frozen
+class CheckOutput(ResultWithErrorField):
+    """All text is untrusted."""
+
+    command: str = ""
+    message: str = ""
+    lines: tuple[str, ...] = ()
+    fix_prompt: str = ""
+    """A prompt that asks the agent to fix the failure. Empty if it is not to blame."""
+    fault: str = ""
+
+
+@frozen
+class ReadCheckOutput(Command[CheckOutput], name="read_check", access=READS):
+    """Return the end of the output of an agent's running or finished check."""
+
+    agent: str
+
+
+@frozen
+class RunCheck(Command[CommandOutcome], name="run_check"):
+    """Check an agent's work now, and after each of its later turns."""
+
+    agent: str
+
+
+@frozen
+class StopTries(Command[CommandOutcome], name="stop_tries"):
+    """Send no more failed checks back to an agent."""
+
+    agent: str

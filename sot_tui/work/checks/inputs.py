@@ -1,0 +1,51 @@
+"""Reads what a check's result depends on, far more cheaply than the check itself."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import short_hash
+from sot_tui.work import git, project, worktrees
+from sot_tui.work.checks.values import CheckInputs
+from sot_tui.work.merge import uncommitted
+from sot_tui.work.project_environment import find_checkout_above
+from sot_tui.work.working_copy import approval
+
+if TYPE_CHECKING:
+    from sot_tui.work.checkout import Checkout
+
+
+def find_repository_without_git(folder: str) -> str:
+    """Return the shared git folder of the checkout that contains `folder`, or ""."""
+    if not os.path.isdir(folder) or not (top := find_checkout_above(folder)):
+        return ""
+    own = worktrees.read_gitdir_from_dot_git_file(top) or f"{top}/.git"
+    return os.path.realpath(f"{own}/../.." if os.path.exists(f"{own}/commondir") else own)
+
+
+def find_unapproved_command(common: str, settings: project.ProjectSettings) -> str:
+    """Name a command that may not run unattended, or return ""."""
+    commands = {"check": settings.check, "set-up": settings.setup, "teardown": settings.teardown}
+    return next((name for name, command in commands.items() if not approval.is_approved(common, command)), "")
+
+
+def read_inputs(work_tree: Checkout) -> CheckInputs:
+    refs = (f"refs/heads/{work_tree.branch}", *work_tree.related_refs)
+    shared = (f"{work_tree.common}/{name}" for name in ("config", "packed-refs", "reftable", *refs))
+    watched = (f"{work_tree.git_folder}/HEAD", approval.get_approvals_folder(), *shared)
+    is_main = work_tree.git_folder == work_tree.common
+    return read_inputs_again(CheckInputs(work_tree.top, work_tree.common, refs, watched, is_main))
+
+
+def read_inputs_again(inputs: CheckInputs) -> CheckInputs:
+    """Raises SotError or OSError."""
+    settings = project.read_project_settings(inputs.top)
+    facts = (
+        git.read_output_or_empty(inputs.top, "rev-parse", "HEAD"),
+        git.read_output(inputs.top, "for-each-ref", *inputs.refs),
+        settings.check_recipe,
+        find_unapproved_command(inputs.common, settings),
+    )
+    files = uncommitted.read_uncommitted_files(inputs.top).fingerprint
+    return inputs._replace(commits_and_commands=short_hash(repr(facts)), files=files)

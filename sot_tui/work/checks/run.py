@@ -1,0 +1,162 @@
+"""Checks what would land: an agent's work with its uncommitted files, merged with its base in the scratch worktree.
+
+No file, index or ref of the user's changes, no git hook runs, and only approved commands do.
+"""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base.clock import format_age
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+from sot_tui.work import checkout, git, project
+from sot_tui.work.branches import stacked
+from sot_tui.work.checks import inputs
+from sot_tui.work.checks.changed_tests import find_changed_tests
+from sot_tui.work.checks.values import CheckInputs, CheckReport
+from sot_tui.work.merge import build, locking, passed_trees, plan as plans, prompts, uncommitted, wording
+from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.work.checks.values import CheckDetails
+    from sot_tui.work.merge.context import MergeContext, MergeResult
+    from sot_tui.work.merge.plan import MergePlan
+
+_SUMMARY_CHARS = 300
+_FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
+_WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error) "
+
+
+def pick_failure_line(output: Sequence[str]) -> str:
+    """Return the line of a failed command's output that most likely says what failed, or ""."""
+    lines = [line for line in output if not re.match(_WRAPPER_LINE, line)] or output
+    matches = (line for pattern in _FAILURE_LINES for line in lines if re.search(pattern, line))
+    return next(matches, lines[-1] if lines else "").strip()
+
+
+class TurnCheck:
+    """One check of one folder. `earlier` is from the same agent's previous check."""
+
+    def __init__(self, context: MergeContext, folder: str, earlier: CheckDetails, time_limit: float) -> None:
+        self._caller, self._folder, self._earlier, self._time_limit = context, folder, earlier, time_limit
+        self._context = context._replace(
+            on_output=self._add_output, on_stage=self._note_stage, is_cancelled=self._must_stop
+        )
+        self._check = WorkCheck()
+        self._details = earlier._replace(inputs=CheckInputs(), command="", work_tree="")
+        self._output, self._deadline, self._is_on_base = b"", float("inf"), False
+
+    def run(self, *, reuse_pass: bool) -> CheckReport:
+        """Return the result. Its state is still CHECKING if it was cancelled or gave way to a merge."""
+        try:
+            with locking.lock_repository(self._caller, git.find_common_git_folder(self._folder), gives_way=True):
+                plan = self._plan_work()
+                if plan is None:
+                    return self._report(CheckState.NO_CHANGES, "It has no changes to merge")
+                if not reuse_pass:
+                    passed_trees.forget_pass(plan, plan.result.tree)
+                return self._check_plan(plan)
+        except (SotError, OSError) as error:
+            state = CheckState.CHECKING if self._caller.is_cancelled() else CheckState.NOT_RUN
+            return self._report(state, describe_error(error))
+
+    def _plan_work(self) -> MergePlan | None:
+        """Plan the merge as if the uncommitted files were committed. Return None if it would change nothing."""
+        work_tree = checkout.find_checkout(self._folder)
+        top, commit, occupants = work_tree.top, work_tree.head, self._context.list_occupants()
+        self._details = self._details._replace(inputs=inputs.read_inputs(work_tree))
+        self._check = WorkCheck(
+            branch=work_tree.branch, base=work_tree.base, commit=commit, repository=work_tree.common
+        )
+        is_in_place = self._details.inputs.is_main_checkout and not work_tree.base
+        if is_in_place and not uncommitted.read_uncommitted_files(top).names:
+            return None
+        plan = plans.plan_merge(self._context.home, top, occupants, clean=False)
+        tree = committed = git.read_output(top, "rev-parse", f"{commit}^{{tree}}")
+        if plan.uncommitted_files and (tree := uncommitted.write_tree(top, plan.uncommitted_files)) != committed:
+            commit = stacked.create_snapshot(top, work_tree.branch, commit, tree)
+            plan = plans.plan_merge_of_committed_work(work_tree._replace(base=plan.target, head=commit), occupants)
+        self._check = self._check._replace(commit=commit)
+        self._details = self._details._replace(work_tree=tree, command=plan.settings.check)
+        return plan if plan.changes or not plan.result.tree else None
+
+    def _check_plan(self, plan: MergePlan) -> CheckReport:
+        top, tree, base = plan.source.path, plan.result.tree, plan.commits.start
+        if not plan.settings.check:
+            raise RefusedError(f"The project has no check; {HOW_TO_ANSWER}")
+        if name := inputs.find_unapproved_command(plan.common, plan.settings):
+            raise RefusedError(f"The project's {name} command is not approved; {HOW_TO_ANSWER}")
+        if not tree:
+            prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, plans.MERGE)
+            return self._report(CheckState.FAILED, wording.describe_conflict(plan, plan.result.conflicts), prompt)
+        if any(plan.defects):
+            prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
+            return self._report(CheckState.FAILED, wording.describe_merge_result_defects(plan, plan.defects), prompt)
+        is_known = passed_trees.has_passed(plan, tree)
+        if not is_known:
+            self._start_timer()
+            try:
+                build.check_predicted_result(self._context, plan)
+            except MergeStoppedError as stopped:
+                return self._report_failure(plan, stopped.result)
+            passed_trees.record_pass(plan, tree)
+        is_same_work = self._earlier.work_tree == self._details.work_tree
+        changed = self._earlier.changed_tests if is_same_work else ()
+        changed = changed or find_changed_tests(top, plan.settings.check, base, tree, self._earlier)
+        self._check = self._check._replace(changed_tests=changed)
+        self._details = self._details._replace(changed_tests=changed, failed_tree="", failed_base="")
+        return self._report(CheckState.PASSED, "The same files passed before" if is_known else "")
+
+    def _report_failure(self, plan: MergePlan, result: MergeResult) -> CheckReport:
+        output, state, message = self._read_output(), CheckState.FAILED, result.message
+        summary = pick_failure_line(output) if result.failure is MergeFailureReason.CHECK else ""
+        if result.failure is MergeFailureReason.CANCELLED:
+            if not self._is_out_of_time():
+                return self._report(CheckState.CHECKING, "")
+            message = f"The check did not finish in {format_age(self._time_limit)}"
+            if self._is_on_base:
+                state, message = CheckState.BASE_FAILS, f"{message} on {plan.target} alone, and failed with this work"
+        elif result.failure is MergeFailureReason.PROJECT:
+            state = CheckState.BASE_FAILS if self._is_on_base else CheckState.NOT_RUN
+        if not self._details.failed_tree:
+            self._details = self._details._replace(failed_tree=plan.result.tree, failed_base=plan.commits.start)
+        if state is not CheckState.FAILED:
+            return self._report(state, message)
+        command = plan.settings.setup if result.failure is MergeFailureReason.SETUP else plan.settings.check
+        tail = result.output or [sanitize_line(line, _SUMMARY_CHARS) for line in output[-20:]]
+        return self._report(state, message, prompts.build_failed_check_prompt(plan, message, command, tail), summary)
+
+    def _report(self, state: CheckState, message: str, prompt: str = "", summary: str = "") -> CheckReport:
+        summary = "" if state is CheckState.PASSED else sanitize_line(summary or message, _SUMMARY_CHARS)
+        return CheckReport(
+            self._check._replace(state=state, summary=summary),
+            self._details._replace(message=message, fix_prompt=prompt, output=self._read_output()),
+        )
+
+    def _read_output(self) -> tuple[str, ...]:
+        return tuple(project.split_output_into_lines(self._output)[-project.KEPT_OUTPUT_LINES :])
+
+    def _add_output(self, data: bytes) -> None:
+        self._output = (self._output + data)[-project.KEPT_OUTPUT_BYTES :]
+        self._caller.on_output(data)
+
+    def _note_stage(self, stage: MergeStage) -> None:
+        if stage is MergeStage.BASE:
+            self._is_on_base = True
+            self._start_timer()
+        self._caller.on_stage(stage)
+
+    def _start_timer(self) -> None:
+        self._deadline = self._context.home.clock.monotonic() + self._time_limit
+
+    def _is_out_of_time(self) -> bool:
+        return self._context.home.clock.monotonic() > self._deadline
+
+    def _must_stop(self) -> bool:
+        return self._caller.is_cancelled() or self._is_out_of_time() or locking.is_merge_waiting(self._check.repository)

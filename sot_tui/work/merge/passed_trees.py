@@ -1,0 +1,53 @@
+"""Remembers which trees passed which commands at a turn's end, so that a merge need not run them again.
+
+An agent can write to its repository, so each pass is stored outside it, as an empty file in `tui/passed/`.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from contextlib import suppress
+
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from sot_tui.work.merge.plan import MergePlan
+
+KEEP_DAYS = 7
+"""Tools and dependencies change outside the tree."""
+
+
+def _get_path(plan: MergePlan, tree: str) -> str:
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    digest = hashlib.sha256(ascii((plan.common, tree, plan.settings.check_recipe)).encode()).hexdigest()
+    return f"{paths.tui_state_folder(os.environ)}/passed/{digest}"
+
+
+def _is_recent(path: str) -> bool:
+    try:
+        return time.time() - os.stat(path).st_mtime < KEEP_DAYS * 86400
+    except OSError:
+        return False
+
+
+def has_passed(plan: MergePlan, tree: str) -> bool:
+    return _is_recent(_get_path(plan, tree))
+
+
+def record_pass(plan: MergePlan, tree: str) -> None:
+    folder = os.path.dirname(path := _get_path(plan, tree))
+    with suppress(OSError):  # the merge then runs the check
+        paths.make_folder(Disk(), folder)
+        open(path, "wb").close()
+        for name in os.listdir(folder):
+            if not _is_recent(f"{folder}/{name}"):
+                os.unlink(f"{folder}/{name}")
+
+
+def forget_pass(plan: MergePlan, tree: str) -> None:
+    with suppress(FileNotFoundError):
+        os.unlink(_get_path(plan, tree))

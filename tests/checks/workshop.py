@@ -1,0 +1,68 @@
+"""A real project whose check fails on a file named `broken`, waits while `gate` exists, and logs each run."""
+
+import os
+import time
+
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.checks.check_file import read_checks
+from sot_tui.work import new_worktree
+from sot_tui.work.checks.run import TurnCheck
+from sot_tui.work.checks.values import CheckDetails
+from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy.values import ProjectRecipe
+from tests.merging.project import LONG_AGO
+from tests.support.machine import until
+
+NO_EARLIER_CHECK = CheckDetails()
+
+
+def wait_for_check(agent, state, **fields):
+    def read():
+        return read_checks(get_current_comm_home(), os.environ).get(agent)
+
+    def matching():
+        check = read()
+        return check and check.state.value == state and check._asdict().items() >= fields.items() and check
+
+    return until(matching, read)
+
+
+class Workshop:
+    def __init__(self, project, folder):
+        self.project, self.gate, self._log = project, folder / "gate", folder / "runs"
+        self._log.touch()
+        self._turn_at = time.time()
+        self.command = (
+            f"echo $$ $(ps -o nice= -p $$) $(ls) >>{self._log}; echo started; "
+            f"while [ -e {self.gate} ]; do sleep 0.05; done; "
+            "if [ -e broken ]; then echo FAILED $(cat broken); echo 1 failed; exit 1; fi"
+        )
+        self.choose(check_turns=True)
+
+    def choose(self, *, check_turns):
+        question.save_answer(str(self.project.work), ProjectRecipe(check=self.command), check_turns=check_turns)
+
+    def runs(self):
+        """Return each run's pid, niceness and file names."""
+        return [line.split() for line in self._log.read_text().splitlines()]
+
+    def add(self, name, files, after=""):
+        """Create a worktree with uncommitted files, stacked on the checked work of `after`."""
+        stack_on = self.check(after).check.commit if after else ""
+        new_worktree.create_worktree(str(self.project.work), name, after and f"wt/{after}", stack_on=stack_on)
+        self.project.register_agent(name, last_seen=LONG_AGO)
+        self.project.write(self.project.tree(name), files)
+        return self.project.tree(name)
+
+    def check(self, name, earlier=NO_EARLIER_CHECK, time_limit=600):
+        context = MergeContext(get_current_comm_home(), list, print, lambda _: None)
+        folder = self.project.tree(name) if name else self.project.work
+        return TurnCheck(context, str(folder), earlier, time_limit).run(reuse_pass=True)
+
+    def report(self, name, state="done"):
+        """Record a state as the agent's hooks would."""
+        self._turn_at = max(time.time(), self._turn_at + 1)
+        facts = {"done": True} if state == "done" else {}
+        self.project.register_agent(name, state=state, host="box", status_at=format_timestamp(self._turn_at), **facts)
