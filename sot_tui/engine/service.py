@@ -16,6 +16,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, mail_commands, notifications, on_change, row_commands
 from sot_tui.engine.answers import away, commands as door_commands, services as door_services
+from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
@@ -57,6 +58,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 FEATURES = (
+    check_commands,
     door_commands,
     door_services,
     free_memory,
@@ -88,6 +90,7 @@ _INHERITED_FIELDS = (
     "queues",
     "pull_requests",
     "merges",
+    "checks",
     "reviews",
 )
 """The fleet fields that a new engine copies from the previous one."""

@@ -1,11 +1,15 @@
 """A real project whose check fails on a file named `broken`, waits while `gate` exists, and logs each run."""
 
+import asyncio
 import os
 import time
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.checks.store import CheckStore
+from sot_tui.engine.core import EngineCore
 from sot_tui.fleet.checks.check_file import read_checks
+from sot_tui.fleet.values import Fleet
 from sot_tui.work import new_worktree
 from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.values import CheckDetails
@@ -27,6 +31,17 @@ def wait_for_check(agent, state, **fields):
         return check and check.state.value == state and check._asdict().items() >= fields.items() and check
 
     return until(matching, read)
+
+
+def request_tries(folder, count):
+    """Store the request that a new task makes. Call it while no daemon runs."""
+
+    async def request():
+        core = EngineCore(get_current_comm_home(), os.environ, Fleet())
+        await core.get(CheckStore).request_checks(str(folder), count)
+        await core.close()
+
+    asyncio.run(request())
 
 
 class Workshop:

@@ -225,6 +225,8 @@ class CheckService:
         if records[agent.id].check.state is CheckState.AFTER_TURN and state not in UNFINISHED:
             if agent.session and agent.session.report.kind == INTERRUPTED:
                 records[agent.id] = tries.end_tries(records[agent.id])  # the user has taken over
+            elif agent.queue.prompts and not agent.queue.paused:
+                return  # the work goes on
             elif agent.id in self._went_idle or has_finished_turn(agent, now):
                 self._restart(agent, CheckState.CHECKING)
         if records[agent.id].check.state is CheckState.CHECKING:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from functools import partial
 
 from sot_tui.agents.definition import expand_home
@@ -31,6 +32,13 @@ from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.work.working_copy import question
+
+
+class ProjectListeners(list[Callable[[], None]]):
+    """What to call after the user has saved a project's settings."""
+
+    def __init__(self, _: object) -> None:
+        super().__init__()
 
 
 @command_handler(RefreshGitStatus, rescan=False)
@@ -108,8 +116,12 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
     if not os.path.isabs(command.folder):
         return command.build_refusal("a project's folder must be an absolute path")
     try:
-        warnings = await context.in_thread(partial(question.save_answer, command.folder, command.answer))
+        warnings = await context.in_thread(
+            partial(question.save_answer, command.folder, command.answer, check_turns=command.check_turns)
+        )
     except (SotError, OSError) as error:
         return command.build_failure(describe_error(error))
+    for listener in context.get(ProjectListeners):
+        listener()
     done = f"{'Saved' if command.answer else 'Did not change'} the settings of {os.path.basename(command.folder)}"
     return CommandOutcome(good=True, sentence="; ".join((done, *warnings[:1])))

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import notice_policy
+from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.wording import describe_check, explain_check
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import State
 
@@ -52,3 +55,17 @@ def check_whether_turn_has_ended(
         return TurnWaitStatus(words, "ended", "its session has ended")
     is_about_to_work = turn_is_due and not (evidence.best_status_report.is_blocked or evidence.screen.is_blocked)
     return TurnWaitStatus(words, None if is_about_to_work else _STOPPED.get(status.state), status.summary)
+
+
+def include_check(turn: TurnWaitStatus, agent: AgentView, now: float) -> TurnWaitStatus:
+    """Extend the wait for a finished turn to its check and its tries."""
+    check = get_current_check(agent, now)
+    if turn.outcome != "done" and not (turn.outcome == "ended" and check):
+        return turn
+    if agent.check is None:
+        reason = "it needs the background service, and a project that checks each turn or spawn --tries"
+        return turn._replace(outcome="failed", text=f"not checked: {reason}")
+    if check is None or not check.is_final:
+        return TurnWaitStatus(describe_check(check) or "no finished turn has been checked yet")
+    text = ": ".join(filter(None, (describe_check(check), explain_check(check))))
+    return TurnWaitStatus(text, "done" if check.state in {CheckState.PASSED, CheckState.NO_CHANGES} else "failed", text)

@@ -23,7 +23,12 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-MAIN_MODULES = ("sot_tui.engine.merges.worker", "sot_tui.engine.pulls.worker", "sot_tui.engine.rows.capsule")
+MAIN_MODULES = (
+    "sot_tui.engine.checks.worker",
+    "sot_tui.engine.merges.worker",
+    "sot_tui.engine.pulls.worker",
+    "sot_tui.engine.rows.capsule",
+)
 MAX_REQUEST_BYTES = 100_000
 _LATE_LIBRARIES = ("watchfiles", "anyio._backends._asyncio")
 _COMMAND_PACKAGES = ("base", "comm", "agents", "wire", "work", "fleet", "session", "setup", "hooks", "notify", "verbs")
