@@ -38,6 +38,15 @@ class _KeyBindingSetting(NamedTuple):
     keys: Mapping[UserAction, tuple[str, ...]]
 
 
+class _KeyConflict(NamedTuple):
+    """`entry` gives `key` to `loser`, although `owner` has it on the same screen."""
+
+    entry: _KeyBindingSetting
+    key: str
+    loser: UserAction
+    owner: UserAction
+
+
 def get_section_name_for_key_context(context: KeyContext) -> str:
     """Return the name of the `[keys]` sub-table for a screen or input mode, such as `in_changes`.
 
@@ -46,16 +55,16 @@ def get_section_name_for_key_context(context: KeyContext) -> str:
     return "everywhere" if context is KeyContext.EVERYWHERE else f"in_{context.name.lower()}"
 
 
-def format_actions_as_comments() -> str:
-    """Return TOML comments that list every action's name, default keys and purpose, grouped by screen."""
-    lines = []
+def format_actions(keymap: Keymap) -> list[str]:
+    """Return lines that list every action's name, keys and purpose, grouped by screen."""
+    lines = ["Name an action under [keys] in your settings, or under a screen's own table to change it only there."]
     for context in KeyContext:
-        lines += ["", f"# {context.value.capitalize()}: [keys.{get_section_name_for_key_context(context)}]"]
+        lines += ["", f"{context.value.capitalize()}: [keys.{get_section_name_for_key_context(context)}]"]
         lines += [
-            f"#   {action.name:<18} {' '.join(get_default_keys(action)):<19} {action.help}"
+            f"  {action.name:<18} {' '.join(keymap.get_keys(action)):<19} {action.help}"
             for action in table.actions_for_context(context)
         ]
-    return "\n".join(lines) + "\n"
+    return lines
 
 
 def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
@@ -73,7 +82,15 @@ def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
             problems[path] = str(error)
     # Leaving an entry out restores default keys, which can conflict with another entry.
     while conflict := _find_key_conflict(entries):
-        entry, problems[entry.path], advice[entry.path] = conflict
+        entry, key, loser, owner = conflict
+        if adapted := _keep_screens_own_default(conflict):
+            entries[entries.index(entry)] = adapted
+            continue
+        problems[entry.path] = (
+            f"{loser.name!r} cannot have {names.format_key(key)}, "
+            f"which is the key for the action {owner.name!r} {owner.where.value}"
+        )
+        advice[entry.path] = _suggest_screen_specific_section(entry, loser)
         entries.remove(entry)
     warnings = [
         f"{settings.path}: {problem}{_format_settings_line_number(settings.path, path)}{advice.get(path, '')}"
@@ -177,12 +194,8 @@ def _build_keymap(entries: list[_KeyBindingSetting]) -> Keymap:
     return Keymap({(action.where, action.name): keys for entry in entries for action, keys in entry.keys.items()})
 
 
-def _find_key_conflict(entries: list[_KeyBindingSetting]) -> tuple[_KeyBindingSetting, str, str] | None:
-    """Find a `[keys]` entry that gives one key to two actions on the same screen.
-
-    Return the entry, a description of the conflict and advice (which may be empty). Return None if there is no
-    conflict.
-    """
+def _find_key_conflict(entries: list[_KeyBindingSetting]) -> _KeyConflict | None:
+    """Find a `[keys]` entry that gives one key to two actions on the same screen."""
     keymap = _build_keymap(entries)
     sources = {action: index for index, entry in enumerate(entries) for action in entry.keys}
     for context in KeyContext:
@@ -196,17 +209,22 @@ def _find_key_conflict(entries: list[_KeyBindingSetting]) -> tuple[_KeyBindingSe
                 newcomers = [action for action in pair if key not in get_default_keys(action)]
                 if newcomers and pair[0].name != pair[1].name:
                     loser = max(newcomers, key=sources.__getitem__)
-                    owner = pair[pair[0] is loser]
-                    problem = (
-                        f"{loser.name!r} cannot have {names.format_key(key)}, "
-                        f"which is the key for the action {owner.name!r} {owner.where.value}"
-                    )
-                    return (
-                        entries[sources[loser]],
-                        problem,
-                        _suggest_screen_specific_section(entries[sources[loser]], loser),
-                    )
+                    return _KeyConflict(entries[sources[loser]], key, loser, owner=pair[pair[0] is loser])
     return None
+
+
+def _keep_screens_own_default(conflict: _KeyConflict) -> _KeyBindingSetting | None:
+    """Resolve a conflict over a key that only repeats the action's default from its main screen, or return None.
+
+    The user means "keep the default", so the other screen keeps its own.
+    """
+    entry, key, loser, _ = conflict
+    if key not in get_default_keys(next(iter(entry.keys))) or loser.takes_key:
+        return None
+    keys = entry.keys[loser]
+    position = keys.index(key)
+    replaced = (*keys[:position], *get_default_keys(loser), *keys[position + 1 :])
+    return entry._replace(keys={**entry.keys, loser: tuple(dict.fromkeys(replaced))})
 
 
 def _suggest_screen_specific_section(entry: _KeyBindingSetting, conflicting: UserAction) -> str:

@@ -7,7 +7,7 @@ import os
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.keys.settings import format_actions_as_comments, load_keymap
+from sot_tui.keys.settings import load_keymap
 from sot_tui.screens import actions
 from sot_tui.screens.terminal import reserved_keys
 
@@ -22,18 +22,18 @@ if TYPE_CHECKING:
 POLL_SECS = 2.0
 _NEED_RESTART = ("operator", "agent_folders", "ascii", "mouse")
 _TEMPLATE = """\
-# Settings for sot-tui. Changes apply when you save. `sot-tui info` lists every setting.
+# Settings for sot-tui. Remove a line's first # and save to apply it.
+# `sot-tui info` lists every setting.
 
 # theme = "sot-light"
-# bell = true
+# bell = true                  # ring when an agent needs you
+# quiet_hours = "22:00-07:00"  # no phone notifications
+# leave_key = "f8"             # back from an agent's terminal
 
-# To change a key, name its action below [keys]. All actions are listed further down.
+# Keys come last. `sot-tui info --keys` lists every action.
 # [keys]
+# new_agent = ["n", "ctrl+n"]
 # snooze = "s"
-# run_again = ["R", "f5"]
-
-# The actions and their default keys. An entry in [keys] applies wherever its action exists.
-# To change a key in one place only, put the entry in the table that is named in the heading.
 """
 
 
@@ -97,4 +97,4 @@ class LiveSettings:
 def _create_settings_file_if_missing(path: str) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with suppress(FileExistsError), open(path, "x", encoding="utf-8") as file:
-        file.write(_TEMPLATE + format_actions_as_comments())
+        file.write(_TEMPLATE)

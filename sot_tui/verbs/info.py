@@ -18,6 +18,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm import mounts
 from sot_tui.comm.home import PROTOCOL_VERSION, get_current_comm_home
 from sot_tui.fleet import from_registry
+from sot_tui.keys.settings import format_actions, load_keymap
 from sot_tui.setup import probes, scripts
 from sot_tui.setup.checks import daemon_checks
 from sot_tui.setup.checks.finding import name_process
@@ -34,8 +35,9 @@ USAGE = """\
 Examples:
   sot-tui info                  show every path and setting, and where each value comes from
   sot-tui info --json           the same as JSON (docs/reference/json.md)
+  sot-tui info --keys           list every action and its keys, for [keys] in the settings
 
-Usage: sot-tui info [--json]
+Usage: sot-tui info [--json | --keys]
 
 It changes nothing. To check for problems, run `sot-tui doctor`.
 """
@@ -46,9 +48,16 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if args.error_including_stray_arguments:
         return report_usage_error(USAGE, f"sot-tui info: {args.error_including_stray_arguments}")
+    if args.has_option("--json") and args.has_option("--keys"):
+        return report_usage_error(USAGE, "sot-tui info: choose one of --json and --keys")
     home = get_current_comm_home()
     settings = config.load_config(os.environ, home.disk)
     print_stderr(*(f"note: {warning}" for warning in settings.warnings))
+    if args.has_option("--keys"):
+        keymap, warnings = load_keymap(settings)
+        print_stderr(*(f"note: {warning}" for warning in warnings))
+        write_stdout("".join(sanitize_line(line) + "\n" for line in format_actions(keymap)))
+        return ExitCode.OK
     facts = _gather_info(home, settings)
     if args.has_option("--json"):
         print_json(facts)

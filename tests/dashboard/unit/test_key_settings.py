@@ -8,6 +8,7 @@ from sot_tui.keys.keymap import get_default_keys
 from sot_tui.keys.names import parse_key
 from sot_tui.keys.settings import get_section_name_for_key_context, load_keymap
 from sot_tui.keys.table import TABLE
+from sot_tui.verbs import info
 
 
 @pytest.fixture
@@ -96,3 +97,19 @@ def test_every_action_when_rebound_then_the_new_key_stands_for_its_default(load)
 def test_new_action_when_older_settings_use_its_key_then_they_keep_working(load):
     keymap, warnings = load('[keys]\nnew_agent = "="\n')
     assert (warnings, keymap.translate_to_default_key(parse_key("="), KeyContext.AGENTS)) == ([], "n")
+
+
+def test_default_when_kept_beside_a_new_key_then_a_screen_that_needs_it_keeps_its_own_default(load):
+    keymap, warnings = load('[keys]\nnew_agent = ["n", "ctrl+n"]\n')
+    assert warnings == []
+    assert keymap.changes[KeyContext.AGENTS, "new_agent"] == ("n", "ctrl+n")
+    assert keymap.changes[KeyContext.MACHINES, "new_agent"] == ("enter", "ctrl+n")
+
+
+def test_info_when_asked_for_keys_then_lists_the_actions_with_the_keys_in_effect(load, tmp_path, monkeypatch, capfd):
+    load('[keys]\nsnooze = "f2"\n')
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    assert info.main(["--keys"]) == 0
+    rows = [line.split()[:2] for line in capfd.readouterr().out.splitlines() if line.startswith("  ")]
+    assert ["snooze", "f2"] in rows
+    assert len(rows) == len(TABLE)

@@ -1,0 +1,68 @@
+"""The examples in the docs and in a new settings file are accepted by the product."""
+
+import re
+import shlex
+import textwrap
+from importlib import import_module
+
+import pytest
+
+from sot_tui import cli
+from sot_tui.agents.custom_agents import load_agent_definitions
+from sot_tui.base import options
+from sot_tui.base.config import load_config
+from sot_tui.base.disk import Disk
+from sot_tui.keys.settings import load_keymap
+from sot_tui.screens.live_settings import _create_settings_file_if_missing
+from sot_tui.wire.topology import MachineTopology, read_topology
+from tests.system.test_docs import PAGES
+
+
+def find_examples(pattern):
+    examples = [
+        pytest.param(textwrap.dedent(text), id=f"{page.parent.name}/{page.name}-{number}")
+        for page in PAGES
+        for number, text in enumerate(re.findall(pattern, page.read_text(encoding="utf-8")))
+    ]
+    assert examples
+    return examples
+
+
+def load_example(folder, text):
+    """Load `text` as the file that its first line names, or else as the settings. Return the warnings."""
+    named = re.match(r"# ~/\.config/sot/(\S+)", text)
+    path = folder / "sot" / (named[1] if named else "tui.toml")
+    path.parent.mkdir(parents=True)
+    path.write_text(text, encoding="utf-8")
+    environ = {"XDG_CONFIG_HOME": str(folder)}
+    if path.parent.name == "agents":
+        return list(load_agent_definitions(Disk(), environ).errors.values())
+    if path.name == "hosts.toml":
+        hosts = read_topology(environ)
+        return list(hosts.warnings) if isinstance(hosts, MachineTopology) else [hosts]
+    settings = load_config(environ)
+    assert settings.path == str(path)
+    return [*settings.warnings, *load_keymap(settings)[1]]
+
+
+@pytest.mark.parametrize("text", find_examples(r"(?s)```toml\n(.*?)```"))
+def test_toml_example_when_loaded_then_there_is_no_warning(tmp_path, text):
+    assert load_example(tmp_path, text) == []
+
+
+@pytest.mark.parametrize("line", find_examples(r"(?m)^    (?:\$ )?sot-tui ([a-z].*)"))
+def test_command_example_when_parsed_then_the_command_has_those_options(line):
+    verb, *args = shlex.split(re.split(r" (?:&&|\||\\$)", line)[0], comments=True)
+    assert verb in cli.VERBS
+    assert not options.parse_args(args, import_module(cli.subcommand_module_name(verb)).USAGE).error
+
+
+def test_settings_file_when_new_then_it_fits_one_screen_and_its_examples_load(tmp_path):
+    path = tmp_path / "new.toml"
+    _create_settings_file_if_missing(str(path))
+    lines = path.read_text().splitlines()
+    assert len(lines) <= 22
+    assert max(map(len, lines)) <= 80
+    uncommented, count = re.subn(r"(?m)^# (?=\w+ = |\[keys)", "", path.read_text())
+    assert count
+    assert load_example(tmp_path, uncommented) == []
