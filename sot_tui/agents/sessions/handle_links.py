@@ -37,7 +37,7 @@ class HandleSessionLink(NamedTuple):
     asked: str = ""
     """The start of the question that the session's last dialog wrote to the registry."""
     gone: bool = False
-    """The agent's process is known to have exited."""
+    """The agent's process is known to have exited, or Codex's shared server has closed its thread."""
     pid: int = 0
     """The agent's pid; 0 if unknown."""
     worktree: str = ""
@@ -158,7 +158,9 @@ def read_address_to_session_links(
             stored = _read_link_file(home, f"{directory}/{name}") if ending == ".json" and handle in handles else {}
             if stored.get("home") == home.path:
                 domain = domain or _format_machine_and_pid_namespace(home)
-                gone = stored.get("domain") == domain and _has_process_exited(home, stored)
+                gone = stored.get("domain") == domain and (
+                    _has_process_exited(home, stored) or _has_thread_closed(stored)
+                )
                 pid = stored.get("pid")
                 pid = pid if isinstance(pid, int) and stored.get("domain") == domain else 0
                 worktree = str(stored.get("worktree", ""))
@@ -219,6 +221,15 @@ def _has_process_exited(home: CommHome, stored: Mapping[str, object]) -> bool:
         return False
     current_start = home.procs.read_process_start_time(pid)
     return current_start is None or (UNREADABLE_FIELD not in (current_start, start) and current_start != start)
+
+
+def _has_thread_closed(stored: Mapping[str, object]) -> bool:
+    """Return whether the link is to a closed thread of Codex's shared server, which outlives its terminals."""
+    pid, thread = stored.get("pid"), stored.get("session")
+    if not thread or not isinstance(pid, int) or not 0 < pid < 1 << 31:
+        return False
+    is_shared = codex.SERVER.shared in processes.read_arguments_or_process_name(pid)
+    return is_shared and not _is_codex_thread_open(pid, thread)
 
 
 def _format_machine_and_pid_namespace(home: CommHome) -> str:

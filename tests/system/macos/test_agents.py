@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -89,6 +90,20 @@ def test_second_codex_on_the_shared_server_gets_its_own_address(any_system, star
         join = server.start("env", f"{codex.TABLE.session_variable}={thread}", machine.commands / "sot-tui", "join")
         assert join.result()[0] == 0, join.result()
     assert len(json.loads((machine.folder / "comm/registry.json").read_text())["agents"]) == 2
+
+
+def test_joined_codex_reads_ended_while_the_shared_server_has_its_thread_closed(any_system, start, monkeypatch):
+    shutil.copy(shutil.which("bash"), any_system.folder)  # macOS hides the environment of its own bash
+    monkeypatch.setenv("PATH", str(any_system.folder), prepend=":")
+    machine, server, thread = any_system, ScriptedProcess(any_system, "codex"), uuid4()
+    start(*server.command, codex.SERVER.command, codex.SERVER.shared, cwd=machine.project)
+    lock = machine.write(f".codex/{codex.LOCKS}/{thread}.lock", "")
+    join = server.start("env", f"{codex.TABLE.session_variable}={thread}", machine.commands / "sot-tui", "join")
+    assert join.result()[0] == 0, join.result()
+    lock.unlink()
+    assert [agent["state"] for agent in machine.list_json()["agents"]] == ["ended"]
+    lock.touch()  # resumed
+    assert [agent["state"] for agent in machine.list_json()["agents"]] == ["no signal"]
 
 
 def test_spawned_agent_gets_the_environment_of_the_command_and_not_of_the_daemon(any_system, monkeypatch):
