@@ -432,7 +432,7 @@ bound. It is *caught* when a test fails, and *accepted* when none does and [acce
 "chosen by hand" is the list in `tools/mutations.py`.
 
 The table counts each file as it was when last tested; `python -m tools.mutants --write PATH` tests it again. Below the
-table are the mutants that no test caught, by line and function.
+table are any survivors, by line and function.
 """
 
 
@@ -444,7 +444,7 @@ def _update_report(part: str, lines: Sequence[str]) -> None:
     counts[part] = " | ".join(map(str, [len(lines), *kinds]))
     old_sections = (section.partition("\n") for section in re.split(r"^## ", document, flags=re.MULTILINE)[1:])
     uncaught = {name: body.strip().splitlines() for name, _, body in old_sections}
-    uncaught[part] = [line for line in lines if CAUGHT not in line]
+    uncaught[part] = [line for line in lines if SURVIVED in line]
     names = [name for name in sorted(counts) if name == LISTED_SECTION or (ROOT / name).exists()]
     table = ["| | mutants | caught | accepted | survived |", "| --- | ---: | ---: | ---: | ---: |"]
     table += [f"| {name} | {counts[name]} |" for name in names]
