@@ -39,7 +39,9 @@ def main(argv: list[str]) -> int:
     endpoint = values.get("--endpoint", "")
     listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))
     return report_spawn_outcome(
-        despawning.despawn_agent(home, os.environ, identify_caller(home), operands[0], endpoint, listed_row=listed_row)
+        despawning.despawn_agent(
+            home, os.environ, identify_caller(home, needs_address=False), operands[0], endpoint, listed_row=listed_row
+        )
     )
 
 

@@ -8,7 +8,7 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, join_isolation, joining
-from sot_tui.verbs.shared.console import print_result, print_stderr, report_usage_error
+from sot_tui.verbs.shared.console import is_stderr_visible, print_result, print_stderr, report_usage_error
 
 USAGE = """\
 Examples:
@@ -46,7 +46,7 @@ def main(argv: list[str]) -> int:
             name or environ.get("SOT_COMM_NAME", ""),
             joining.parse_expertise_topics(expertise),
             args.has_option("--repin"),
-            interactive=_is_stderr_visible(),
+            interactive=is_stderr_visible(),
         )
         outcome = joining.register_session(home, environ, cwd, request)
     if isinstance(outcome, joining.JoinFailure):
@@ -56,11 +56,3 @@ def main(argv: list[str]) -> int:
         print_result(line)
     print_stderr(*outcome.notes)
     return ExitCode.OK
-
-
-def _is_stderr_visible() -> bool:
-    """Return whether stderr is a terminal or is merged with stdout."""
-    try:
-        return os.isatty(2) or os.path.sameopenfile(1, 2)
-    except OSError:
-        return False

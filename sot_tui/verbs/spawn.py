@@ -65,7 +65,9 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     request = spawning.SpawnRequest(folder, arguments=agent_args, **fields)
     if machine:
         return report_spawn_outcome(remote_spawn.spawn_on_machine(home, machine, request))
-    return report_spawn_outcome(spawning.spawn_agent(home, os.environ, identify_caller(home), request))
+    return report_spawn_outcome(
+        spawning.spawn_agent(home, os.environ, identify_caller(home, needs_address=False), request)
+    )
 
 
 def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[list[str], tuple[str, ...] | None]:

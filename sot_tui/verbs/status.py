@@ -21,6 +21,7 @@ from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.session import ancestry, entry_updates, identity, scratch, turns
 from sot_tui.session.entry_updates import EntryUpdateDiscarded, StatusUpdate
+from sot_tui.verbs.shared.caller import print_identity_notes
 from sot_tui.verbs.shared.console import print_stderr, report_failure
 
 if TYPE_CHECKING:
@@ -82,7 +83,7 @@ def _update_session_status(home: CommHome, verb: StatusSubcommand, text: str | N
     caller = identity.resolve_identity(home, os.environ, identity.get_working_folder())
     is_event = verb in EVENTS
     if not is_event:
-        print_stderr(*caller.notes)
+        print_identity_notes(caller)
     if caller.refusal:
         return _report_discarded_status_update(verb, caller.refusal)
     _record_turn_start_or_end(home, caller, verb)

@@ -79,7 +79,10 @@ def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.New
     pattern = f"{landed.DISCARDED_REFS}/{worktrees.branch_name_for_worktree(shortname)}/"
     options = ("--count=1", "--sort=-committerdate", "--format=%(refname) %(objectname) %(subject)")
     if not (newest := git.read_output(folder, "for-each-ref", *options, pattern)):
-        raise RefusedError(f"no worktree named {shortname} was discarded in this project; nothing was made")
+        raise RefusedError(
+            f"no worktree named {shortname} was discarded in this project; nothing was made. "
+            "`git for-each-ref refs/sot-tui/discarded` lists them"
+        )
     ref, tip, subject = newest.split(" ", 2)
     worktree = new_worktree.create_worktree(folder, shortname, base, tip=tip)
     if subject == _UNCOMMITTED_SUBJECT:

@@ -46,7 +46,7 @@ def create_worktree(
     with worktree_journal.lock_journal(repo, shortname) as journal:
         journal.discard_interrupted_worktree()
         if os.path.lexists(path):
-            raise RefusedError(f"{path} is there already; nothing was made")
+            raise RefusedError(f"{path} is there already; nothing was made. Choose another name")
         if git.run(top, "rev-parse", "--verify", "--quiet", refs.HEADS + branch).ok:
             raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
         if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):

@@ -51,7 +51,9 @@ def test_worktree_when_created_then_it_starts_from_the_fetched_base(cloned, befo
 
 @pytest.mark.parametrize("requested", ["origin/nope", "nope", "main~1", "--all", "origin/*"])
 def test_base_when_it_does_not_exist_then_nothing_is_made(cloned, requested):
-    with pytest.raises(RefusedError, match=r"^there is no branch \S+ to start from; nothing was made$"):
+    with pytest.raises(
+        RefusedError, match=r"^there is no branch \S+ to start from; nothing was made. See `git branch -a`$"
+    ):
         create(cloned, requested)
     assert not cloned.sh("git branch --list 'wt/*'")
 

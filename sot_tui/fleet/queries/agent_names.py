@@ -35,7 +35,7 @@ def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = F
 
     known = [*fleet.agents, *labels.get_display_names_by_key(fleet).values()]
     suggestion = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, known, n=1))
-    raise UnknownAgentError(f"no agent is called @{name}{suggestion}")
+    raise UnknownAgentError(f"no agent is called @{name}{suggestion or ' (`sot-tui list` shows them)'}")
 
 
 def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[AgentView]:

@@ -6,16 +6,31 @@ import os
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.session import identity, operators
-from sot_tui.verbs.shared.console import print_stderr
+from sot_tui.verbs.shared.console import ERR, print_stderr
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
 
 
-def identify_caller(home: CommHome, *, rebind: bool = False) -> SessionIdentity:
+def identify_caller(home: CommHome, *, rebind: bool = False, needs_address: bool = True) -> SessionIdentity:
     """Return the identity of the agent session that runs this command, and print any warnings to stderr."""
     caller = identity.resolve_identity(home, os.environ, identity.get_working_folder(), rebind=rebind)
-    print_stderr(*caller.notes)
+    print_identity_notes(caller, needs_address=needs_address)
     refusal = operators.explain_why_user_address_is_refused(home, caller.name, home.procs.pid())
     return caller._replace(name="", refusal=refusal) if refusal else caller
+
+
+def print_identity_notes(caller: SessionIdentity, *, needs_address: bool = True) -> None:
+    """Say why the caller's address was not used. Programs get the protocol's wording.
+
+    Having joined in another project is normal for a shell, so it is mentioned only if the command needs an address.
+    """
+    joined_elsewhere = caller.notes and not caller.name and caller.self_file.belongs_to_other_project(caller.project)
+    if joined_elsewhere and not needs_address:
+        return
+    if joined_elsewhere and os.isatty(ERR):
+        file = caller.self_file
+        print_stderr(f"note: @{file.handle} is the address of another project, {file.root or file.repo}")
+    else:
+        print_stderr(*caller.notes)

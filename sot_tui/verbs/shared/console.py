@@ -15,9 +15,15 @@ from sot_tui.base.text import sanitize_for_stderr, sanitize_for_stdout
 OUT, ERR = 1, 2
 _NEWLINE_SYMBOL = "\u240a"
 """Replaces a line break inside a one-line message."""
+_UNKNOWN_ADDRESS = "Nobody here has that address; `sot-tui list` shows the addresses."
 _ADVICE = {
     "cannot take the inbox lock itself": "Open the dashboard (sot-tui) or start `sotd run`, then try again.",
-    "Join first: comm-join.sh": "Run `sot-tui join NAME` here. For several plain terminals, see `sot-tui join --help`.",
+    "Join first: comm-join.sh": "Run `sot-tui join` here to get an address, or `sot-tui join NAME` to get yours back.",
+    "no registry row for this session": "Run `sot-tui join` here first.",
+    "gave no endpoint for this box": f"{_UNKNOWN_ADDRESS} To get one yourself, open the dashboard (sot-tui).",
+    "no box knows that handle": _UNKNOWN_ADDRESS,
+    "no live session holds": "It is offline. Send again once it runs; `sot-tui list` shows who is live.",
+    "the registry could not be read": "`sot-tui doctor` says why, and how to repair it.",
 }
 """Advice to add to error messages whose wording the protocol fixes."""
 
@@ -59,6 +65,14 @@ def print_stderr(*lines: str) -> None:
         return
 
 
+def is_stderr_visible() -> bool:
+    """Return whether stderr is a terminal, or is merged with stdout as in an agent's tool call."""
+    try:
+        return os.isatty(ERR) or os.path.sameopenfile(OUT, ERR)
+    except OSError:
+        return False
+
+
 def print_help_if_requested(argv: list[str], usage: str, text_after: int | None = None) -> bool:
     """Print `usage` and return True if the arguments include `-h` or `--help`."""
     args = options.parse_args(argv, usage, text_after)
@@ -71,10 +85,11 @@ def print_help_if_requested(argv: list[str], usage: str, text_after: int | None 
 def report_failure(message: str, *, advise: bool = False) -> ExitCode:
     """Print an error and return the failure exit code.
 
-    For a known error, a hint on how to fix it is printed too if stderr is a terminal or `advise` is set.
+    For a known error, a hint on how to fix it is printed too if stderr is visible or `advise` is set.
     """
     print_stderr(
-        message, *(advice for phrase, advice in _ADVICE.items() if phrase in message and (advise or os.isatty(ERR)))
+        message,
+        *(advice for phrase, advice in _ADVICE.items() if phrase in message and (advise or is_stderr_visible())),
     )
     return ExitCode.FAILED
 

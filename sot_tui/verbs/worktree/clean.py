@@ -67,7 +67,7 @@ def main(argv: list[str]) -> int:
     home = get_current_comm_home()
     if discard and (reason := user_check.explain_why_caller_is_not_user(home, os.environ, os.getpid())):
         return report_failure(f"{_PREFIX} only you can discard work, and not this process: {reason}")
-    caller = identify_caller(home)
+    caller = identify_caller(home, needs_address=False)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     snapshot = registry.read_registry(home)
@@ -90,7 +90,7 @@ def main(argv: list[str]) -> int:
     states = ended_agents.exclude_from_live_agents(states, ended_agents.find_addresses_of_ended_agents(home))
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
     for missing in sorted(set(wanted) - {state.shortname for state in states} - set(unfinished)):
-        print_stderr(f"{_PREFIX} there is no worktree {missing}")
+        print_stderr(f"{_PREFIX} there is no worktree {missing}; `sot-tui worktree-status` lists them")
         code = ExitCode.FAILED
     kept_any = _remove_or_keep_worktrees(repo, states, args, cwd)
     return ExitCode.FAILED if wanted and kept_any else code

@@ -15,6 +15,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import labels, occupants, scan
+from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
 from sot_tui.session.terminal_control import despawning
@@ -77,6 +78,7 @@ Only worktrees that sot-tui created are cleaned up; remove others with git workt
 Run by an agent, it always sends a message from that agent.
 """
 _PREFIX = "sot-tui merge:"
+_WITHOUT_AGENT = "If the worktree has no agent, start one there (n in the dashboard; it needs no task)"
 
 
 def main(argv: list[str]) -> int:
@@ -87,12 +89,14 @@ def main(argv: list[str]) -> int:
     home = get_current_comm_home()
     if (code := agent_lookup.run_on_agents_machine(home, ["merge", *argv], args.positionals)) is not None:
         return code
-    caller = identify_caller(home)
+    caller = identify_caller(home, needs_address=False)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
         command = _MergeCommand(home, caller, args)
         return command.undo_last_merge() if args.has_option("--undo") else command.merge_agents()
+    except UnknownAgentError as error:
+        return report_failure(f"{_PREFIX} {error.message}. {_WITHOUT_AGENT}")
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
 
@@ -100,7 +104,7 @@ def main(argv: list[str]) -> int:
 def _find_usage_error(args: options.ParsedArgs) -> str | None:
     extra = next((name for name in args.values_by_option_name if name not in {"--undo", "--dry-run", "--yes"}), "")
     errors = {
-        "name an agent": not (args.positionals or args.has_option("--undo"))
+        f"name an agent from `sot-tui list`. {_WITHOUT_AGENT}": not (args.positionals or args.has_option("--undo"))
         or not all(map(user_input.parse_handle, args.positionals)),
         "choose one of --merge, --squash, --rebase and --pr": sum(
             args.has_option(f"--{name}") for name in plans.METHODS

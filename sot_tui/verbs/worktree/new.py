@@ -63,7 +63,7 @@ def main(argv: list[str]) -> int:
     if usage_error := args.error or _find_usage_error(args, operands, agent_args):
         return report_usage_error(USAGE, f"{_PREFIX} {usage_error}")
     home = get_current_comm_home()
-    caller = identify_caller(home)
+    caller = identify_caller(home, needs_address=False)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     if args.has_option("--restore"):

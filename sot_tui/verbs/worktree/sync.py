@@ -103,7 +103,7 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
     folder = identity.find_project(home, os.environ, identity.get_working_folder()).folder
     tree = next((linked for linked in repo.linked if os.path.realpath(linked.path) == folder), None)
     if tree is None:
-        return report_failure(f"{_PREFIX} this is not a worktree; nothing was merged")
+        return report_failure(f"{_PREFIX} this is not a worktree; nothing was merged. Run it in the one to update")
     snapshot = registry.read_registry(home)
     state = worktree_state.read_worktree_state(
         repo, tree, None if isinstance(snapshot, RegistryReadFailed) else snapshot, home.clock.now()

@@ -1,0 +1,56 @@
+"""A refusal says what to do next, after the protocol's sentence if there is one."""
+
+import subprocess
+
+import pytest
+
+from tests.support.e2e.cli_sandbox import CliSandbox
+
+pytestmark = pytest.mark.e2e
+
+
+@pytest.fixture
+def shell(tmp_path):
+    return CliSandbox(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("joined", "command", "remedy"),
+    [
+        (False, "send @nobody hi", b"sot-tui join"),
+        (False, "status done", b"sot-tui join"),
+        (True, "send @nobody hi", b"sot-tui list"),
+        (True, "send @operator hi", b"open the dashboard"),
+    ],
+)
+def test_fixed_refusal_when_somebody_reads_it_then_a_remedy_follows(shell, joined, command, remedy):
+    if joined:
+        assert shell.run("join")[0] == 0
+    code, _, alone = shell.run(*command.split())
+    merged = shell.run(*command.split(), stderr=subprocess.STDOUT)[1]
+    for output in (merged, shell.run_on_terminal(*command.split())[1]):
+        sentence, advice = output.splitlines()
+        assert (code, alone) == (1, sentence + b"\n")
+        assert remedy in advice
+
+
+@pytest.mark.parametrize(
+    ("command", "remedy"),
+    [
+        ("merge", b"no agent, start one there"),
+        ("merge zzz", b"no agent, start one there"),
+        ("changes zzz", b"sot-tui list"),
+    ],
+)
+def test_agent_when_there_is_none_then_the_refusal_names_the_next_step(shell, command, remedy):
+    assert shell.run("join")[0] == 0
+    assert remedy in shell.run(*command.split())[2].splitlines()[0]
+
+
+def test_address_when_it_is_another_projects_then_only_mail_commands_mention_it_and_plainly(shell, tmp_path):
+    assert shell.run("join")[0] == 0
+    shell.work = tmp_path / "other"
+    shell.work.mkdir()
+    assert b"alpha" not in shell.run("merge", "--undo")[2]
+    assert shell.run("poll")[2].startswith(b"comm-context: self-file identity 'alpha-box'")
+    assert shell.run_on_terminal("poll")[1].startswith(b"note: @alpha-box is the address of another project")
