@@ -1,4 +1,4 @@
-"""Recognises agents' usage limit messages, and parses the reset time in them."""
+"""Recognises agents' messages about usage limits and passing errors, and parses reset times."""
 
 from __future__ import annotations
 
@@ -12,6 +12,12 @@ _LIMIT_PATTERN = (
     r"(?i)You.ve (?:hit|reached) your [^.?·]{0,40}limit|You.re out of (?:extra )?usage"
     r"|(?:Claude (?:AI )?)?(?:usage|5-hour|session|weekly) limit reached"
     r"|(?:API Error: (?:Request rejected \()?|exceeded retry limit, last status: )(?:429\b|rate.limit)|rate_limit$"
+)
+_PASSING_PATTERN = (
+    r"(?i)(?:API Error: (?:Repeated )?|unexpected status |exceeded retry limit, last status: )5(?:0[0234]|29)\b"
+    r"|(?:API Error: )?(?:overloaded|connection (?:error|failed|lost|closed|dropped|refused)|unable to connect"
+    r"|request timed out)|selected model is at capacity|we.re currently experiencing high demand"
+    r"|stream disconnected before completion|error sending request|server_error$"
 )
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 _RESET = (
@@ -30,6 +36,11 @@ def is_usage_limit_message(message: str) -> bool:
     would mistake that for the answer to its question.
     """
     return re.match(_LIMIT_PATTERN, message) is not None and not re.search(r"\?(?!\w)", message)
+
+
+def is_passing_error_message(message: str) -> bool:
+    """Return whether a turn failed because the API was overloaded or the connection was lost."""
+    return re.match(_PASSING_PATTERN, message) is not None
 
 
 @lru_cache(256)

@@ -185,6 +185,12 @@ KEYS = (
         "`777` (foot, VTE, urxvt). In tmux, this needs `allow-passthrough`.",
         choices=("off", "9", "777"),
     ),
+    SettingSpec(
+        "auto_continue",
+        SettingType.SWITCH,
+        False,
+        "Continue every agent when its usage limit resets, and retry after an overload or a lost connection.",
+    ),
     SettingSpec("bell", SettingType.SWITCH, False, "Ring the terminal bell when an agent needs you."),
     SettingSpec(
         "tab_status",

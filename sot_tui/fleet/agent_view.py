@@ -35,6 +35,9 @@ if TYPE_CHECKING:
     from sot_tui.github.values import PullRequestStatus
 
 
+OWN_TIMER_SECS = 240.0
+"""How long after a limit's reset we rely on the agent's own timer. Claude Code's takes about 90 s."""
+
 _NO_ROW = RowSnapshot("", "", "", "", "", "")
 
 
@@ -230,6 +233,15 @@ class AgentView(_AgentParts):
         status = derive_task_state(self.planned, moment) if self.planned else derive_agent_state(self.evidence, moment)
         self._status = (moment.since, moment.until, status)
         return status
+
+    def continues_by_itself(self, now: float) -> bool:
+        """Return whether a usage limit has stopped it, and its own timer is still to fire."""
+        usage = self.evidence.usage
+        return usage.continues_at_reset and now < usage.refused_until + OWN_TIMER_SECS
+
+    def will_continue(self, now: float) -> bool:
+        """Return whether its stopped turn will go on without the user, by a queued "continue" or by its own timer."""
+        return self.queue.continuation is not None or self.continues_by_itself(now)
 
     def is_live(self, now: float) -> bool:
         """Return whether its last heartbeat is recent enough for it to receive mail."""

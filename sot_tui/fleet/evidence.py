@@ -148,6 +148,13 @@ class DerivedAgentState(NamedTuple):
         return self.state is State.WORKING or (self.state is State.BLOCKED and self.fact != "question")
 
     @property
+    def is_temporary_stop(self) -> bool:
+        """Whether a usage limit, an overload or a lost connection ended its turn, so that trying later may work."""
+        if self.state is State.ERROR:
+            return limit_messages.is_passing_error_message(self.summary)
+        return self.state is State.LIMITED
+
+    @property
     def statement(self) -> tuple[object, ...]:
         """What the sources last said. Unlike the whole value, it stays equal when the agent goes offline."""
         return self.reported, self.summary, self.source, self.since, self.fact

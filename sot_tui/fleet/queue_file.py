@@ -6,7 +6,8 @@ from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.values import PromptQueue, QueuedPrompt
+from sot_tui.fleet.planned.conditions import NOW, StartCondition
+from sot_tui.fleet.values import Continuation, PromptQueue, QueuedPrompt
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -14,10 +15,11 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
 
-BY_USER, AGENT_ENDED, UNDELIVERED = "user", "ended", "undelivered"
+BY_USER, AGENT_ENDED, UNDELIVERED, INTERRUPTED = "user", "ended", "undelivered", "interrupted"
 """The values of `StoredPromptQueue.hold`."""
 
-_FILE_BYTES = 1 << 25
+_FILE_BYTES = 1 << 26
+_PAUSED_FOR_OLDER_RELEASES = "a newer sot-tui queued prompts for later; resuming sends them now"
 
 
 class StoredPrompt(NamedTuple):
@@ -29,6 +31,11 @@ class StoredPrompt(NamedTuple):
     skips_pause: bool = False
     """The user sent this prompt to an idle agent while the queue was paused."""
     first_task: bool = False
+    when: StartCondition = NOW
+    """What it waits for, behind the prompts that do not. It becomes `NOW` once the condition is met."""
+    continuation: Continuation | None = None
+    ignores_limit: bool = False
+    """The user wants it sent although the agent is at a usage limit."""
 
 
 class StoredPromptQueue(NamedTuple):
@@ -45,13 +52,29 @@ class StoredPromptQueue(NamedTuple):
     """The cause of a pause that only the user can end."""
     paused: str = ""
     """The displayed reason for the pause, whether it comes from `hold` or from a stopped turn."""
+    stuck: str = ""
+    """What keeps the next prompt from the agent until the user acts, without a pause. `sot-tui list` reads it here."""
+    awaits_typing: bool = False
+    """After Esc, the next prompt cannot be sent until the user has acted in the agent's terminal."""
 
-    def to_prompt_queue(self, waiting: str = "", line: str = "", stuck: bool = False) -> PromptQueue:
+    @property
+    def continuation(self) -> Continuation | None:
+        running = (prompt for prompt in self.prompts if prompt.skips_pause or not self.paused)
+        return next((prompt.continuation for prompt in running if prompt.continuation), None)
+
+    def to_prompt_queue(self, waiting: str = "", line: str = "") -> PromptQueue:
         """Convert to a `PromptQueue`, the read-only form that the dashboard shows."""
         prompts = tuple(
-            QueuedPrompt(prompt.id, prompt.text, prompt.queued_at, bool(prompt.attempt)) for prompt in self.prompts
+            QueuedPrompt(prompt.id, prompt.text, prompt.queued_at, bool(prompt.attempt), prompt.when)
+            for prompt in self.prompts
         )
-        return PromptQueue(prompts, self.paused, waiting, line if stuck or self.hold == UNDELIVERED else "")
+        if self.hold == UNDELIVERED:
+            return PromptQueue(prompts, self.paused, "", line)
+        if self.stuck:
+            return PromptQueue(prompts, self.paused, self.stuck, line)
+        continuation = self.continuation
+        paused = "" if continuation and not self.hold else self.paused  # that pause ends without the user
+        return PromptQueue(prompts, paused, waiting, "", continuation)
 
 
 class QueueFileContents(NamedTuple):
@@ -76,13 +99,23 @@ def read_queue_file(home: CommHome, environ: Mapping[str, str]) -> QueueFileCont
 
 def write_queue_file(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
     """Write the prompt queues to disk atomically. Raises OSError."""
-    JsonFile(home.disk, queue_file_path(environ)).write(encode_value(stored))
+    queues = {key: _encode_queue(queue) for key, queue in stored.queues.items()}
+    JsonFile(home.disk, queue_file_path(environ)).write({"queues": queues, "delivered": list(stored.delivered)})
+
+
+def _encode_queue(queue: StoredPromptQueue) -> object:
+    """An older release ignores conditions, so it is shown a queue that the user paused. `actual` has the real one."""
+    if not any(prompt.when.kind or prompt.continuation for prompt in queue.prompts):
+        return encode_value(queue)
+    prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
+    paused = queue._replace(prompts=prompts, hold=BY_USER, paused=_PAUSED_FOR_OLDER_RELEASES)
+    return {**encode_value(paused), "actual": encode_value(queue)}
 
 
 def _parse_queue_file(fields: dict[str, Any]) -> QueueFileContents:
     queues = {}
     for key, stored in fields["queues"].items():
-        queue = decode_stored(StoredPromptQueue, stored)
+        queue = decode_stored(StoredPromptQueue, stored.get("actual", stored))
         if stored["prompts"]:  # a queue without this key is damaged, not empty
             queues[key] = queue
     return QueueFileContents(queues, tuple(map(str, fields["delivered"])))

@@ -14,6 +14,7 @@ from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
+from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.status.reviews import AgentReview  # noqa: TC001  (as above)
 from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
@@ -153,6 +154,16 @@ class RowSnapshot(NamedTuple):
     """The first line of the task that it was started with."""
 
 
+class Continuation(NamedTuple):
+    """Marks a queued "continue" for a stopped turn. It lapses if the agent goes on without it."""
+
+    at: float = 0.0
+    session: str = ""
+    retry: int = 0
+    """Counts from 1 after an error; 0 if it waits for a limit's reset."""
+    max_retries: int = 0
+
+
 class QueuedPrompt(NamedTuple):
     """A prompt from the user that has not been delivered to its agent yet."""
 
@@ -161,6 +172,7 @@ class QueuedPrompt(NamedTuple):
     queued_at: float = 0.0
     sending: bool = False
     """Delivery has begun, so it can no longer be changed."""
+    when: StartCondition = NOW
 
 
 class PromptQueue(NamedTuple):
@@ -173,6 +185,13 @@ class PromptQueue(NamedTuple):
     """What delays the next prompt although the agent is idle, such as a draft in its input box."""
     stuck_line: str = ""
     """The agent's `wire_key` if a prompt could not be delivered and the user must act."""
+    continuation: Continuation | None = None
+    """Set if a "continue" is queued, and no pause holds it."""
+
+    @property
+    def due_prompts(self) -> tuple[QueuedPrompt, ...]:
+        """The prompts that do not wait for a start condition."""
+        return tuple(prompt for prompt in self.prompts if not prompt.when.kind)
 
 
 NO_QUEUE = PromptQueue()

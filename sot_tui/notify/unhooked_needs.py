@@ -165,6 +165,8 @@ def _should_push_without_hook(
     if need.why is AttentionReason.BLOCKED and (evidence.best_status_report.is_blocked or evidence.screen.is_blocked):
         is_before_hooks = evidence.screen.kind in {"trust", "api-key", "login"}
         return is_old_enough and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
+    if need.why is AttentionReason.ERROR and agent.status(now).is_temporary_stop:
+        return is_old_enough  # a retry may be about to be queued
     if need.why is AttentionReason.ERROR:  # Codex reports a failure before it writes the error message
         return (
             bool(

@@ -12,6 +12,7 @@ import os
 import select
 from contextlib import suppress
 
+from sot_tui.agents.doors import plugin_errors
 from sot_tui.base import options, preload
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -21,6 +22,7 @@ from sot_tui.wire import hook_to_engine
 
 if TYPE_CHECKING:
     from _socket import socket
+    from collections.abc import Callable
 
 USAGE = """\
 Examples:
@@ -45,8 +47,9 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
     preload.import_reachable_modules(__name__)
     gc.enable()  # subcommands start with it disabled, as most exit at once
-    home, plugin = get_current_comm_home(), _PluginLineReader()
+    home = get_current_comm_home()
     state = hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
+    plugin = _PluginLineReader(lambda line: plugin_errors.save_plugin_error(home, state, os.getppid(), line))
     with suppress(EOFError):
         while True:
             if engine := hook_to_engine.connect_to_engine(home, state):
@@ -61,7 +64,8 @@ def main(argv: list[str]) -> int:
 class _PluginLineReader:
     """Reads the plugin's messages from stdin, in whole lines so that a disconnect never splits a message."""
 
-    def __init__(self) -> None:
+    def __init__(self, keep_error: Callable[[bytes], None]) -> None:
+        self._keep_error = keep_error
         self.state = b""
         """The plugin's latest state report, sent first on each new engine connection."""
         self._partial = b""
@@ -73,6 +77,9 @@ class _PluginLineReader:
             raise EOFError
         *lines, self._partial = (self._partial + data).split(b"\n")
         self.state = next((line + b"\n" for line in reversed(lines) if line.startswith(b'{"type":"state"')), self.state)
+        for line in lines:
+            if line.startswith(b'{"type":"error"'):
+                self._keep_error(line)
         return b"".join(line + b"\n" for line in lines)
 
 

@@ -31,6 +31,8 @@ class PluginSession:
         self._reader.start()
         self.line = f"session:claude:{self.id}"
         self.plugin, self.user_turn = plugin, None
+        self.extra = {}
+        """Further fields of its state reports."""
         self.set_status("idle")
 
     def close(self):
@@ -48,7 +50,9 @@ class PluginSession:
         draft.rename(draft.with_name(f"{self.process.pid}.json"))
         if self.plugin:
             turn = {"number": self.turns, "reason": reason, "ending": ending}
-            self.send(type="state", instance=self.instance, status=status, turns=[turn, self.user_turn or turn])
+            self.send(
+                type="state", instance=self.instance, status=status, turns=[turn, self.user_turn or turn], **self.extra
+            )
 
     def finish_turn(self, reason="answer", ending="Done."):
         self.turns += 1

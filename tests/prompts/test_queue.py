@@ -57,23 +57,27 @@ def test_stopped_turn_pauses_the_queue_until_it_is_resumed(busy, reason, ending,
 
 def test_turn_that_mail_began_does_not_end_a_pause(busy):
     busy.prompt("later")
-    busy.finish_turn("aborted")
+    busy.finish_turn("error")
     busy.wait_until_paused()
-    busy.user_turn = {"number": busy.turns, "reason": "aborted", "ending": ""}
+    busy.user_turn = {"number": busy.turns, "reason": "error", "ending": ""}
     busy.set_status("busy")
     until(lambda: not busy.queue()["paused"])
     busy.finish_turn()
-    assert "you stopped" in busy.wait_until_paused()
+    assert "failed" in busy.wait_until_paused()
     assert busy.has_received_nothing()
 
 
-def test_new_prompt_for_an_idle_agent_goes_ahead_of_a_paused_queue(busy):
+@pytest.mark.parametrize("reason", ["error", "aborted"])
+def test_new_prompt_for_an_idle_agent_goes_ahead_of_a_paused_queue(busy, reason):
     busy.prompt("later")
-    busy.finish_turn("aborted")
+    busy.finish_turn(reason)
     busy.wait_until_paused()
     with ThreadPoolExecutor() as pool:
         pool.submit(busy.prompt, "no, do this")
         assert busy.accept_prompt() == "no, do this"
+    if reason == "aborted":
+        assert "you stopped" in busy.queue()["paused"]
+        assert command(busy.id, "--resume")[0] == 0
     busy.finish_turn()
     assert busy.accept_prompt() == "later"
 

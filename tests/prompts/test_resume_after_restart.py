@@ -1,5 +1,6 @@
 """A resume counts for a failed turn, whichever source reports that turn to a restarted engine."""
 
+import asyncio
 from types import SimpleNamespace
 
 import pytest
@@ -33,7 +34,7 @@ class ResumedQueue:
     def __init__(self):
         self.queues = {"key": StoredPromptQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
         core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=FLEET, apply_event=lambda _: None)
-        self.worker = PromptQueueWorker(core, self, self, "key", lambda: None)
+        self.worker = PromptQueueWorker(core, self, self, "key", lambda: None, lambda _: asyncio.sleep(0))
 
     async def update_queue(self, key, change, _delivered=""):
         self.queues[key] = change(self.queues[key])

@@ -59,6 +59,9 @@ class AgentServer(Protocol):
     def start_turn_if_idle(self, thread: str, text: str, message_id: str) -> bool:
         """Send a prompt or slash command. If a turn is running, send nothing and return False."""
 
+    def interrupt_turn(self, thread: str) -> bool:
+        """Stop the running turn as Esc does, and return whether there was one."""
+
     def was_message_delivered(self, thread: str, message_id: str) -> bool | None:
         """Return whether the message started a recent turn; None if a running turn may still be followed by it."""
 

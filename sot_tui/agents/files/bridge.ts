@@ -9,6 +9,7 @@ import { registerToolHooks } from "./tool_hooks.ts";
 const [program] = PATHS;
 const START_TIMEOUT_MS = 10_000;
 const REMEMBERED_RESULTS = 64;
+const RESTORED_CHARS = 8000; // a state report must fit the line that the engine reads
 
 const instance = Math.random().toString(36).slice(2); // tells the engine whose memory `results` is
 const results = new Map();
@@ -20,6 +21,9 @@ let commandRuns = false;
 let stopped = false; // the user has pressed Esc, and has sent nothing since
 let refusing = false; // Claude Code has turned a prompt down for that reason, and will until they do
 let userBeganTurn = false;
+let turn = {}; // the latest to start
+let interrupted = ""; // the prompt that Esc may have put back in the input box
+let continued = false; // one of our prompts has taken up a failed turn
 let lastTurn = { number: 0, reason: "", ending: "" };
 let lastUserTurn = lastTurn; // mail and background tasks begin turns too
 
@@ -32,11 +36,12 @@ function currentStatus() {
 }
 
 function report($) {
-  void send($, { type: "state", instance, status: currentStatus(), refusing, turns: [lastTurn, lastUserTurn] });
+  void send($, { type: "state", instance, status: currentStatus(), refusing, interrupted, controlsTurns: true, turns: [lastTurn, lastUserTurn] });
 }
 
 function settle($, id, result, reason = "") {
   if (pending?.id !== id) return;
+  continued ||= result === "delivered" && !pending.command && lastTurn.reason === "error";
   pending = undefined;
   userBeganTurn ||= result === "delivered";
   if (result === "delivered" || result === "unknown") results.set(id, { result, reason });
@@ -53,6 +58,7 @@ function refused($, id, reason) {
 function noteInput($, { origin, text }) {
   if (origin?.kind !== "composer" && origin?.kind !== "bridge") return;
   stopped = refusing = false;
+  interrupted = "";
   userBeganTurn ||= text !== undefined && !text.startsWith("[sot-comm]");
   report($);
 }
@@ -78,7 +84,37 @@ async function submit($, id, text) {
   settle($, id, "unknown", "Claude Code took it but began no turn");
 }
 
+// `sot-tui prompt-channel` keeps it for `sot-tui doctor`.
+function reportError($, error) {
+  return send($, { type: "error", reason: String(error?.message ?? error).slice(0, 500) });
+}
+
+// Unlike Esc, this leaves the input box alone, and Claude Code goes on taking our prompts.
+async function interrupt($) {
+  if (!turnRuns) return false;
+  await $.turn.abort({ turnId: turn.turnId });
+  return true;
+}
+
+async function clearRestoredPrompt($) {
+  if (!interrupted || (await $.prompt.read()).text.trim() !== interrupted.trim()) return false;
+  interrupted = "";
+  report($);
+  return (await $.prompt.fill({ text: "" })).isFilled;
+}
+
+async function answer($, id, work) {
+  try {
+    await send($, { type: "result", id, result: (await work) ? "delivered" : "not_now" });
+  } catch (error) {
+    await reportError($, error);
+    await send($, { type: "result", id, result: "failed" });
+  }
+}
+
 async function handle($, { type, id, text }) {
+  if (type === "interrupt") return answer($, id, interrupt($));
+  if (type === "clear") return answer($, id, clearRestoredPrompt($));
   if (pending?.id === id) return; // its result follows
   if (type === "prompt" && results.get(id)?.result === "unknown") results.delete(id); // the user wants another try
   if (results.has(id)) return send($, { type: "result", id, ...results.get(id) });
@@ -88,6 +124,7 @@ async function handle($, { type, id, text }) {
   try {
     await (slash ? runCommand($, id, slash[1], slash[2] ?? "") : submit($, id, text));
   } catch (error) {
+    if (!slash || error instanceof TypeError) await reportError($, error);
     if (!(error instanceof TypeError)) return refused($, id, String(error?.message ?? error));
     // The API has changed. Without the channel the engine types instead, and `sot-tui doctor` says so.
     settle($, id, "not_now");
@@ -126,10 +163,18 @@ export function register(on) {
 
   on("session.stop", ($, event, next) => {
     stopped = true;
+    if (event.isTurnRunning && turn.text?.length <= RESTORED_CHARS) interrupted = turn.text;
     return next(event);
   });
 
   on("prompt.submit", ($, event, next) => {
+    if (event.origin?.kind === "auto-continuation" && event.text.includes("limit")) {
+      // A typed prompt cancels the timer that Claude Code sets at a usage limit. A plugin's prompt does not.
+      const isRepeat = continued || (pending && !pending.command);
+      continued = false;
+      if (isRepeat) return { drop: "you have already continued this task from sot-tui" };
+      userBeganTurn = true;
+    }
     noteInput($, event);
     return next(event);
   });
@@ -142,6 +187,7 @@ export function register(on) {
   on("turn.start", ($, event, next) => {
     if (!event.agentId) {
       turnRuns = true;
+      turn = event;
       if (pending && (pending.entered || pending.command || event.text.trim() === pending.text.trim())) settle($, pending.id, "delivered");
       else report($);
     }
@@ -151,6 +197,7 @@ export function register(on) {
   on("turn.complete", ($, event, next) => {
     if (!event.agentId) {
       turnRuns = false;
+      if (event.reason === "error") continued = false;
       lastTurn = { number: lastTurn.number + 1, reason: event.reason, ending: event.answer.trimEnd().slice(-40) };
       if (userBeganTurn) lastUserTurn = lastTurn;
       userBeganTurn = false;

@@ -139,6 +139,7 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
     is_limit = limit_messages.is_usage_limit_message(summary.error)
     if summary.turn == ERROR and (report.state == IDLE or (is_limit and report.says == claude.TABLE.vague)):
         usage = session.usage._replace(refused_until=summary.limit_resets * is_limit)  # a limit may open a dialog
+        usage = usage._replace(continues_at_reset=summary.continues_at_reset)
         return session._replace(report=StatusReport(ERROR, summary.error, FILE, summary.since), usage=usage)
     if (
         report.state == BLOCKED and report.kind and len(summary.calls) == 1

@@ -2,7 +2,7 @@
 
 A server is either shared by all Codex sessions or private to one terminal. Any client can make it run arbitrary
 commands, so sot-tui limits itself to the calls in this module. They list and read threads, answer
-an open request, queue a notification, and start a turn with the user's prompt.
+an open request, queue a notification, start a turn with the user's prompt, and stop one.
 
 This client subscribes to a thread only while the thread waits for the user, because Codex never closes a thread that
 has a subscriber.
@@ -11,6 +11,7 @@ has a subscriber.
 from __future__ import annotations
 
 import os
+import re
 
 from sot_tui.agents import codex
 from sot_tui.agents.adapters.server import ServerRequest, ServerTurn, parse_slash_command
@@ -32,6 +33,8 @@ VERB_TIMEOUT_SECS, ENGINE_TIMEOUT_SECS = 1.0, 4.0
 """The total server timeout per scan, for a verb and for the engine, which loses its pending requests on a timeout."""
 
 _SEARCHED_TURNS = 10
+_REPORTED_METHODS = frozenset({"initialize", "thread/loaded/list", "thread/read", "thread/resume", "thread/queue/add"})
+_CLOSED_THREAD = r"thread not (?:loaded|found)|no rollout found"
 _STATES = {"idle": IDLE, "active": WORKING, "systemError": ERROR}
 _WAITS = {"waitingOnApproval": "permission", "waitingOnUserInput": "question"}
 
@@ -50,19 +53,21 @@ class CodexClient:
         self._threads: dict[str, Session] = {}
         self._changed: set[str] = set()
         self._last_id = 0
+        self.errors: dict[tuple[str, object], str] = {}
+        """The server's errors that no caller was told of, by method and thread, until that call succeeds."""
 
     def connect(self, path: str, *, track_requests: bool = False) -> None:
         """Connect to the server's socket, initialize, and list its loaded threads."""
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS if track_requests else VERB_TIMEOUT_SECS)
         self._websocket.connect(path)
-        self._call_method_ignoring_error(
+        self._call_method_noting_error(
             "initialize", clientInfo={"name": "sot-tui", "version": "1"}, capabilities={"experimentalApi": True}
         )
         self._websocket.send(method="initialized")
         self._changed.update(
             map(
                 get_nested_text,
-                list_or_empty(get_nested_value(self._call_method_ignoring_error("thread/loaded/list"), "data")),
+                list_or_empty(get_nested_value(self._call_method_noting_error("thread/loaded/list"), "data")),
             )
         )
 
@@ -74,7 +79,7 @@ class CodexClient:
                 self._build_form_for_server_request(next(iter(self._new_requests)))
                 continue
             thread_id = self._changed.pop()
-            thread = get_nested_value(self._call_method_ignoring_error("thread/read", threadId=thread_id), "thread")
+            thread = get_nested_value(self._call_method_noting_error("thread/read", threadId=thread_id), "thread")
             previous, current = self._threads.pop(thread_id, None), _thread_to_session(thread)
             if current is not None and previous is not None:
                 since = previous.report.since if previous.report.state == current.report.state else self._clock.now()
@@ -91,7 +96,7 @@ class CodexClient:
             return False
         # Send free text first. It is held until the answer arrives, so the model reads both together.
         params = {"threadId": request.thread, "expectedTurnId": request.turn, "input": _build_text_input(reply.words)}
-        if reply.words and self._call_method_ignoring_error("turn/steer", **params) is None:
+        if reply.words and self._call_method_noting_error("turn/steer", **params) is None:
             raise RefusedError("Codex takes no words for this request; choose a number")
         self._websocket.send(id=request.number, result=reply.data)
         return self.requests.pop(request.number, None) is not None
@@ -99,7 +104,7 @@ class CodexClient:
     def queue_message(self, thread: str, notice: str) -> bool:
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
         message = {"input": _build_text_input(notice), "clientUserMessageId": os.urandom(16).hex()}
-        return self._call_method_ignoring_error("thread/queue/add", threadId=thread, **message) is not None
+        return self._call_method_noting_error("thread/queue/add", threadId=thread, **message) is not None
 
     def has_thread(self, thread: str) -> bool:
         return thread in self._threads
@@ -129,6 +134,13 @@ class CodexClient:
                 raise RefusedError(f"Codex takes /{name} only in its own terminal")
         return True
 
+    def interrupt_turn(self, thread: str) -> bool:
+        turns = self._fetch_turns(get_nested_value(self.call_method("thread/read", threadId=thread), "thread"))
+        if not turns or turns[0].status != "inProgress":
+            return False
+        self.call_method("turn/interrupt", threadId=thread, turnId=turns[0].id)
+        return True
+
     def was_message_delivered(self, thread: str, message_id: str) -> bool | None:
         state = get_nested_value(self.call_method("thread/read", threadId=thread), "thread")
         if any(turn.message_id == message_id for turn in self._fetch_turns(state)):
@@ -149,12 +161,12 @@ class CodexClient:
     def _update_thread_subscription(self, name: str, thread: Any) -> None:
         if _get_blocking_request_kind(thread) and name not in self._subscribed:
             self._subscribed[name] = thread
-            self._call_method_ignoring_error(
+            self._call_method_noting_error(
                 "thread/resume", threadId=name, excludeTurns=True
             )  # further fields override settings
         elif not _get_blocking_request_kind(thread) and name in self._subscribed:
             del self._subscribed[name]
-            self._call_method_ignoring_error("thread/unsubscribe", threadId=name)
+            self._call_method_noting_error("thread/unsubscribe", threadId=name)
             self._seen_requests = {
                 number: thread_id for number, thread_id in self._seen_requests.items() if thread_id != name
             }
@@ -169,7 +181,7 @@ class CodexClient:
         name, item, changes = get_nested_text(params, "threadId"), get_nested_text(params, "itemId"), []
         if method == server_forms.EDIT and name in self._subscribed:
             page = {"limit": 1, "itemsView": "full"}
-            resumed = self._call_method_ignoring_error(
+            resumed = self._call_method_noting_error(
                 "thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page
             )
             turns = list_or_empty(get_nested_value(resumed, "initialTurnsPage", "data"))
@@ -206,8 +218,13 @@ class CodexClient:
             raise RefusedError(f"Codex says: {get_nested_text(reply, 'error', 'message')}")
         return reply.get("result")
 
-    def _call_method_ignoring_error(self, method: str, **params: object) -> Any:
-        return self._send_request_and_wait(method, params).get("result")
+    def _call_method_noting_error(self, method: str, **params: object) -> Any:
+        reply, call = self._send_request_and_wait(method, params), (method, params.get("threadId"))
+        message = get_nested_text(reply, "error", "message")
+        self.errors.pop(call, None)
+        if "error" in reply and method in _REPORTED_METHODS and not re.search(_CLOSED_THREAD, message):
+            self.errors[call] = f"Codex's server refused {method}: {message or 'it gave no reason'}"
+        return reply.get("result")
 
     def _send_request_and_wait(self, method: str, params: dict[str, object]) -> dict[str, Any]:
         self._last_id += 1
@@ -235,6 +252,8 @@ class CodexClient:
             self._new_requests.pop(resolved_id, None)
             self.requests.pop(resolved_id, None)
         elif thread and method.startswith("thread/"):
+            if method == "thread/closed":
+                self.errors = {call: error for call, error in self.errors.items() if call[1] != thread}
             self._changed.add(thread)
         return message
 

@@ -146,6 +146,9 @@ class SessionScanner:
         sessions += logged
         for gone in self.servers.keys() - self._reached:
             self.servers.pop(gone).socket.close()
+        self.error = self.error or next(
+            (error for server in self.servers.values() for error in server.errors.values()), ""
+        )
         self._missing_folders = {folder for folder in self.watched_folders if not os.path.isdir(folder)}
         self.watched_folders -= self._missing_folders
         keys = [(session.id, session.pid) for session in sessions]

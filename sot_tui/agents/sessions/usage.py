@@ -35,6 +35,8 @@ class SessionUsage(NamedTuple):
     windows: tuple[RateLimitWindow, ...] = ()
     refused_until: float = 0.0
     """The reset time reported when a usage limit rejected the last turn."""
+    continues_at_reset: bool = False
+    """The agent has set its own timer, to continue that turn."""
 
 
 NO_USAGE = SessionUsage()

@@ -17,13 +17,15 @@ class ContinueStoppedAgents(
 ):
     """Tell this machine's stopped agents to continue after an interruption or a usage limit.
 
-    Agents whose limit has not reset yet are skipped, unless `early` is set.
+    Agents whose limit has not reset yet are skipped, unless `early` or `at_reset` is set.
     """
 
     early: bool = False
     """Also prompt agents whose limit still applies."""
     only: str = ""
     """The key of the only list entry to continue; empty for all."""
+    at_reset: bool = False
+    """Continue agents whose limit still applies when it resets."""
 
 
 @frozen

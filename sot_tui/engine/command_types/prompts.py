@@ -86,3 +86,10 @@ class SetPromptQueuePaused(Command[CommandOutcome], name="pause_queue", access=U
 
     to: str
     paused: bool = True
+
+
+@frozen
+class InterruptTurn(Command[CommandOutcome], name="interrupt_turn", access=USER_ONLY):
+    """Stop an agent's turn as Esc does, and pause its queue until the user resumes it."""
+
+    to: str

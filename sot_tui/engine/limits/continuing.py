@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents, SendPrompt
 from sot_tui.engine.limits import accounts
+from sot_tui.engine.limits.auto_continue import CONTINUE_PROMPT, AutoContinuer
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.rows.launch import DEFAULT_ACCOUNT
@@ -19,14 +20,12 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import Continuation, State
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
-
-CONTINUE_PROMPT = "continue"
 
 
 class UsageLimitHandler:
@@ -40,19 +39,27 @@ class UsageLimitHandler:
     async def continue_stopped_agents(self, rows: RowManager, command: ContinueStoppedAgents) -> CommandOutcome:
         """Send "continue" to the stopped agents that the command selects."""
         fleet, now = self._core.fleet, self._core.home.clock.now()
+        stopped = [*list_local_usage_limited_agents(fleet, now), *list_local_interrupted_agents(fleet, now)]
+        if (chosen := get_roster(fleet).find(command.only)) and chosen.status(now).is_temporary_stop:
+            stopped.append(chosen)
         due = {
-            agent: agent.status(now).since
-            for agent in (*list_local_usage_limited_agents(fleet, now), *list_local_interrupted_agents(fleet, now))
-            if (command.early or agent.status(now).until <= now)
+            agent: max(agent.status(now).since or 0.0, agent.evidence.session.turn_started)
+            for agent in stopped
+            if (command.early or command.at_reset or agent.status(now).until <= now)
             and command.only in {"", agent.address, agent.id}
-            and self._continued.get(agent.id, 0.0) != agent.status(now).since
-            and not any(prompt.text == CONTINUE_PROMPT for prompt in agent.queue.prompts[:1])
         }
+        due = {agent: since for agent, since in due.items() if not self._was_told(agent, since)}
         if not due:
             return CommandOutcome(good=False, sentence="No agent is ready to continue")
-        self._continued |= {agent.id: since for agent, since in due.items()}
+        later = {agent for agent in due if command.at_reset and agent.status(now).until > now}
+        self._continued |= {agent.id: since for agent, since in due.items() if agent not in later}
         outcomes = await asyncio.gather(
-            *(self._resume_and_send_continue_prompt(rows, agent, command.asker) for agent in due)
+            *(
+                self._continue_at_reset(agent)
+                if agent in later
+                else self._resume_and_send_continue_prompt(rows, agent, command.asker)
+                for agent in due
+            )
         )
         failures = []
         for agent, outcome in zip(due, outcomes, strict=True):
@@ -60,9 +67,17 @@ class UsageLimitHandler:
                 self._continued.pop(agent.id, None)
                 failures.append(f"{labels.display_name(fleet, agent)} ({outcome.sentence})")
         count = f"{len(due) - len(failures)} of " * bool(failures) + f"{len(due)} agent{'s' * (len(due) > 1)}"
-        return CommandOutcome(
-            not failures, f"Told {count} to continue" + f". Not told: {', '.join(failures)}" * bool(failures)
-        )
+        sentence = f"{count} will continue when the limit resets" if later else f"Told {count} to continue"
+        return CommandOutcome(not failures, sentence + f". Not told: {', '.join(failures)}" * bool(failures))
+
+    def _was_told(self, agent: AgentView, stopped_at: float) -> bool:
+        is_queued = any(prompt.text == CONTINUE_PROMPT for prompt in agent.queue.prompts[:1])
+        is_replaced = agent.status(self._core.home.clock.now()).is_temporary_stop
+        return self._continued.get(agent.id) == stopped_at or (is_queued and not is_replaced)
+
+    async def _continue_at_reset(self, agent: AgentView) -> CommandOutcome:
+        outcome = await self._core.get(AutoContinuer).continue_at_reset(agent)
+        return CommandOutcome(outcome.good, outcome.reason)
 
     async def _resume_and_send_continue_prompt(
         self, rows: RowManager, agent: AgentView, caller_pid: int
@@ -74,7 +89,14 @@ class UsageLimitHandler:
                 return CommandOutcome(good=False, sentence=resumed.sentence)
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)
-        outcome = await self._prompts.send_prompt(SendPrompt(agent.id, CONTINUE_PROMPT), first=True)
+        now, session = self._core.home.clock.now(), agent.evidence.session
+        plugin = self._prompts.plugins.get_route_for_pid(session.pid)
+        would_be_told_twice = plugin and not plugin.controls_turns and agent.continues_by_itself(now)
+        outcome = await self._prompts.send_prompt(
+            SendPrompt(agent.id, CONTINUE_PROMPT),
+            first=not would_be_told_twice or agent.status(now).until > now,
+            continuation=Continuation(now, session.id) if agent.status(now).is_temporary_stop else None,
+        )
         return CommandOutcome(outcome.good, outcome.reason)
 
     async def change_account(self, rows: RowManager, command: ChangeAccount) -> CommandOutcome:

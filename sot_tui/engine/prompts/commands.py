@@ -6,6 +6,7 @@ from sot_tui.engine.client import (
     CommandOutcome,
     EditPrompt,
     EventTopic,
+    InterruptTurn,
     RemovePrompt,
     ReorderQueuedPrompt,
     SendPrompt,
@@ -15,6 +16,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
 from sot_tui.engine.prompts.first_task import FirstTaskSender
+from sot_tui.engine.prompts.interrupting import TurnInterrupter
 
 
 @command_handler(SendPrompt, log=EventTopic.ROW)
@@ -50,3 +52,8 @@ async def _pause_queue(context: CommandContext, command: SetPromptQueuePaused) -
     dispatcher = context.get(PromptDispatcher)
     async with dispatcher.open_queues_for_editing():
         return await dispatcher.set_queue_paused(command.to, paused=command.paused)
+
+
+@command_handler(InterruptTurn, log=EventTopic.ROW)
+async def _interrupt_turn(context: CommandContext, command: InterruptTurn) -> CommandOutcome:
+    return CommandOutcome(good=True, sentence=await context.get(TurnInterrupter).interrupt(command.to))

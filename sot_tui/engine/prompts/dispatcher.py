@@ -24,6 +24,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.prompts import delays, keyboard, pausing
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 from sot_tui.engine.prompts.queues import PromptQueueStore
 from sot_tui.engine.prompts.routes import PromptRouter
@@ -34,9 +35,9 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import parse_terminal_id
-from sot_tui.fleet.queue_file import BY_USER, StoredPrompt, StoredPromptQueue
+from sot_tui.fleet.queue_file import BY_USER, INTERRUPTED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import NO_QUEUE
+from sot_tui.fleet.values import NO_QUEUE, State
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Continuation
 
 REPLY_SECS = 3.0
 """How long a sender waits to learn whether an idle agent accepted the prompt."""
@@ -102,16 +104,22 @@ class PromptDispatcher:
             runners, self._runners = self._runners, {}
             await cancel_and_wait(*(runner.task for runner in runners.values() if runner.task))
 
+    async def wait_until_running(self) -> None:
+        await self._running.wait()
+
     # -- commands ----------------------------------------------------------------------------------------------------
 
-    async def send_prompt(self, command: SendPrompt, *, wait: bool = True, first: bool = False) -> SendPromptResult:
+    async def send_prompt(
+        self, command: SendPrompt, *, wait: bool = True, first: bool = False, continuation: Continuation | None = None
+    ) -> SendPromptResult:
         """Queue a prompt for an agent and, with `wait`, wait briefly for its delivery.
 
-        With `first`, it goes ahead of the other prompts and is delivered even if the queue is paused.
+        With `first` or a `continuation`, it goes ahead of the other prompts and is delivered even if the queue is
+        paused. With `first`, it does not wait for a usage limit either.
         """
         try:
             await self._require_queues_available()
-            return await self._enqueue_prompt(command, wait=wait, first=first)
+            return await self._enqueue_prompt(command, continuation, wait=wait, first=first)
         except RefusedError as refused:
             return command.build_refusal(refused.message)
 
@@ -131,7 +139,9 @@ class PromptDispatcher:
         if not await wait_for_event(self._running, START_SECS):
             raise RefusedError("the queues are not available; sot-tui doctor says why")
 
-    async def _enqueue_prompt(self, command: SendPrompt, *, wait: bool, first: bool) -> SendPromptResult:
+    async def _enqueue_prompt(
+        self, command: SendPrompt, continuation: Continuation | None, *, wait: bool, first: bool
+    ) -> SendPromptResult:
         """Queue a prompt and, with `wait`, wait briefly for its delivery. Raises RefusedError if it is refused."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
             raise RefusedError("a prompt's id has up to 64 letters, digits, dashes and underscores")
@@ -140,15 +150,22 @@ class PromptDispatcher:
         if get_roster(self._core.fleet).refresh(agent).ended:
             raise RefusedError(f"{name} has ended; run it again first")
         await self._discard_replaced_agent_queue(key, owner)
-        runner, before = self._get_or_create_queue_runner(key), self._queues.queues.get(key, StoredPromptQueue())
-        skips_pause = first or (bool(before.paused) and not await self._is_agent_busy(runner))
+        runner, continues = self._get_or_create_queue_runner(key), first or continuation is not None
+        skips_pause = continues or await self._should_skip_pause(agent, runner)
         prompt = StoredPrompt(
-            command.id or os.urandom(16).hex(), text, self._clock.now(), "", skips_pause, command.first_task
+            command.id or os.urandom(16).hex(),
+            text,
+            self._clock.now(),
+            "",
+            skips_pause,
+            command.first_task,
+            continuation=continuation,
+            ignores_limit=first,
         )
         if wait:
             runner.worker.refusals[prompt.id] = ""
         try:
-            await self._queues.add_prompt(key, prompt, name, owner)
+            await self._queues.add_prompt(key, prompt, name, owner, continues=continues)
             self._start_and_wake_workers()
             if wait:
                 await self._wait_until_prompt_sent_or_blocked(key, runner, prompt.id)
@@ -165,10 +182,14 @@ class PromptDispatcher:
         draft = SavedDraft(UNSENT_PROMPT + prompt_id, "", text, f"Prompt for {name}", reason, left=recipients)
         return await self._core.run_in_thread("desk", lambda: self._drafts.save_draft(draft))
 
-    async def _is_agent_busy(self, runner: _QueueWorkerState) -> bool:
+    async def _should_skip_pause(self, agent: AgentView, runner: _QueueWorkerState) -> bool:
+        """Return whether a new prompt answers or corrects a stopped turn, and so goes ahead of the paused ones."""
+        queue = self._queues.queues.get(agent.queue_key, StoredPromptQueue())
+        if not queue.paused or (agent.will_continue(self._clock.now()) and not queue.hold):
+            return False
         runner.wake.set()
         await wait_for_event(runner.stepped, REPLY_SECS)
-        return runner.worker.readiness.busy
+        return queue.hold == INTERRUPTED or not runner.worker.readiness.busy
 
     async def _wait_until_prompt_sent_or_blocked(self, key: str, runner: _QueueWorkerState, prompt_id: str) -> None:
         deadline = self._clock.monotonic() + REPLY_SECS
@@ -178,6 +199,8 @@ class PromptDispatcher:
             if queue is None or queue.prompts[0].id != prompt_id or readiness.busy:
                 return
             if queue.paused and not queue.prompts[0].skips_pause:
+                return
+            if runner.agent and delays.explain_delay(runner.agent, queue.prompts[0], self._clock.now()):
                 return
 
     def _format_send_result(self, key: str, name: str, *, delivered: bool) -> str:
@@ -200,21 +223,24 @@ class PromptDispatcher:
         def set_queue_paused(queue: StoredPromptQueue) -> StoredPromptQueue:
             if not paused:
                 return queue._replace(hold="", paused="", acknowledged=None)
-            waiting = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
-            return queue._replace(prompts=waiting, hold=BY_USER, paused="you paused it")
+            return pausing.hold_queue(queue, BY_USER, "you paused it")
 
         await self._queues.update_queue(key, set_queue_paused)
         self._get_or_create_queue_runner(key).wake.set()
         return CommandOutcome(good=True, sentence=f"{'Paused' if paused else 'Resumed'} the queue of {name}")
 
-    async def _find_agent_and_queue(self, to: str) -> tuple[AgentView, str]:
-        """Return the agent that a command addresses, and the key of its queue. Raises RefusedError."""
+    async def find_agent(self, to: str) -> AgentView:
+        """Return the agent that a command addresses. Raises RefusedError."""
         agent = get_roster(self._core.fleet).find(to)
         if agent is None or not agent.accepts_prompts:
             await self._sessions.rescan_and_wait()  # the agent may have started since the last scan
             agent = get_roster(self._core.fleet).find(to)
         if agent is None:
             raise RefusedError("that agent is no longer listed")
+        return agent
+
+    async def _find_agent_and_queue(self, to: str) -> tuple[AgentView, str]:
+        agent = await self.find_agent(to)
         if key := agent.queue_key:
             return agent, key
         raise RefusedError(
@@ -227,9 +253,20 @@ class PromptDispatcher:
         if key not in self._runners:
             delivered = partial(self._terminals.forget_interrupted_turn, parse_terminal_id(key))
             self._runners[key] = _QueueWorkerState(
-                PromptQueueWorker(self._core, self._queues, self._routes, key, delivered)
+                PromptQueueWorker(self._core, self._queues, self._routes, key, delivered, self._clear_way)
             )
         return self._runners[key]
+
+    async def _clear_way(self, agent: AgentView) -> None:
+        """Close a limit's dialog, or move an interrupted prompt that the agent put back in its box to the drafts."""
+        if agent.row is None:
+            return
+        plugin = self.plugins.get_route_for_pid(agent.session.pid) if agent.session else None
+        if agent.status(self._clock.now()).state is State.LIMITED:
+            await keyboard.close_usage_limit_dialog(self._rows, agent.row.id)
+        elif plugin and (text := await plugin.take_restored_prompt()):
+            name = labels.display_name(self._core.fleet, agent)
+            await self._save_as_draft(text, name, "You interrupted this prompt", os.urandom(16).hex(), "")
 
     def _start_and_wake_workers(self) -> None:
         """Start a task for each queue that lacks one, and wake the workers whose agent or queue has changed."""

@@ -25,6 +25,7 @@ from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.rows.terminal_values import TerminalInputModes
 from sot_tui.wake import dialog, input_box, pastes
 from sot_tui.wake.policy import USER_TYPING_SECS
+from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -62,6 +63,7 @@ USER_TYPES = "you are typing in its terminal"
 CHANGING = "its screen is still changing"
 _LEFT_IN_BOX = "the prompt was pasted but not sent: check its input box"
 
+_ASKS_FOR_SECOND_ESC = "esc again to interrupt"
 _ENTER, _ESC = b"\r", b"\x1b"
 _started: WeakSet[CapsuleClient] = WeakSet()
 """The terminals whose agent has finished starting, and whose last prompt was no slash command."""
@@ -86,7 +88,7 @@ class TypingRoute:
             return PromptReadiness(busy=True)
         obstacle = await explain_why_prompt_must_wait(self.rows, self.row, self.agent)
         if self.plugin:
-            return replace(await self.plugin.check_readiness(), obstacle=obstacle)
+            return replace(await self.plugin.check_readiness(), obstacle=obstacle, needs_typing=False)
         snapshot = await self.rows.read_screen(self.row)
         stop = (
             ""
@@ -147,6 +149,19 @@ async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
             return
         if not pressed and not _is_user_typing(snapshot):
             pressed = await rows.type_if_screen_unchanged(row_id, _ESC, snapshot) in {"", None}
+
+
+async def press_escape(rows: RowManager, row_id: str) -> bool:
+    """Press Esc, twice if the agent asks for that, and return whether it was pressed."""
+    pressed = False
+    async for snapshot in _poll_screen_snapshots(rows, row_id, MENU_SECS / 2, MENU_SECS):
+        if pressed and not any(_ASKS_FOR_SECOND_ESC in line for line in read_screen_lines(snapshot.screen)):
+            continue
+        if not await rows.type_if_screen_unchanged(row_id, _ESC, snapshot):
+            if pressed:
+                break
+            pressed = True
+    return pressed
 
 
 async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> InputBoxStyle:

@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.doors.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
+from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.hooks.plugin import is_plugin_installed
@@ -61,6 +63,25 @@ class PluginRoute:
         """
         return self.state.get("refusing") is True
 
+    @property
+    def controls_turns(self) -> bool:
+        """Whether it can stop a turn, and Claude Code's own continuation after a limit. Older plugins cannot."""
+        return self.state.get("controlsTurns") is True
+
+    async def interrupt(self) -> bool:
+        """Stop the running turn, and return whether there was one. Raises RefusedError."""
+        result = await self._send_to_plugin_and_await_result({"type": "interrupt", "id": os.urandom(8).hex()})
+        if result.status is DeliveryStatus.FAILED:
+            raise RefusedError("Claude Code refused, and sot-tui doctor says why; press Esc in its terminal")
+        return result.status is DeliveryStatus.DELIVERED
+
+    async def take_restored_prompt(self) -> str:
+        """Empty the input box if it holds just the prompt that Esc put back there, and return that prompt."""
+        if not (text := get_nested_text(self.state, "interrupted") and self.state["interrupted"]):
+            return ""
+        result = await self._send_to_plugin_and_await_result({"type": "clear", "id": os.urandom(8).hex()})
+        return str(text) if result.status is DeliveryStatus.DELIVERED else ""
+
     async def check_readiness(self) -> PromptReadiness:
         """Return whether the agent can accept a prompt, according to the plugin's latest report."""
         status = get_nested_text(self.state, "status")
@@ -74,7 +95,11 @@ class PluginRoute:
             )
             for turn in list_or_empty(self.state.get("turns"))
         )
-        return replace(route.check_idle_agent_readiness(turns), obstacle=_AFTER_ESC * self.is_refusing_prompts)
+        return replace(
+            route.check_idle_agent_readiness(turns),
+            obstacle=_AFTER_ESC * self.is_refusing_prompts,
+            needs_typing=self.is_refusing_prompts,
+        )
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Send a prompt or slash command to Claude Code's plugin, and wait for the result of the delivery."""

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.planned.conditions import StartCondition
 
 MAX_PROMPTS = 200
 """Per queue."""
@@ -35,7 +36,7 @@ class PromptQueueStore:
         self._core = core
         self._stored = QueueFileContents({})
         self._changing = asyncio.Lock()
-        self._notes: dict[str, tuple[str, str, bool]] = {}
+        self._notes: dict[str, tuple[str, str]] = {}
 
     @property
     def queues(self) -> Mapping[str, StoredPromptQueue]:
@@ -71,10 +72,10 @@ class PromptQueueStore:
             (key for key, queue in self.queues.items() if any(queued.id == prompt_id for queued in queue.prompts)), ""
         )
 
-    def set_waiting_reason(self, key: str, waiting: str, handle: str, *, stuck: bool = False) -> None:
+    def set_waiting_reason(self, key: str, waiting: str, handle: str) -> None:
         """Tell dashboards why a queue's next prompt is delayed. `handle` is the address of the queue's agent."""
-        if self._notes.get(key) != (waiting, handle, stuck):
-            self._notes[key] = (waiting, handle, stuck)
+        if self._notes.get(key) != (waiting, handle):
+            self._notes[key] = (waiting, handle)
             self._publish_queues()
 
     async def update_queue(
@@ -82,7 +83,9 @@ class PromptQueueStore:
     ) -> None:
         """Apply `change`, which may raise RefusedError, to a queue and save the result. An empty queue is removed."""
         async with self._changing:
-            queues = {**self.queues, key: change(self.queues.get(key, StoredPromptQueue()))}
+            changed = change(self.queues.get(key, StoredPromptQueue()))
+            due_first = tuple(sorted(changed.prompts, key=lambda prompt: bool(prompt.when.kind)))
+            queues = {**self.queues, key: changed._replace(prompts=due_first)}
             ids = (*self._stored.delivered, delivered)[-REMEMBERED_IDS:] if delivered else self._stored.delivered
             updated = QueueFileContents({name: queue for name, queue in queues.items() if queue.prompts}, ids)
             if updated == self._stored:
@@ -96,10 +99,13 @@ class PromptQueueStore:
             self._stored = updated
             self._publish_queues()
 
-    async def add_prompt(self, key: str, prompt: StoredPrompt, name: str, owner: str) -> None:
+    async def add_prompt(
+        self, key: str, prompt: StoredPrompt, name: str, owner: str, *, continues: bool = False
+    ) -> None:
         """Add a prompt to the end of a queue, unless a prompt with its id is already queued or was delivered.
 
-        A prompt that may be sent while the queue is paused (`skips_pause`) goes ahead of those that may not.
+        A prompt that may be sent while the queue is paused (`skips_pause`) goes ahead of those that may not. One that
+        `continues` a stopped turn goes ahead of all, and replaces an earlier "continue".
         """
 
         def insert_prompt(queue: StoredPromptQueue) -> StoredPromptQueue:
@@ -111,9 +117,17 @@ class PromptQueueStore:
             if len(queue.prompts) >= MAX_PROMPTS or size > MAX_CHARS:
                 raise RefusedError("the queue is full; remove some queued prompts first")
             position = len(queue.prompts)
-            if prompt.skips_pause:
+            if continues:
+                if any(queued.continuation and queued.attempt for queued in queue.prompts):
+                    return queue
+                queue = queue._replace(
+                    prompts=tuple(queued for queued in queue.prompts if not _is_replaced(queued, prompt))
+                )
+                position = sum(bool(queued.attempt) for queued in queue.prompts)
+            elif prompt.skips_pause:
                 position = next(
-                    (index for index, queued in enumerate(queue.prompts) if not queued.skips_pause), position
+                    (index for index, queued in enumerate(queue.prompts) if not (queued.skips_pause or queued.attempt)),
+                    position,
                 )
             prompts = (*queue.prompts[:position], prompt, *queue.prompts[position:])
             return queue._replace(prompts=prompts, name=name, owner=queue.owner or owner)
@@ -125,11 +139,13 @@ class PromptQueueStore:
 
         def edit_or_move_prompt(queue: StoredPromptQueue) -> StoredPromptQueue:
             prompts = list(queue.prompts)
-            index = next((index for index, queued in enumerate(prompts) if queued.id == prompt_id), None)
-            if index is None or prompts[index].attempt:
-                sent = index is not None or self.was_delivered(prompt_id)
-                raise RefusedError("that prompt has already been sent" if sent else "that prompt is no longer queued")
+            index = self._find_unsent_prompt(queue, prompt_id)
+            neighbour = prompts[index if position is None else max(0, min(position, len(prompts) - 1))]
             prompt = prompts.pop(index)
+            if bool(neighbour.when.kind) != bool(prompt.when.kind):
+                raise RefusedError("prompts that wait for something stay behind the others")
+            if text and prompt.continuation:  # the user's own words must not lapse
+                prompt = prompt._replace(continuation=None)
             if text or position is not None:
                 first_free = int(bool(prompts and prompts[0].attempt))
                 prompts.insert(
@@ -141,8 +157,32 @@ class PromptQueueStore:
 
         await self.update_queue(self.find_queue_key_for_prompt(prompt_id), edit_or_move_prompt)
 
+    async def reschedule_prompt(self, prompt_id: str, when: StartCondition) -> None:
+        """Change what a prompt waits for. With "now" it goes next, despite a pause or a usage limit."""
+
+        def reschedule(queue: StoredPromptQueue) -> StoredPromptQueue:
+            prompts, index, is_now = list(queue.prompts), self._find_unsent_prompt(queue, prompt_id), not when.kind
+            prompt = prompts.pop(index)._replace(when=when, skips_pause=is_now, ignores_limit=is_now, continuation=None)
+            prompts.insert(sum(bool(queued.attempt) for queued in prompts) if is_now else index, prompt)
+            if queue.hold == queue_file.UNDELIVERED and index == 0:
+                queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
+            return queue._replace(prompts=tuple(prompts))
+
+        await self.update_queue(self.find_queue_key_for_prompt(prompt_id), reschedule)
+
+    def _find_unsent_prompt(self, queue: StoredPromptQueue, prompt_id: str) -> int:
+        index = next((index for index, queued in enumerate(queue.prompts) if queued.id == prompt_id), None)
+        if index is None or queue.prompts[index].attempt:
+            sent = index is not None or self.was_delivered(prompt_id)
+            raise RefusedError("that prompt has already been sent" if sent else "that prompt is no longer queued")
+        return index
+
     def _publish_queues(self) -> None:
         self._notes = {key: note for key, note in self._notes.items() if key in self.queues}
         self._core.update_fleet(
             queues={key: queue.to_prompt_queue(*self._notes.get(key, ())) for key, queue in self.queues.items()}
         )
+
+
+def _is_replaced(queued: StoredPrompt, by: StoredPrompt) -> bool:
+    return not queued.attempt and (queued.continuation is not None or (queued.skips_pause and queued.text == by.text))

@@ -32,6 +32,8 @@ class PromptReadiness:
     """An id for that turn; empty if the route has none."""
     needs_user: bool = False
     """The obstacle will not pass unless the user acts."""
+    needs_typing: bool = False
+    """The obstacle is that, after Esc, the agent takes its next prompt only in its own terminal."""
 
 
 class DeliveryStatus(Enum):

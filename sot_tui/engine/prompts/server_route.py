@@ -67,6 +67,13 @@ class ServerRoute:
             return DeliveryResult(DeliveryStatus.UNKNOWN, _NO_SERVER)
         return DeliveryResult(DeliveryStatus.DELIVERED if started else DeliveryStatus.NOT_NOW)
 
+    async def interrupt(self) -> bool:
+        """Stop the running turn, and return whether there was one. Raises RefusedError."""
+        try:
+            return await self._call_server(lambda server: server.interrupt_turn(self._thread))
+        except OSError as error:
+            raise RefusedError(_NO_SERVER) from error
+
     async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult | None:
         """Find out whether an interrupted delivery succeeded, by looking for the prompt in the Codex conversation.
 
@@ -110,7 +117,8 @@ class QueueCommandRoute:
         report = self._session.report
         if (report.state, report.kind) == (IDLE, INTERRUPTED):
             return PromptReadiness(
-                obstacle="without a server, Codex takes the first prompt after Esc only in its terminal"
+                obstacle="without a server, Codex takes the first prompt after Esc only in its terminal",
+                needs_typing=True,
             )
         return PromptReadiness(busy=report.state not in {IDLE, ERROR})
 

@@ -8,17 +8,18 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.prompts import route
+from sot_tui.engine.prompts import delays, pausing, route
 from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.prompts.routes import SETTLE_SECS
-from sot_tui.fleet.queue_file import AGENT_ENDED, UNDELIVERED
+from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import TURN_END_SECS
 from sot_tui.fleet.values import State
+from sot_tui.wake.input_box import DRAFT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.prompts.queues import PromptQueueStore
@@ -45,8 +46,10 @@ class PromptQueueWorker:
         routes: PromptRouter,
         key: str,
         on_delivered: Callable[[], None],
+        clear_way: Callable[[AgentView], Awaitable[None]],
     ) -> None:
-        self._on_delivered = on_delivered
+        """`clear_way` removes what the agent itself has put in the way of a prompt that is due."""
+        self._on_delivered, self._clear_way = on_delivered, clear_way
         self._core, self._clock, self._queues, self._routes, self._key = core, core.home.clock, queues, routes, key
         self.readiness = PromptReadiness(busy=True)
         """The agent's readiness at the last step."""
@@ -54,6 +57,10 @@ class PromptQueueWorker:
         """The ids of prompts whose sender is still waiting. A failed one leaves the queue, and its error is put here.
         """
         self._not_before = 0.0
+        self._settled_at = 0.0
+        """Until then, the agent may still show how the turn before the last delivery ended."""
+        self._was_working = self._is_working = False
+        """Whether a turn was seen to run at the step before the last, and at the last."""
         self._left_in_box = ""
         """The id of a typed prompt that may still be in the agent's input box, where the user could submit it."""
         self._resumed_through: tuple[str, str] | None = None
@@ -71,40 +78,63 @@ class PromptQueueWorker:
             return await self._recover_interrupted_delivery(agent, prompt)
         if agent.ended:
             self.readiness = PromptReadiness(busy=True)
-            self._publish_waiting_reason(NOT_RUNNING if prompt.first_task else "", agent)
+            await self._publish_waiting_reason(NOT_RUNNING if prompt.first_task else "", agent)
             if not prompt.first_task:  # a first task waits for the agent's restart
-                await self._queues.update_queue(self._key, _pause_queue_after_agent_ended)
+                await self._queues.update_queue(self._key, pausing.hold_after_agent_ended)
             return TICK_SECS
         prompt_route = self._routes.choose_route(agent, prompt)
         was_busy, self.readiness = self.readiness.busy, await self._check_readiness(agent, prompt_route)
+        self._was_working, self._is_working = self._is_working, self.readiness.busy
         if was_busy and not self.readiness.busy and queue.acknowledged is not None:
             self._not_before = max(self._not_before, self._clock.monotonic() + TURN_END_SECS)
-        await self._queues.update_queue(
-            self._key, lambda queue: self._pause_queue_if_turn_cut_short(queue, prompt_route.route_id)
-        )
-        queue = self._queues.queues.get(self._key, queue)
-        is_paused = queue.paused and not prompt.skips_pause
-        needs_user = prompt.first_task and self.readiness.needs_user and not is_paused
-        self._publish_waiting_reason("" if is_paused else self.readiness.obstacle, agent, needs_user=needs_user)
-        if self.readiness.busy or is_paused:
+        agent = get_roster(self._core.fleet).refresh(agent)
+
+        def follow_agent(queue: StoredPromptQueue) -> StoredPromptQueue:
+            current = tuple(
+                queued for queued in queue.prompts if not delays.has_lapsed(agent, queued, self._clock.now())
+            )
+            queue = self._pause_queue_if_turn_cut_short(queue._replace(prompts=current), prompt_route.route_id)
+            return self._hold_queue_if_overtaken(queue)
+
+        await self._queues.update_queue(self._key, follow_agent)
+        queue = self._queues.queues.get(self._key)
+        if queue is None or queue.prompts[0] != prompt:
+            return 0.0
+        return await self._deliver_or_wait(agent, queue, prompt_route)
+
+    async def _deliver_or_wait(self, agent: AgentView, queue: StoredPromptQueue, prompt_route: PromptRoute) -> float:
+        prompt, readiness = queue.prompts[0], self.readiness
+        if prompt.when.kind or (queue.paused and not prompt.skips_pause):
+            await self._publish_waiting_reason("", agent)
             return TICK_SECS
-        if self.readiness.obstacle:
+        if not readiness.busy and (delay := delays.explain_delay(agent, prompt, self._clock.now())):
+            await self._publish_waiting_reason(delay, agent, passes=True)
+            return TICK_SECS
+        await self._publish_waiting_reason(
+            readiness.obstacle, agent, needs_user=prompt.first_task and readiness.needs_user
+        )
+        if readiness.busy:
+            return TICK_SECS
+        if readiness.obstacle:
+            await self._clear_way(agent)
             return RETRY_SECS
         if (remaining := self._not_before - self._clock.monotonic()) > 0:
             return remaining
         return await self._deliver_prompt(prompt_route, prompt)
 
-    def _publish_waiting_reason(self, obstacle: str, agent: AgentView, *, needs_user: bool = False) -> None:
+    async def _publish_waiting_reason(
+        self, obstacle: str, agent: AgentView, *, needs_user: bool = False, passes: bool = False
+    ) -> None:
         """Tell dashboards why the next prompt is delayed.
 
         The queue is flagged as stuck once the agent has been idle but unable to accept prompts for `STUCK_SECS`, or
-        at once with `needs_user`.
+        at once with `needs_user`, but never for an obstacle that `passes` by itself.
         """
         now = self._clock.monotonic()
-        self._blocked_since = (self._blocked_since or now) if obstacle and not self.readiness.busy else None
-        self._queues.set_waiting_reason(
-            self._key, obstacle, agent.wire_key, stuck=needs_user or now - (self._blocked_since or now) > STUCK_SECS
-        )
+        self._blocked_since = (self._blocked_since or now) if obstacle and not (self.readiness.busy or passes) else None
+        stuck = obstacle if needs_user or now - (self._blocked_since or now) > STUCK_SECS else ""
+        self._queues.set_waiting_reason(self._key, obstacle, agent.wire_key)
+        await self._queues.update_queue(self._key, lambda queue: queue._replace(stuck=stuck))
 
     async def _check_readiness(self, agent: AgentView, prompt_route: PromptRoute) -> PromptReadiness:
         """Return whether the agent can accept a prompt.
@@ -132,7 +162,7 @@ class PromptQueueWorker:
         readiness = self.readiness
         if readiness.busy and not queue.hold and any(prompt.id == self._left_in_box for prompt in queue.prompts):
             self._left_in_box = ""
-            return _pause_queue_after_failed_delivery(
+            return pausing.hold_after_failed_delivery(
                 queue, DeliveryResult(DeliveryStatus.UNKNOWN, "a turn began while it stood in the input box")
             )
         # Each route has its own id for a turn, and the route changes when a plugin reconnects after a restart.
@@ -145,10 +175,28 @@ class PromptQueueWorker:
                 return queue
             queue = queue._replace(acknowledged=readiness.turn)
             self._resumed_through = (route_id, readiness.stop) if readiness.stop else None
+        stop = readiness.stop if readiness.turn != queue.acknowledged else ""
+        is_interrupt = queue.hold == INTERRUPTED or (stop == route.ESC and not queue.hold)
+        if stop and is_interrupt and not queue.continuation and self._clock.monotonic() >= self._settled_at:
+            held = pausing.hold_after_interrupt(queue)
+            # A correction that the user has sent since the turn stopped still goes ahead.
+            return (
+                held if self._was_working else held._replace(prompts=queue.prompts, awaits_typing=queue.awaits_typing)
+            )
         if queue.hold:
             return queue
-        stop = readiness.stop if readiness.turn != queue.acknowledged else ""
         return queue._replace(paused=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
+
+    def _hold_queue_if_overtaken(self, queue: StoredPromptQueue) -> StoredPromptQueue:
+        """Hold a prompt that waited while the user typed one in the terminal, because that may be the same one."""
+        readiness = self.readiness
+        if not queue.prompts or queue.prompts[0].when.kind or (queue.paused and not queue.prompts[0].skips_pause):
+            return queue._replace(awaits_typing=False)
+        if readiness.needs_typing or (readiness.stop == route.ESC and readiness.obstacle == DRAFT):
+            return queue._replace(awaits_typing=True)
+        if queue.awaits_typing and (readiness.busy or not (readiness.obstacle or readiness.stop == route.ESC)):
+            return pausing.hold_queue(queue, UNDELIVERED, pausing.OVERTAKEN)
+        return queue
 
     async def _deliver_prompt(self, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
         begun = prompt._replace(attempt=prompt_route.route_id)
@@ -185,11 +233,11 @@ class PromptQueueWorker:
         def apply_delivery_result(queue: StoredPromptQueue) -> StoredPromptQueue:
             rest = tuple(queued for queued in queue.prompts if queued.id != prompt.id)
             if status is DeliveryStatus.DELIVERED:
-                return _clear_queue_pause_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
+                return pausing.resume_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
                 return queue._replace(prompts=rest)
             queue = queue._replace(prompts=(prompt._replace(attempt=""), *rest))
-            return queue if status is DeliveryStatus.NOT_NOW else _pause_queue_after_failed_delivery(queue, delivery)
+            return queue if status is DeliveryStatus.NOT_NOW else pausing.hold_after_failed_delivery(queue, delivery)
 
         if status is not DeliveryStatus.NOT_NOW:
             self._left_in_box = (
@@ -201,6 +249,7 @@ class PromptQueueWorker:
             self._on_delivered()
             self._resumed_through = None
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
+            self._settled_at = self._not_before
         await asyncio.shield(
             self._queues.update_queue(
                 self._key, apply_delivery_result, prompt.id if status is DeliveryStatus.DELIVERED else ""
@@ -214,29 +263,8 @@ class PromptQueueWorker:
         elif status is not DeliveryStatus.NOT_NOW and not handed_back:
             self._core.apply_event(
                 LogOnlyEvent(
-                    EventTopic.NOTICE, f"{name}: {_describe_failed_delivery(delivery)}. It stays queued", good=False
+                    EventTopic.NOTICE,
+                    f"{name}: {pausing.describe_failed_delivery(delivery)}. It stays queued",
+                    good=False,
                 )
             )
-
-
-def _clear_queue_pause_after_delivery(
-    queue: StoredPromptQueue, prompt: StoredPrompt, stopped_turn: str
-) -> StoredPromptQueue:
-    # A slash command may begin no turn, and then the old stop is still the last one.
-    queue = queue._replace(acknowledged=stopped_turn if prompt.text.startswith("/") else "")
-    return queue._replace(hold="", paused="") if queue.hold in {"", AGENT_ENDED} else queue
-
-
-def _pause_queue_after_agent_ended(queue: StoredPromptQueue) -> StoredPromptQueue:
-    prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
-    return queue if queue.hold else queue._replace(prompts=prompts, hold=AGENT_ENDED, paused="the agent was ended")
-
-
-def _pause_queue_after_failed_delivery(queue: StoredPromptQueue, delivery: DeliveryResult) -> StoredPromptQueue:
-    prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
-    return queue._replace(prompts=prompts, hold=UNDELIVERED, paused=_describe_failed_delivery(delivery))
-
-
-def _describe_failed_delivery(delivery: DeliveryResult) -> str:
-    outcome = "may or may not have arrived" if delivery.status is DeliveryStatus.UNKNOWN else "was not delivered"
-    return f"a prompt {outcome}: {delivery.reason or 'the agent gave no reason'}"

@@ -53,8 +53,9 @@ def check_whether_turn_has_ended(
         return TurnWaitStatus(words, None if queue.prompts and not queue.paused else "done", status.summary)
     if evidence.link.gone and not evidence.best_status_report.state:  # the dashboard still shows its last turn's result
         return TurnWaitStatus(words, "ended", "its session has ended")
+    is_retried = status.state is State.ERROR and agent.will_continue(now)
     is_about_to_work = turn_is_due and not (evidence.best_status_report.is_blocked or evidence.screen.is_blocked)
-    return TurnWaitStatus(words, None if is_about_to_work else _STOPPED.get(status.state), status.summary)
+    return TurnWaitStatus(words, None if is_about_to_work or is_retried else _STOPPED.get(status.state), status.summary)
 
 
 def include_check(turn: TurnWaitStatus, agent: AgentView, now: float) -> TurnWaitStatus:

@@ -99,7 +99,8 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
         return AttentionItem(agent, AttentionReason.HELD, task.held_since) if task.held_since else None
     status = agent.status(now)
     state, row, pull = status.reported, agent.row, agent.pull_request.pull
-    if state in _STOPPED or (state is State.LIMITED and is_first_to_hit_usage_limit(fleet, agent, now)):
+    is_stopped = state in _STOPPED or (state is State.LIMITED and is_first_to_hit_usage_limit(fleet, agent, now))
+    if is_stopped and not (agent.queue.continuation and status.is_temporary_stop):
         return AttentionItem(agent, AttentionReason[state.name], status.since)
     if row and state is State.ENDED and (row.crashed or row.interrupted):
         why = AttentionReason.CRASHED if row.crashed else AttentionReason.INTERRUPTED

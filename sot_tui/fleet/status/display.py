@@ -6,7 +6,7 @@ from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_at_same_usage_limit
 from sot_tui.fleet.terminals import ACTIVE_PHASES
-from sot_tui.fleet.usage import format_usage_limit_summary
+from sot_tui.fleet.usage import format_local_time, format_usage_limit_summary
 from sot_tui.fleet.values import BETWEEN_TURNS, Fleet, State
 from sot_tui.github import status_text
 from sot_tui.github.values import MERGED
@@ -48,7 +48,12 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
             if is_first_to_hit_usage_limit(fleet, agent, now)
             else 0
         )
-        summary = format_usage_limit_summary(derived.until, summary, now) + f", with {others} more" * bool(others)
+        summary = _describe_limit(agent, now) + f", with {others} more" * bool(others)
+    elif agent.stuck_queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
+        queue = agent.stuck_queue
+        summary = f"a prompt was not delivered: {queue.waiting}" if queue.waiting else queue.paused
+    if (retry := agent.queue.continuation) and retry.retry and derived.is_temporary_stop and derived.until < retry.at:
+        summary = f"retry {retry.retry} of {retry.max_retries} at {format_local_time(retry.at, now)}: {derived.summary}"
     if derived.is_doubted:
         return AgentDisplayStatus(state, "working?", summary, derived.since, doubtful=True)
     if state is State.DONE and not agent.is_local:
@@ -65,6 +70,14 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
     summary = " · ".join(filter(None, (describe_pull_request_updates(agent, state), summary)))
     dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))
     return AgentDisplayStatus(state, state.value, summary, derived.since, dim)
+
+
+def _describe_limit(agent: AgentView, now: float) -> str:
+    status = agent.status(now)
+    summary = format_usage_limit_summary(status.until, status.summary, now)
+    if not agent.will_continue(now):
+        return summary
+    return "about to continue" if status.has_usage_limit_reset(now) else f"{summary}, then continues"
 
 
 def _build_status_for_users_own_inbox(agent: AgentView) -> AgentDisplayStatus:

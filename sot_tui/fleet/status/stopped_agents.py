@@ -27,9 +27,9 @@ def group_usage_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[Usag
         if cached_fleet is fleet and second == int(now):
             return plans
 
-    def rank(agent: AgentView) -> tuple[bool, float, str]:
+    def rank(agent: AgentView) -> tuple[bool, bool, float, str]:
         status = agent.status(now)
-        return status.has_usage_limit_reset(now), status.since or 0.0, agent.wire_key
+        return bool(agent.queue.continuation), status.has_usage_limit_reset(now), status.since or 0.0, agent.wire_key
 
     plans = {}
     for agent in sorted((agent for agent in get_roster(fleet) if agent.status(now).state is State.LIMITED), key=rank):

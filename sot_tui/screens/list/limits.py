@@ -20,6 +20,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
 
 if TYPE_CHECKING:
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import WindowState
@@ -28,17 +29,18 @@ if TYPE_CHECKING:
 async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
     """Tell agents that were interrupted, or stopped by a usage limit, to continue.
 
-    If the selected agent was interrupted, only it is told. Otherwise all agents that can continue are told. The user
-    must confirm that if any was interrupted, or if no usage limit has reset yet.
+    If the selected agent was interrupted or met a passing error, only it is told. Otherwise all agents that can
+    continue are told. The user must confirm that if any was interrupted. Before a limit resets, they choose who
+    continues then.
     """
     window_state = screen.window_state.machine_state_for_entry(line)
     now = window_state.now()
     limited = list_local_usage_limited_agents(window_state.fleet, now)
-    if line and wording.was_agent_turn_interrupted(window_state.fleet, line, now):
+    only = window_state.split_key_into_machine_state_and_key(identity)[1]
+    has_failed = line and line.state is State.ERROR and line.agent.status(now).is_temporary_stop
+    if line and (has_failed or wording.was_agent_turn_interrupted(window_state.fleet, line, now)):
         window_state.show_success_or_error(
-            await window_state.client.run_command(
-                ContinueStoppedAgents(only=window_state.split_key_into_machine_state_and_key(identity)[1])
-            ),
+            await window_state.client.run_command(ContinueStoppedAgents(only=only)),
             f"Told {line.name} to continue",
         )
     elif interrupted := list_local_interrupted_agents(window_state.fleet, now):
@@ -50,17 +52,39 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
         question = f"Continue {show.pluralize(len(interrupted) + len(ready), 'agent')}?"
         if await screen.push_screen_and_await_result(ConfirmDialog(window_state, question, names, "Continue")):
             window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents()))
+    elif limited and all(agent.status(now).until > now for agent in limited):
+        await _continue_before_reset(screen, window_state, line, limited)
     else:
-        reset = min((agent.status(now).until for agent in limited), default=0.0)
-        facts = (("Resets", usage.format_local_time(reset, now)), ("Stopped", show.pluralize(len(limited), "agent")))
-        question = "The limit has not reset yet. Try anyway?"
-        if reset > now and not await screen.push_screen_and_await_result(
-            ConfirmDialog(window_state, question, facts, "Continue")
-        ):
+        window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents()))
+
+
+async def _continue_before_reset(
+    screen: BaseScreen[None], window_state: WindowState, line: AgentListEntry | None, limited: list[AgentView]
+) -> None:
+    """Offer to continue at the reset. Once that is arranged, or refused by an older engine, offer to try now."""
+    now = window_state.now()
+    resets = (
+        "Resets",
+        ", ".join(dict.fromkeys(usage.format_local_time(agent.status(now).until, now) for agent in limited)),
+    )
+    if unplanned := [agent.id for agent in limited if not agent.queue.continuation]:
+        only = line.agent.id if line and unplanned[1:] and line.agent.id in unplanned else ""
+        facts = (resets, ("Stopped", window_state.format_agent_names(unplanned)))
+        verbs = (f"All {len(unplanned)}", "Only this") if only else ("Continue", "Try now")
+        dialog = ConfirmDialog(window_state, "Continue when the limit resets?", facts, *verbs, focus_confirm=True)
+        if not (choice := await screen.push_screen_and_await_result(dialog)):
             return
-        window_state.show_command_result(
-            await window_state.client.run_command(ContinueStoppedAgents(early=reset > now))
-        )
+        command = ContinueStoppedAgents(at_reset=True)
+        if choice != 1:
+            command = ContinueStoppedAgents(only=only, at_reset=True) if only else ContinueStoppedAgents(early=True)
+        outcome = await window_state.client.run_command(command)
+        window_state.show_command_result(outcome)
+        if outcome.good:
+            return
+    facts = (resets, ("Stopped", show.pluralize(len(limited), "agent")))
+    dialog = ConfirmDialog(window_state, "The limit has not reset yet. Try anyway?", facts, "Continue")
+    if await screen.push_screen_and_await_result(dialog):
+        window_state.show_command_result(await window_state.client.run_command(ContinueStoppedAgents(early=True)))
 
 
 async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:

@@ -91,8 +91,8 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
     agent, state = line.agent, line.state
     derived = build_display_status(fleet, agent, now)
     text = shorten_summary(derived.summary, agent.work_folder)
-    if line.why is AttentionReason.UNDELIVERED:
-        text = "A prompt was not delivered"
+    if line.why is AttentionReason.UNDELIVERED or (state is State.ERROR and agent.queue.continuation):
+        text = "A prompt was not delivered" if state is State.ENDED else _capitalize_first(text)
     elif line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE} and (
         news := describe_pull_request_updates(agent, state)
     ):
@@ -182,10 +182,12 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
         )
     if line.state is State.LIMITED:
         advice = (
-            f"After the reset, {key_label_for('continue_agents')} continues all"
+            f"{key_label_for('continue_agents')} continues it at the reset"
             if now < verdict.until
             else f"Press {key_label_for('continue_agents')} to continue all"
         )
+        if line.agent.queue.continuation:
+            advice = f"To cancel, remove its prompt with {key_label_for('queue')}"
         return show.make_sanitized_content(format_agent_summary(fleet, line, now)) + show.make_sanitized_content(
             f" · {advice}", "$second"
         )

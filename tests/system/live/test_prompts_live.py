@@ -48,14 +48,17 @@ def test_prompts_arrive_in_order_and_wait_for_a_dialog_an_esc_and_an_error(machi
     if one.ignores_prompts_after_esc:
         assert "only in its own terminal" in one.prompt("waits for a typed one")
         one.terminal.submit_prompt("typed")
+        one.wait_until_paused("you typed in its terminal")
+        one.prompt("--resume")
         one.wait_for_prompt("after the esc")
         assert one.texts()[3:] == ["typed", "waits for a typed one", "after the esc"]
         return
 
     one.prompt(FAILING_PROMPT)  # an idle agent gets a new prompt ahead of the paused ones
-    one.wait_until_paused("failed")
+    one.terminal.wait_for_state("error")
+    until(lambda: one.queue()["count"] == 1, one.describe)
     one.kill_engine()
-    one.wait_until_paused("failed")
+    one.wait_until_paused("you stopped")
     assert one.api.count_in_last_turn(FAILING_PROMPT) == 1
     assert one.texts() == ["two lines,\nthe second with ünïcode", "make one", SLOW_PROMPT, FAILING_PROMPT]
     one.prompt("--resume")
@@ -224,8 +227,8 @@ class Day:
         if self.one.ignores_prompts_after_esc:
             self.sent.insert(-1, f"typed before number {len(self.sent)}")
             self.one.terminal.submit_prompt(self.sent[-2])
-        else:
-            self.one.prompt("--resume")
+            self.one.wait_for_prompt(self.sent[-2])
+        self.one.prompt("--resume")
         until(lambda: not self.one.api.streaming.is_set())
 
     def clear(self):

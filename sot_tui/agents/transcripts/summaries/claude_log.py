@@ -27,14 +27,23 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
             return _apply_user_record(summary, record)
         case "assistant":
             return _apply_assistant_record(summary, record)
-        case "system" if record.get("subtype") == "turn_duration":
-            return summary.with_turn_finished(parse_record_timestamp(record))
+        case "system":
+            return _apply_system_record(summary, record)
         case "custom-title":
             return summary.with_conversation_name(get_nested_text(record, "customTitle"))
         case "ai-title" if not summary.name:
             return summary.with_conversation_name(get_nested_text(record, "aiTitle"))
         case _:
             return summary
+
+
+def _apply_system_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+    if record.get("subtype") == "turn_duration":
+        return summary.with_turn_finished(parse_record_timestamp(record))
+    notice = get_nested_text(record, "content")
+    if notice.startswith(("Usage limit reached", "Automatic continue")):  # the latter: cancelled, stopped or turned off
+        return summary._replace(continues_at_reset="set to continue automatically" in notice)
+    return summary
 
 
 def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:

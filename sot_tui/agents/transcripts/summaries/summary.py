@@ -48,6 +48,7 @@ class ConversationSummary(NamedTuple):
     limit_resets: float = 0.0
     usage: SessionUsage = NO_USAGE
     turn_started: float = 0.0
+    continues_at_reset: bool = False
 
     @property
     def name_or_first_prompt(self) -> str:
@@ -148,7 +149,7 @@ class ConversationSummary(NamedTuple):
         return self._replace(turn=INTERRUPTED, since=now, calls=(), answer="", error="")
 
     def with_turn_failed(self, error: str, now: float) -> ConversationSummary:
-        return self._replace(turn=ERROR, since=now, calls=(), answer="", error=error)
+        return self._replace(turn=ERROR, since=now, calls=(), answer="", error=error, continues_at_reset=False)
 
 
 EMPTY = ConversationSummary()

@@ -1,0 +1,97 @@
+"""Stops an agent's turn: through its plugin or server if it has one, else by pressing Esc in its terminal."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog
+from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.prompts import keyboard, pausing
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.prompts.route import PromptReadiness
+from sot_tui.engine.prompts.server_route import ServerRoute
+from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet import labels
+from sot_tui.fleet.agent_keys import PLUGIN
+from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
+from sot_tui.fleet.queue_file import StoredPromptQueue
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.prompts.plugin_route import PluginRoute
+    from sot_tui.engine.prompts.queues import PromptQueueStore
+    from sot_tui.fleet.agent_view import AgentView
+
+STOP_SECS, POLL_SECS = 8.0, 0.1
+
+
+class TurnInterrupter:
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._clock, self._prompts = core, core.home.clock, core.get(PromptDispatcher)
+        self._stopping: set[str] = set()
+
+    async def interrupt(self, to: str) -> str:
+        """Stop an agent's turn, hold its queue, and return what happened. Raises RefusedError.
+
+        It returns only when the turn is over, so that a correction is not held with the older prompts.
+        """
+        async with self._prompts.open_queues_for_editing() as queues:
+            agent = await self._prompts.find_agent(to)
+        name = labels.display_name(self._core.fleet, agent)
+        if agent.id in self._stopping:  # a second Esc would open the agent's menu of earlier prompts
+            raise RefusedError(f"{name} is already being stopped")
+        self._stopping.add(agent.id)
+        try:
+            stopped = await self._stop_turn(agent, queues)
+        except RefusedError as refused:
+            raise RefusedError(f"{name} was not stopped: {refused.message}") from refused
+        finally:
+            self._stopping.discard(agent.id)
+        sentence = f"Stopped {name}" if stopped else f"{name} has no turn to stop"
+        return sentence + (". Its queue is paused" if agent.queue_key in queues.queues else "")
+
+    async def _stop_turn(self, agent: AgentView, queues: PromptQueueStore) -> bool:
+        route, key = self._choose_route(agent), agent.queue_key
+        # Before the interrupt, or else a turn that ends meanwhile would start the next prompt.
+        await queues.update_queue(key, pausing.hold_after_interrupt)
+        deadline, was_asked = self._clock.monotonic() + STOP_SECS, False
+        while self._clock.monotonic() < deadline:
+            agent = get_roster(self._core.fleet).refresh(agent)
+            is_sending = any(prompt.attempt for prompt in queues.queues.get(key, StoredPromptQueue()).prompts)
+            if (await route.check_readiness()).busy or agent.has_open_dialog(self._clock.now()):
+                was_asked = was_asked or await route.interrupt()
+            elif not is_sending:
+                return was_asked
+            await asyncio.sleep(POLL_SECS)
+        raise RefusedError("it has not reacted; press Esc in its terminal")
+
+    def _choose_route(self, agent: AgentView) -> PluginRoute | ServerRoute | _EscapeKey:
+        session = agent.session
+        plugin = self._prompts.plugins.get_route_for_pid(session.pid) if session else None
+        if plugin and plugin.controls_turns:
+            return plugin
+        if session and session.door == BY_SERVER and not (agent.row and session.maybe_left):
+            return ServerRoute(self._core.get(create_session_watcher), session.id)
+        if agent.row and agent.accepts_prompts:
+            return _EscapeKey(self._core, agent, agent.row.id)
+        if session and agent.accepts_prompts and catalog.get_agent_definition(session.agent).prompts_by == PLUGIN:
+            raise RefusedError("it runs without the current sot-tui plugin; press Esc in its terminal")
+        raise RefusedError("it can only be interrupted in its own terminal")
+
+
+class _EscapeKey:
+    def __init__(self, core: EngineCore, agent: AgentView, row: str) -> None:
+        self._core, self._agent, self._row = core, agent, row
+
+    async def check_readiness(self) -> PromptReadiness:
+        agent = get_roster(self._core.fleet).refresh(self._agent)
+        state = derive_state_ignoring_background_tasks(agent.evidence.best_status_report)
+        return PromptReadiness(busy=state is State.WORKING and not agent.ended)
+
+    async def interrupt(self) -> bool:
+        return await keyboard.press_escape(await self._core.get(TerminalServices).wait_for_rows(), self._row)

@@ -1,0 +1,99 @@
+"""Real agents that meet a limit or an outage, or are interrupted, while prompts are queued for them."""
+
+import time
+
+import pytest
+
+from tests.support.machine import until
+from tests.system.live.fake_api import CUT, FAILING_PROMPT, OVERLOADED
+from tests.system.live.prompted_agent import ESC, PromptedAgent
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
+QUEUED = ["first", "second", "third"]
+
+
+def begin_turn(one, *queued):
+    """Start a turn whose reply is held back, and queue prompts behind it."""
+    one.api.replies_allowed.clear()
+    one.prompt("the task")
+    one.wait_for_prompt("the task")
+    until(lambda: one.line()["state"] == "working", one.describe)
+    for text in queued:
+        one.prompt(text)
+
+
+@pytest.mark.parametrize(
+    ("agent", "choice"),
+    [("claude", "none"), ("claude", "key"), ("claude", "no timer"), ("codex", "key"), ("codex", "setting")],
+)
+def test_limit_with_three_prompts_queued_and_a_killed_service_then_all_arrive_once(machine, subscribe, agent, choice):
+    machine.write("../config/sot/tui.toml", "auto_continue = true" * (choice in {"setting", "no timer"}))
+    settings = {"autoContinueAtUsageLimit": False} if choice == "no timer" else {}
+    one = PromptedAgent(machine, lambda agent: subscribe(agent, **settings), agent, "row")
+    begin_turn(one, *QUEUED)
+    one.api.plan.used, one.api.plan.resets = 100, int(time.time()) + 50
+    one.api.replies_allowed.set()
+    one.terminal.wait_for_state("limited", "limited until")
+    if choice == "key":
+        assert "will continue" in machine.run_engine_command("continue_limited", at_reset=True)["sentence"]
+    one.terminal.wait_for_state("limited", "then continues")
+    assert one.prompt("fourth").startswith("Queued")
+    one.kill_engine()
+    while "first" not in one.api.prompts() and time.time() < one.api.plan.resets + 180:  # Claude Code's timer is slow
+        time.sleep(0.5)
+    one.wait_for_prompt("fourth")
+    one.wait_until_idle()
+    told, *rest = one.api.prompts()
+    assert "limit has reset" in told if agent == "claude" and not settings else told == "continue"
+    assert (rest, one.api.prompts("limit")) == ([*QUEUED, "fourth"], ["the task"])
+
+
+@pytest.mark.parametrize(("agent", "outage"), [("codex", OVERLOADED), ("codex", CUT), ("claude", OVERLOADED)])
+def test_outage_is_retried_visibly_and_another_error_is_not(machine, set_up, monkeypatch, agent, outage):
+    monkeypatch.setenv("CLAUDE_CODE_MAX_RETRIES", "1")
+    machine.write("../config/sot/tui.toml", "auto_continue = true")
+    one = PromptedAgent(machine, set_up, agent, "row")
+    begin_turn(one, FAILING_PROMPT, "never")
+    one.api.outage = outage
+    one.api.replies_allowed.set()
+    one.terminal.wait_for_state("error", "retry 1 of 8", needs_you=None)
+    one.terminal.wait_for_state("error", "retry 2 of 8")
+    one.api.outage = ""
+    one.wait_for_prompt(FAILING_PROMPT)
+    one.terminal.wait_for_state("error", "refuses", needs_you="error")
+    one.wait_until_paused("failed")
+    assert (one.api.prompts().count("continue"), one.queue()["count"]) == (1, 1)
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex"])
+@pytest.mark.parametrize("place", ["row", "terminal"])
+def test_interrupt_lets_the_correction_through_and_holds_older_prompts(machine, set_up, agent, place):
+    one = PromptedAgent(machine, set_up, agent, place)
+    begin_turn(one, "older")
+    assert one.prompt("--interrupt").startswith("Stopped")
+    one.api.replies_allowed.set()
+    until(lambda: one.line()["state"] == "idle", one.describe)
+    one.prompt("make one")
+    one.terminal.wait_for_state("blocked")
+    assert one.prompt("--interrupt", "the correction").startswith("Stopped")
+    one.wait_for_prompt("the correction")
+    one.terminal.wait_for_state("done")
+    assert (one.queue()["count"], one.queue()["paused"]) == (1, "you stopped its turn")
+    one.prompt("--resume")
+    one.wait_for_prompt("older")
+    assert one.texts() == ["the task", "make one", "the correction", "older"]
+    assert not (machine.project / "one").exists()
+
+
+def test_correction_arrives_when_esc_has_put_the_prompt_back_in_claude_codes_box(machine, set_up):
+    one = PromptedAgent(machine, set_up, "claude", "row")
+    one.api.replies_allowed.clear()
+    one.terminal.submit_prompt("the task")
+    one.wait_for_prompt("the task")
+    one.terminal.wait_for_state("working")
+    one.terminal.type(ESC)
+    one.terminal.wait_for_state("idle")
+    one.api.replies_allowed.set()
+    one.prompt("the correction")
+    one.wait_for_prompt("the correction")
+    assert [draft["text"] for draft in machine.run_engine_command("load_drafts")["drafts"]] == ["the task"]
