@@ -14,7 +14,7 @@ import operator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import CommandOutcome
+from sot_tui.engine.client import CommandOutcome, MarkTurnSeen, SnoozeWaitingAgent
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.overview import AgentListSnapshot
@@ -331,6 +331,15 @@ class WindowState(_PerMachineState):
         fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new") if self.machine else fresh.slot
         return self.drafts.get_or_add_draft(fresh)
 
+    async def mark_turn_seen(self, agent: AgentView) -> CommandOutcome:
+        """Tell the engine that the user has seen an agent's result, if it has an unseen one."""
+        if not agent.has_unseen_result(self.now()):
+            return CommandOutcome(good=True)
+        return await self.client.run_command(MarkTurnSeen(agent.wire_key))  # released engines do not take the id
+
+    async def set_snoozed(self, agent: AgentView, *, snoozed: bool) -> CommandOutcome:
+        return await self.client.run_command(SnoozeWaitingAgent(agent.wire_key, snoozed))
+
     def record_user_answered_agent(self, key: str) -> None:
         """Record that the user has just answered an agent. Ignored unless the agent is registered and blocked."""
         state, own_key = self.split_key_into_machine_state_and_key(key)
@@ -338,7 +347,7 @@ class WindowState(_PerMachineState):
             status = agent.status(state.now())
             if status.reported is State.BLOCKED:
                 state.answered[agent.id] = (status.statement, state.now())
-                self.on_answered(state.prefix_key_with_machine(agent.wire_key))
+                self.on_answered(state.prefix_key_with_machine(agent.id))
 
     def get_time_user_answered_agent(self, agent: AgentView) -> float | None:
         """Return the time at which the user answered a blocked agent.

@@ -9,13 +9,14 @@ from sot_tui.base.text import short_hash
 from sot_tui.engine.client import HEAD_CHARS, MarkChangesReviewed, MarkFileViewed, ReadInbox, SaveReviewComment
 from sot_tui.screens import show
 from sot_tui.screens.messages import message_list
-from sot_tui.screens.prompts.sending import describe_successful_send, send_prompt_or_message
+from sot_tui.screens.prompts.sending import describe_successful_send, send_to_agent
 from sot_tui.work.review.comments import format_comments
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.engine.client import Command, CommandOutcome
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import WindowState
     from sot_tui.work.review.values import ReviewComment, ReviewedVersion
 
@@ -112,13 +113,11 @@ class ReviewComments:
             await self._save_task
         await self._save_unsaved_review_changes()
 
-    async def send(self, recipient: str, name: str) -> None:
+    async def send(self, line: AgentListEntry) -> None:
         """Send the finished comments to the agent. On success, delete the older comments that had been sent before."""
         ready = self.comments_ready_to_send
         text = format_comments(ready)
-        outcome = await send_prompt_or_message(
-            self._window_state, recipient, text, " ".join(comment.id for comment in ready)
-        )
+        outcome = await send_to_agent(self._window_state, line, text, " ".join(comment.id for comment in ready))
         if not outcome.good:
             self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.sentence}")
             return
@@ -129,12 +128,16 @@ class ReviewComments:
                 self.delete_comment(comment)
             elif comment in ready:
                 self.save_comment(comment._replace(sent=sent))
-        self._window_state.show_success(describe_successful_send(outcome, show.pluralize(len(ready), "comment"), name))
-        await self.update_delivery_status(recipient)
+        self._window_state.show_success(
+            describe_successful_send(outcome, show.pluralize(len(ready), "comment"), line.name)
+        )
+        await self.update_delivery_status(line.agent.address)
 
     async def update_delivery_status(self, handle: str) -> None:
         """Read the agent's inbox to update the delivery status of comments that were sent as a message."""
-        if any(comment.sent and not comment.sent.startswith(_PROMPT_PREFIX) for comment in self.by_id.values()):
+        if handle and any(
+            comment.sent and not comment.sent.startswith(_PROMPT_PREFIX) for comment in self.by_id.values()
+        ):
             page = await self._window_state.client.run_command(ReadInbox(handle))
             self._delivery_status |= {
                 short_hash(message.text): message_list.describe_delivery(message) for message in page.letters

@@ -36,7 +36,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.merging.opening import open_merge_dialog
 from sot_tui.screens.messages import editor
 from sot_tui.screens.prompts.field import ActionKeyTextArea
-from sot_tui.screens.prompts.recipients import recipient_for_agent
+from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 from sot_tui.work import diff
@@ -231,7 +231,7 @@ class ChangesScreen(BaseScreen[None]):
             return
         if line and self._last_delivery_state != (now := (line.agent.mail, fleet.events, line.state, fleet.queues)):
             self._last_delivery_state = now
-            self._update_delivery_status(line.agent.wire_key)
+            self._update_delivery_status(line.agent.address)
         earlier, self._last_review = self._last_review, self._agent_review
         if self._last_review.state == DONE and (earlier.id, earlier.state) != (self._last_review.id, DONE):
             self._load_findings()
@@ -455,7 +455,7 @@ class ChangesScreen(BaseScreen[None]):
             (
                 f"{self._agent_name} cannot get messages until it runs sot-tui join. Press "
                 f"{key_label_for('copy', KeyContext.CHANGES)} to copy the comments"
-            ): (name == "send" and line and not recipient_for_agent(line)),
+            ): (name == "send" and line and not can_write_to(line)),
             "Your comments are being sent": name == "send" and self.comments.is_sending,
         }
         return super().explain_why_action_unavailable(name) or next(
@@ -591,7 +591,7 @@ class ChangesScreen(BaseScreen[None]):
         """Send the comments. Sending continues if the screen is closed."""
         if line := self.window_state.find_agent_list_entry(self._key):
             self._mark_shown_diff_seen()
-            self.comments.send_task = asyncio.create_task(self.comments.send(recipient_for_agent(line), line.name))
+            self.comments.send_task = asyncio.create_task(self.comments.send(line))
             await asyncio.shield(self.comments.send_task)
             self._show_comments()
 

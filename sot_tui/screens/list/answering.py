@@ -125,7 +125,7 @@ class QuestionAnswerer:
         """Return why the number keys cannot answer this agent now, or an empty string if they can."""
         if reason := self._explain_why_no_question_is_shown(line):
             return reason
-        if line.key_with_machine_prefix in self._in_flight:
+        if line.identity in self._in_flight:
             return "Your answer is on its way"
         return _JUST_APPEARED if self._pane.view.is_opening else ""
 
@@ -174,7 +174,7 @@ class QuestionAnswerer:
 
     def _choose_and_send_answer_in_background(self, question: AgentQuestion | None, key: str) -> None:
         line = self._selection.get_selected_entry_or_raise()
-        self._in_flight.add(line.key_with_machine_prefix)
+        self._in_flight.add(line.identity)
         self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)
 
     async def _choose_and_send_answer(self, line: AgentListEntry, question: AgentQuestion | None, key: str) -> None:
@@ -190,7 +190,7 @@ class QuestionAnswerer:
             elif (answer := question.answer_for_key(key)) and await self._send_answer(line, question, answer):
                 self._select_next_agent_after_answer(line, question, answer)
         finally:
-            self._in_flight.discard(line.key_with_machine_prefix)
+            self._in_flight.discard(line.identity)
             self._screen.update_key_hint_line()
 
     async def _read_question_from_terminal(self, line: AgentListEntry, *, whole: bool) -> AgentQuestion | None:
@@ -210,11 +210,7 @@ class QuestionAnswerer:
     async def _ask_for_answer_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
         from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen  # noqa: PLC0415  (not in the first frame)
 
-        is_still_here = (
-            self._screen.is_active
-            and not self._is_typing()
-            and self._selection.selected_entry_key == line.key_with_machine_prefix
-        )
+        is_still_here = self._screen.is_active and not self._is_typing() and self._is_selected(line.identity)
         return (
             await self._screen.push_screen_and_await_result(
                 FullScreenQuestionScreen(self._window_state.machine_state_for_entry(line), line, question)
@@ -269,7 +265,7 @@ class QuestionAnswerer:
         from sot_tui.wake.dialog import is_startup_dialog  # noqa: PLC0415  (not in the first frame)
 
         window_state, request = self._window_state.machine_state_for_entry(line), question.request
-        current = window_state.find_agent_list_entry(line.key_with_machine_prefix)
+        current = window_state.find_agent_list_entry(line.identity)
         if current is None or answer.key in question.unfinished:
             return
         if question.dialog and is_startup_dialog(question.dialog.lines):
@@ -281,10 +277,14 @@ class QuestionAnswerer:
         elif any(other.id != request.id for other in current.agent.answerable_requests(window_state.now())):
             return
         if answer.effect != DENY:  # a refusal is usually followed by a prompt that says what to do instead
-            self.select_next_waiting_agent(line.key_with_machine_prefix)
+            self.select_next_waiting_agent(line.identity)
+
+    def _is_selected(self, identity: str) -> bool:
+        selected = self._selection.selected_entry
+        return selected is not None and selected.identity == identity
 
     def select_next_waiting_agent(self, answered: str) -> None:
         """Select the next open question, unless the user has already moved away from the answered agent."""
-        if self._selection.selected_entry_key == answered and self._screen.list_has_focus():
+        if self._is_selected(answered) and self._screen.list_has_focus():
             self._selection.select_next_agent_after_answer()
             self._advanced_at = monotonic()

@@ -15,7 +15,7 @@ from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.prompts.recipients import recipient_for_agent
+from sot_tui.screens.prompts.recipients import can_write_to
 
 if TYPE_CHECKING:
     from sot_tui.fleet.evidence import DerivedAgentState
@@ -122,9 +122,7 @@ class ActionAvailability:
         )
         if name == "end" and all(reasons := [self.explain_why_agent_cannot_be_ended(line) for line in marked]):
             return f"No marked agent can be ended: {reasons[0]}"
-        unreachable = [
-            line.key_with_machine_prefix for line in marked if name == "reply" and not recipient_for_agent(line)
-        ]
+        unreachable = [line.identity for line in marked if name == "reply" and not can_write_to(line)]
         if unreachable:
             return (
                 f"{local.format_agent_names(unreachable)} cannot get messages yet. "
@@ -182,7 +180,7 @@ class ActionAvailability:
             return "" if pull and pull.is_open else f"{line.name} has no open pull request"
         if name == "queue":
             return "" if agent.queue.prompts else f"No prompts are queued for {line.name}"
-        if (name in _NEED_ADDRESS and not agent.is_registered) or (name == "reply" and not recipient_for_agent(line)):
+        if (name in _NEED_ADDRESS and not agent.is_registered) or (name == "reply" and not can_write_to(line)):
             return f"{line.name} cannot get messages until it runs sot-tui join"
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.name} has no finished work to mark as seen"

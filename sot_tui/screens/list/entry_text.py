@@ -57,9 +57,9 @@ class EntryTextCache:
             machine.outage,
             list_width,
         )
-        cached = self._texts.get(line.key_with_machine_prefix)
+        cached = self._texts.get(line.identity)
         if cached is None or cached[0] != inputs:
-            cached = self._texts[line.key_with_machine_prefix] = inputs, collect_entry_text(machine, line, list_width)
+            cached = self._texts[line.identity] = inputs, collect_entry_text(machine, line, list_width)
         return cached[1]
 
 

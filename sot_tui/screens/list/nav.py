@@ -15,7 +15,7 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.events import DescendantFocus, Key, TextSelected
 
-from sot_tui.engine.client import CommandOutcome, SetAwayMode, SnoozeWaitingAgent
+from sot_tui.engine.client import CommandOutcome, SetAwayMode
 from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.values import EngineRole, State
@@ -482,7 +482,7 @@ class AgentListScreen(BaseScreen[None]):
     @work(group=OPENING, exit_on_error=False)
     async def _open_prompt_draft(self, draft: Draft) -> None:
         line = find_recipient_entry(self.window_state, draft.recipients[0])
-        self.go_to(line.key_with_machine_prefix if line else "")
+        self.go_to(line.identity if line else "")
         await self.prompt_bar.open(draft)
 
     @work(group="aside", exit_on_error=False)
@@ -491,9 +491,7 @@ class AgentListScreen(BaseScreen[None]):
         snooze = not is_snoozed(line.agent)
         success = f"Snoozed {line.name} until something changes" if snooze else f"{line.name} needs you again"
         self.window_state.show_success_or_error(
-            await self.selection.selected_agent_machine_state.client.run_command(
-                SnoozeWaitingAgent(line.agent.wire_key, snooze)
-            ),
+            await self.selection.selected_agent_machine_state.set_snoozed(line.agent, snoozed=snooze),
             success,
         )
 
@@ -633,7 +631,7 @@ class AgentListScreen(BaseScreen[None]):
 
         line = self.selection.get_selected_entry_or_raise()
         machine = self.selection.selected_agent_machine_state
-        self.app.push_screen(PromptQueueDialog(machine, line.agent.queue_key, line.name))
+        self.app.push_screen(PromptQueueDialog(machine, line))
 
     def action_locks(self) -> None:
         from sot_tui.screens.locks import LocksScreen

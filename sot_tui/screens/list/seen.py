@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import MarkTurnSeen
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
@@ -57,7 +56,7 @@ class SeenWorkTracker:
         if line.mark.unseen:
             window_state.update_agent_marks(identity, unseen=False)
         if line.agent.has_unseen_result(window_state.now()):
-            outcome = await window_state.client.run_command(MarkTurnSeen(line.agent.wire_key))
+            outcome = await window_state.mark_turn_seen(line.agent)
             if not outcome.good:
                 self._history = [other for other in self._history if other != identity]
             if not (outcome.good and line.agent.is_local):  # for another machine, this is only a request

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.engine.client import (
     CommandOutcome,
     DismissFinishedMerge,
-    MarkTurnSeen,
     PlanMergeUndo,
     UndoMerge,
     format_command_failure,
@@ -15,8 +14,8 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.prompts.recipients import recipient_for_agent
-from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_prompt_or_message
+from sot_tui.screens.prompts.recipients import can_write_to
+from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_to_agent
 
 if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
@@ -30,7 +29,7 @@ def explain_why_fix_cannot_be_requested(machine: WindowState, agent: str, *, has
     if not has_prompt:
         return NOTHING_TO_FIX
     line = machine.find_agent_list_entry(agent)
-    return "" if line and recipient_for_agent(line) else "This agent can no longer be prompted"
+    return "" if line and can_write_to(line) else "This agent can no longer be prompted"
 
 
 async def send_fix_prompt(
@@ -40,10 +39,8 @@ async def send_fix_prompt(
     line = machine.find_agent_list_entry(agent)
     if line is None:
         return CommandOutcome.failure(f"Not sent: {AGENT_REMOVED_MESSAGE}")
-    if line.agent.has_unseen_result(machine.now()):
-        # Before sending, because the agent may finish again immediately.
-        await machine.client.run_command(MarkTurnSeen(line.agent.wire_key))
-    sent = await send_prompt_or_message(machine, recipient_for_agent(line), prompt, source)
+    await machine.mark_turn_seen(line.agent)  # before sending, because the agent may finish again immediately
+    sent = await send_to_agent(machine, line, prompt, source)
     if not sent.good:
         return CommandOutcome.failure(format_command_failure("sent", sent.sentence, sent.code))
     failure = find_unresolved_merge(machine.fleet.merges, line.agent.id)

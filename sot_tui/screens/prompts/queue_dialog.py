@@ -23,6 +23,7 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import PromptQueue, QueuedPrompt
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.messages.drafts import Draft
@@ -49,9 +50,9 @@ class PromptQueueDialog(Dialog[None]):
     PromptQueueDialog #message { padding: 0; }
     """
 
-    def __init__(self, window_state: WindowState, target: str, name: str) -> None:
+    def __init__(self, window_state: WindowState, line: AgentListEntry) -> None:
         super().__init__(window_state)
-        self._target, self._agent_name = target, name
+        self._target, self._agent_name = line.agent.queue_key, line.name
         self._list = LineList(self._paint_entry, id="queued")
         self._preview = TextViewer(id="queued-text")
         self._box = PromptBox(

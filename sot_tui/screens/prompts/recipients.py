@@ -23,6 +23,11 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
+def can_write_to(line: AgentListEntry) -> bool:
+    """Return whether an agent accepts prompts or mail."""
+    return line.agent.accepts_prompts or line.agent.is_registered
+
+
 def recipient_for_agent(line: AgentListEntry) -> str:
     """Return the recipient id for writing to an agent: its prompt queue's key or, without a queue, its mail address.
 

@@ -11,13 +11,19 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.client import CommandOutcome, SendMessage, SendPrompt, SendPromptResult, format_command_failure
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.screens import show
-from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient
+from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient, recipient_for_agent
 
 if TYPE_CHECKING:
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
 AGENT_REMOVED_MESSAGE = "it is no longer in the list"
+
+
+async def send_to_agent(window_state: WindowState, line: AgentListEntry, text: str, source: str) -> SendPromptResult:
+    """Like `send_prompt_or_message`, for a text that is not a draft."""
+    return await send_prompt_or_message(window_state, recipient_for_agent(line), text, source)
 
 
 async def send_prompt_or_message(window_state: WindowState, recipient: str, text: str, source: str) -> SendPromptResult:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import MarkTurnSeen, PullRequestJobProgress, WaitForPullRequestJob
+from sot_tui.engine.client import PullRequestJobProgress, WaitForPullRequestJob
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,5 +38,5 @@ async def run_pull_request_job(
 async def mark_finished_turn_seen(window_state: WindowState, key: str) -> None:
     """Mark an agent's finished turn as seen, since the user has acted on it."""
     line = window_state.find_agent_list_entry(key)
-    if line and line.agent.has_unseen_result(window_state.now()):
-        await window_state.client.run_command(MarkTurnSeen(line.agent.wire_key))
+    if line:
+        await window_state.mark_turn_seen(line.agent)

@@ -169,7 +169,7 @@ class AgentPane(Horizontal):
     @on(TerminalView.NoScrollback)
     def _switch_to_conversation_on_scroll(self, event: TerminalView.NoScrollback) -> None:
         if self._line and not self.shows_conversation:
-            self._scrolled_back = self._line.key_with_machine_prefix
+            self._scrolled_back = self._line.identity
             self._choose_terminal_or_transcript()
         self.conversation.move_by_lines(event.lines)
 
@@ -181,7 +181,7 @@ class AgentPane(Horizontal):
     def _choose_terminal_or_transcript(self) -> None:
         line = self._line
         transcript = None if self._window_state.outage else transcript_for_agent(self._window_state, line)
-        if line is None or line.key_with_machine_prefix != self._scrolled_back or self.view.is_typing:
+        if line is None or line.identity != self._scrolled_back or self.view.is_typing:
             self._scrolled_back = ""
         if line and transcript and line.agent.row:
             # A dialog that only keys can answer is read on the terminal itself.
@@ -435,7 +435,7 @@ class AgentPane(Horizontal):
 
     def _format_recent_messages(self, line: AgentListEntry, width: int) -> Content:
         """Return an agent's latest messages. They are reloaded when the agent or its mail changes."""
-        key, mail = line.key_with_machine_prefix, line.agent.mail
+        key, mail = line.identity, line.agent.mail
         if self.display and line.agent.is_registered and self._recent_messages_key != (key, mail):
             self._recent_messages_key = (key, mail)
             self._load_recent_messages(line)
@@ -447,7 +447,7 @@ class AgentPane(Horizontal):
     async def _load_recent_messages(self, line: AgentListEntry) -> None:
         client = self._window_state.machine_state_for_entry(line).client
         self._recent_messages = (
-            line.key_with_machine_prefix,
+            line.identity,
             (await client.run_command(ReadInbox(line.agent.address, newest=RECENT_MESSAGES))).letters,
         )
         self._redraw_pane()
