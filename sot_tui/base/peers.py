@@ -47,6 +47,10 @@ def get_peer_pid(connection: SocketLike) -> int:
     return int(struct.unpack("3i", data)[0])
 
 
+class OtherUserError(PermissionError):
+    """A socket's peer runs as another OS user."""
+
+
 def is_peer_same_user(connection: SocketLike) -> bool:
     """Return whether the peer runs as the same OS user as this process."""
     return get_peer_uid(connection) == os.geteuid()
@@ -55,7 +59,7 @@ def is_peer_same_user(connection: SocketLike) -> bool:
 def require_peer_is_same_user(connection: SocketLike) -> None:
     """Raise OSError unless the peer runs as the same OS user. Call this before sending or reading anything."""
     if not is_peer_same_user(connection):
-        raise PermissionError(errno.EACCES, OTHER_USER_MESSAGE)
+        raise OtherUserError(errno.EACCES, OTHER_USER_MESSAGE)
 
 
 def is_loopback_peer_other_user(caller: tuple[str, int], listener: tuple[str, int]) -> bool:

@@ -409,7 +409,9 @@ class NotifyServer:
             return
         self._accepted.append(_EventAwaitingPush(self._clock.monotonic(), reading.peer, frame, key, token))
         self._send_ack(reading.peer, frames.ACCEPTED)
-        self._log(_format_log_line("notify frame accepted", frame))
+        event = frame.event
+        is_degraded = event.kind == events.COMPLETION and not (event.session_id and event.completion_id)
+        self._log(_format_log_line("notify frame accepted" + " degraded" * is_degraded, frame))
 
     def _reject_timed_out_requests(self) -> None:
         if not self._incoming:
@@ -487,9 +489,6 @@ class NotifyServer:
 
 def _format_log_line(message: str, frame: NotifyRequestFrame) -> str:
     event = frame.event
-    is_degraded = event.kind == events.COMPLETION and not (event.session_id and event.completion_id)
-    if is_degraded and message == "notify frame accepted":
-        message += " degraded"
     names = ("harness", "session_id", "kind", "completion_id", "source_event")
     # Values are quoted as JSON, so that a session id cannot forge log fields.
     return " ".join([f'msg="{message}"', *(f"{name}={json.dumps(getattr(event, name))}" for name in names)])

@@ -68,6 +68,7 @@ class TerminalRequestFailure(NamedTuple):
     outcome_unknown: bool = False
     """Whether the request may have been carried out anyway."""
     is_unknown_op: bool = False
+    is_handle_taken: bool = False
 
 
 def find_daemon(
@@ -229,5 +230,9 @@ def _send_daemon_request(
     if isinstance(answer, wire.NoResponse):
         return TerminalRequestFailure(answer.reason, outcome_unknown=not answer.unsent)
     if answer.error_message:
-        return TerminalRequestFailure(answer.error_message, is_unknown_op=answer.is_unknown_op)
+        return TerminalRequestFailure(
+            answer.error_message,
+            is_unknown_op=answer.is_unknown_op,
+            is_handle_taken=answer.error_code == "handle_in_use",
+        )
     return answer.payload

@@ -36,7 +36,7 @@ START_TIMEOUT_VARIABLE = "SOT_COMM_SPAWN_CAPSULE_WAIT"
 """The environment variable that sets how long to wait for a new row to become ready."""
 DEFAULT_START_SECS = 90.0
 HANDLE_TAKEN_SUFFIX = "is the handle of another row"
-"""The end of the daemon's error when a derived handle is taken. The next handle is then tried."""
+"""The end of the daemon's error when a handle is taken. Released clients test it, so it must not change."""
 
 
 class SpawnRequest(NamedTuple):
@@ -105,11 +105,7 @@ def spawn_agent(
         if not isinstance(plan, SpawnPlan):
             return plan._replace(notes=daemon.notes)
         row_id = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
-        if (
-            not attempts_left
-            or not isinstance(row_id, TerminalRequestFailure)
-            or not row_id.reason.endswith(HANDLE_TAKEN_SUFFIX)
-        ):
+        if not attempts_left or not isinstance(row_id, TerminalRequestFailure) or not row_id.is_handle_taken:
             break
     if isinstance(row_id, TerminalRequestFailure):
         return _make_spawn_failure(row_id, daemon.notes)

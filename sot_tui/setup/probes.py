@@ -21,6 +21,7 @@ from sot_tui.wire.endpoints import UnixEndpoint
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
+    from sot_tui.wire.client import NoResponse
     from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 
 
@@ -80,10 +81,10 @@ def read_host_name(home: CommHome) -> tuple[str, str]:
         return "", error.message
 
 
-def ping_daemon(home: CommHome, host: str, endpoint: str) -> str:
-    """Ping the local daemon. Return why it did not answer, or "" if it did or none is listening."""
+def ping_daemon(home: CommHome, host: str, endpoint: str) -> NoResponse | None:
+    """Ping the local daemon. Return why it did not answer, or None if it did or none is listening."""
     if not isinstance(endpoints.parse_endpoint(endpoint), UnixEndpoint):
-        return ""
+        return None
     from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is listening)
 
     answer = wire.send_request(
@@ -94,7 +95,7 @@ def ping_daemon(home: CommHome, host: str, endpoint: str) -> str:
         {},
         DAEMON_TIMEOUT_SECS,
     )
-    return answer.reason if isinstance(answer, wire.NoResponse) else ""
+    return answer if isinstance(answer, wire.NoResponse) else None
 
 
 def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:

@@ -31,8 +31,8 @@ def bridge_to_daemon_socket(home: CommHome, path: str, source: int = 0, target: 
     Return an error message, or "" after a clean close.
     """
     connection = wire.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
-    if isinstance(connection, str):
-        return connection or f"{path}: nobody answers there"
+    if isinstance(connection, wire.NoResponse):
+        return connection.reason or f"{path}: nobody answers there"
     try:
         connection.setblocking(False)
         return _copy_until_closed(connection, source, target)

@@ -36,6 +36,8 @@ RESPONSE_TIMEOUT_SECS = 10.0
 
 See docs/reference/socket.md.
 """
+HELLO_REFUSED = "hello refused: "
+"""The protocol prescribes these words (RES-03). They are also all that a daemon reports about a refused link."""
 NOT_LISTENING = "no daemon is listening (`sotd run` starts one)"
 
 _CHUNK = 1 << 16
@@ -100,6 +102,9 @@ class NoResponse(NamedTuple):
     reason: str
     """The error message to show to the user."""
     unsent: bool = False
+    hello_refused: bool = False
+    other_user: bool = False
+    """Whether another OS account listens on the socket."""
 
 
 class DaemonFrame(NamedTuple):
@@ -180,8 +185,8 @@ def send_request(
     no_response = f"{daemon_name} did not answer at {endpoint}"
     deadline = clock.monotonic() + timeout
     transport = _open_transport(clock, endpoint, deadline)
-    if isinstance(transport, str):
-        return NoResponse(f"{no_response}: {transport}" if transport else no_response, unsent=True)
+    if isinstance(transport, NoResponse):
+        return transport._replace(reason=": ".join(filter(None, (no_response, transport.reason))), unsent=True)
     reason, response = "", None
     try:
         transport.send(_encode_hello_for_endpoint(identity, endpoint) + request, max(0.0, deadline - clock.monotonic()))
@@ -235,7 +240,7 @@ def _read_until_response(frames: Iterator[DaemonFrame], op: str) -> DaemonRespon
             if frame.op == op:
                 return answer
             if frame.op == "hello" and answer.error_message:
-                refused = NoResponse(f"hello refused: {answer.error_message}")
+                refused = NoResponse(HELLO_REFUSED + answer.error_message, hello_refused=True)
                 if answer.error_code != "protocol_mismatch":
                     break
     except OSError:
@@ -300,25 +305,26 @@ def _describe_os_error(error: OSError) -> str:
 # Transports
 
 
-def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport | str:
-    """Connect to an endpoint. Return an error message on failure."""
+def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport | NoResponse:
     address = endpoints.parse_endpoint(endpoint)
     if address is None:
-        return "this version cannot dial it"
+        return NoResponse("this version cannot dial it")
     if isinstance(address, SshEndpoint):
         if os.environ.get(NO_PROGRAMS_VARIABLE):
-            return "a command that was let out of Codex' sandbox starts no ssh; use sot-tui relay, with approval"
+            return NoResponse(
+                "a command that was let out of Codex' sandbox starts no ssh; use sot-tui relay, with approval"
+            )
         try:
             return _SshTransport(clock, address)
         except OSError as error:
-            return f"ssh could not be started: {_describe_os_error(error)}"
+            return NoResponse(f"ssh could not be started: {_describe_os_error(error)}")
     connection = connect_unix_socket(clock, address.path, deadline)
-    if isinstance(connection, str):
+    if isinstance(connection, NoResponse):
         return connection
     with suppress(OSError):
         if stopped := format_advice_if_engine_suspended(peers.get_peer_pid(connection)):
             connection.close()
-            return stopped
+            return NoResponse(stopped)
     return _SocketTransport(connection)
 
 
@@ -350,10 +356,10 @@ class _SocketTransport:
         return ""
 
 
-def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | str:
+def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | NoResponse:
     """Connect to a Unix socket and check that the listener runs as the same user.
 
-    Return an error message on failure, in which case nothing was sent.
+    On failure, nothing was sent.
     """
     # Importing `socket` builds enums of hundreds of constants, which adds half to the interpreter's startup time.
     import _socket  # noqa: PLC0415  (most verbs never connect)
@@ -374,9 +380,10 @@ def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | st
     except (OSError, ValueError) as error:
         connection.close()
         if isinstance(error, FileNotFoundError | ConnectionRefusedError):  # stopped or killed
-            return f"{path}: {NOT_LISTENING}"
+            return NoResponse(f"{path}: {NOT_LISTENING}", unsent=True)
         reason = _describe_os_error(error) if isinstance(error, OSError) else str(error)
-        return f"{path}: {reason}" if reason else ""
+        other_user = isinstance(error, peers.OtherUserError)
+        return NoResponse(f"{path}: {reason}" if reason else "", unsent=True, other_user=other_user)
     return connection
 
 

@@ -45,7 +45,7 @@ def connect_to_engine(home: CommHome, environ: Mapping[str, str]) -> socket | No
 
     path = paths.answer_socket_path(paths.tui_state_folder(environ))
     connection = client.connect_unix_socket(home.clock, path, home.clock.monotonic() + CONNECT_SECS)
-    if isinstance(connection, str):
+    if isinstance(connection, client.NoResponse):
         return None
     try:
         if daemon_lock.is_daemon_lock_held_by_process(home, environ, peers.get_peer_pid(connection)):

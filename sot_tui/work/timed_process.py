@@ -31,6 +31,13 @@ def run_with_timeout(
     return code, out, err.decode("utf-8", "replace").strip()
 
 
+_GIT_USAGE_CODE = 129
+
+
+class GitUsageError(UnreadableError):
+    """Git does not know an option, so it is too old."""
+
+
 class GitReader:
     """Runs git commands that leave the repository unchanged, in one folder and under one shared deadline."""
 
@@ -55,7 +62,8 @@ class GitReader:
             raise UnreadableError(f"git could not be run: {error.strerror}") from error
         errors = [line.partition(" ")[2] for line in stderr.split("\n") if line.startswith(("fatal:", "error:"))]
         if code not in {0, 1} or (code and errors):
-            raise UnreadableError(errors[0] if errors else f"git {args[0]} ended with {code}")
+            failure = GitUsageError if code == _GIT_USAGE_CODE else UnreadableError
+            raise failure(errors[0] if errors else f"git {args[0]} ended with {code}")
         return out
 
     def read_output_text(self, *args: str) -> str:

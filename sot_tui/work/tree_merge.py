@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work.timed_process import GitUsageError
 
 if TYPE_CHECKING:
     from sot_tui.work.timed_process import GitReader
@@ -42,8 +43,9 @@ def merge_trees(reader: GitReader, base_commit: str, ours: str, theirs: str) -> 
             "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", first, second
         )
     except UnreadableError as error:
-        is_old_git = error.message.endswith("ended with 129") or "--write-tree" in error.message
-        raise UnreadableError(NEEDS_NEWER_GIT if is_old_git else error.message) from error
+        if isinstance(error, GitUsageError) or "--write-tree" in error.message:  # git's own words
+            raise GitUsageError(NEEDS_NEWER_GIT) from error
+        raise
     tree, *conflicts = output.removesuffix("\0").split("\0")
     if not tree:
         raise UnreadableError("git merge-tree gave no result")

@@ -257,7 +257,7 @@ async def _await_hello_response(connection: PeerConnection) -> str | None:
         if not isinstance(frame.payload, dict):
             return "the hub's answer to the hello is no object"
         error = wire.DaemonResponse(frame.payload).error_message
-        return f"hello refused: {error}" if error else None
+        return wire.HELLO_REFUSED + error if error else None
 
 
 class _LinkPinger:

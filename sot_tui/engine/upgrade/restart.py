@@ -279,7 +279,7 @@ def _get_socket_listener_pid(home: CommHome, environ: Mapping[str, str]) -> int 
     connection = wire.connect_unix_socket(
         home.clock, endpoints.local_socket_path(home, environ), home.clock.monotonic() + _QUERY_SECS
     )
-    if isinstance(connection, str):
+    if isinstance(connection, wire.NoResponse):
         return None
     try:
         return peers.get_peer_pid(connection)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import about, machine_name, paths, peers
+from sot_tui.base import about, machine_name, paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -128,24 +128,26 @@ def assess_hosts_file(
     )
 
 
-def assess_daemon(endpoint: str, notes: Sequence[str], ping_error: str = "", pid: str = "") -> DoctorFinding:
+def assess_daemon(
+    endpoint: str, notes: Sequence[str], ping_error: wire.NoResponse | None = None, pid: str = ""
+) -> DoctorFinding:
     """Report whether the local daemon answers. It is fine if no daemon runs, since local messages need none.
 
     `ping_error` is why a listening daemon did not answer, and `pid` is the process that holds the daemon lock.
     """
     if notes:
         return DoctorFinding(FindingLevel.FAULT, "daemon", notes[0], "unset SOT_SPAWN_ENDPOINT")
-    if ping_error.startswith("hello refused"):  # its message already says what to change
+    if ping_error and ping_error.hello_refused:  # its message already says what to change
         return DoctorFinding(
-            FindingLevel.WARN, "daemon", f"{endpoint} refuses this client: {ping_error}", "sot-tui info"
+            FindingLevel.WARN, "daemon", f"{endpoint} refuses this client: {ping_error.reason}", "sot-tui info"
         )
-    if ping_error.endswith(peers.OTHER_USER_MESSAGE):
+    if ping_error and ping_error.other_user:
         return DoctorFinding(
-            FindingLevel.FAULT, "daemon", ping_error, f"ls -l {quote_for_shell(endpoint.removeprefix('unix:'))}"
+            FindingLevel.FAULT, "daemon", ping_error.reason, f"ls -l {quote_for_shell(endpoint.removeprefix('unix:'))}"
         )
     if ping_error:  # a stopped process handles SIGTERM only after SIGCONT
         step = f"kill -CONT {pid}; kill {pid}" if pid else "pgrep -af 'sotd|sot-tui'"
-        return DoctorFinding(FindingLevel.FAULT, "daemon", f"{endpoint} does not answer: {ping_error}", step)
+        return DoctorFinding(FindingLevel.FAULT, "daemon", f"{endpoint} does not answer: {ping_error.reason}", step)
     if endpoint:
         return DoctorFinding(FindingLevel.OK, "daemon", f"running at {endpoint}")
     return DoctorFinding(FindingLevel.OK, "daemon", "not running; it starts when you open the dashboard")
@@ -226,7 +228,7 @@ def _assess_link_to_hub(hub: str, standing: LinkStatus, host: tuple[str, int]) -
         return DoctorFinding(FindingLevel.WARN, "link", f"connecting to {hub}", "sot-tui doctor")
     retry = f"next try in {standing.next_try_s} s" if standing.next_try_s else "trying again now"
     fact = f"disconnected from {hub} for {age}: {standing.why}; {retry}"
-    if standing.why.startswith("hello refused"):
+    if standing.why.startswith(wire.HELLO_REFUSED):
         return DoctorFinding(FindingLevel.FAULT, "link", fact, f"ssh -- {quote_for_shell(hub)} sot-tui doctor")
     target, bridge = wire.build_ssh_bridge_command(SshEndpoint(hub, ""), shared=())[-2:]
     return DoctorFinding(

@@ -44,7 +44,7 @@ def check_host_name_and_user_address(subject: DoctorCheckInputs) -> list[DoctorF
     """Check the machine's name and the user's address."""
     host, settings = subject.host, subject.settings
     if not host:
-        return [assess_host_name(host, subject.host_error)]
+        return [assess_host_name(host, subject.host_error, is_from_variable=bool(os.environ.get("SOT_SELF_HOST")))]
     return [
         assess_host_name(host, ""),
         assess_user_address(
@@ -141,10 +141,10 @@ def assess_clock(now: float, newest: Sequence[TimestampFromOtherProcess]) -> Doc
     return DoctorFinding(FindingLevel.FAULT, what, f"{fact}; running agents may look offline", "timedatectl status")
 
 
-def assess_host_name(host: str, error: str) -> DoctorFinding:
+def assess_host_name(host: str, error: str, *, is_from_variable: bool = False) -> DoctorFinding:
     if error:
         return DoctorFinding(
-            FindingLevel.FAULT, "host", error, "unset SOT_SELF_HOST" if "SOT_SELF_HOST=" in error else "hostname"
+            FindingLevel.FAULT, "host", error, "unset SOT_SELF_HOST" if is_from_variable else "hostname"
         )
     return DoctorFinding(FindingLevel.OK, "host", host)
 

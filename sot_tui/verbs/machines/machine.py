@@ -14,7 +14,7 @@ from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import bridge, endpoints
 from sot_tui.wire.machines import adding, installing, ssh, stored
-from sot_tui.wire.machines.status import MachineUnreachable, NotInstalledOnMachine
+from sot_tui.wire.machines.status import LoginFailed, MachineUnreachable, NotInstalledOnMachine
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -93,7 +93,7 @@ def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> in
         try:
             added = connect_and_add_machine(install=install)
         except NotInstalledOnMachine as error:
-            problem = f"{machine.name}: {error.message.partition(';')[0]}"
+            problem = f"{machine.name}: {error.problem}"
             if install or not (is_interactive and _confirm_install(problem)):
                 advice = error.message if install else f"{problem}; add --install to install this version there"
                 raise RefusedError(f"{advice}. {machine.name} was not added") from error
@@ -104,7 +104,7 @@ def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> in
                 added = connect_and_add_machine(install=True)
     except MachineUnreachable as error:
         advice = "" if is_interactive else " in a terminal"
-        reason = error.message.replace(f"; log in with `sot-tui machine add {machine.target}`", f"; try again{advice}")
+        reason = f"{error.problem}; try again{advice}" if isinstance(error, LoginFailed) else error.message
         raise RefusedError(f"{machine.name} was not added: {reason}") from error
     print_result(f"Added {added.machine.name} (sot-tui {added.version}). Its agents are now in your list")
     return ExitCode.OK

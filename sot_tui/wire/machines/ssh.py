@@ -143,15 +143,15 @@ def build_ssh_exit_error(machine: RemoteMachine, code: int | None, stderr: bytes
     text = stderr.decode("utf-8", "replace")
     add = f"`sot-tui machine add {machine.target}`"
     if code == NOT_FOUND:
-        return NotInstalledOnMachine(f"sot-tui is not installed there; {add} installs it")
+        return NotInstalledOnMachine("sot-tui is not installed there", f"{add} installs it")
     if code == 2 and "there is no command 'machine'" in text:
-        return NotInstalledOnMachine(f"its sot-tui is too old to show its agents here; {add} upgrades it")
+        return NotInstalledOnMachine("its sot-tui is too old to show its agents here", f"{add} upgrades it")
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     reason = (
         sanitize_line(lines[-1].removeprefix("ssh: ").removeprefix("sot-tui: "), _MAX_REASON_CHARS) if lines else ""
     )
     if code == SSH_FAILED and re.search("Permission denied|Host key verification failed", text):
-        return LoginFailed(f"{reason.rstrip('.')}; log in with {add}")
+        return LoginFailed(reason.rstrip("."), f"log in with {add}")
     return MachineUnreachable(reason or "the connection was closed")
 
 
@@ -159,8 +159,8 @@ def build_daemon_too_old_error(machine: RemoteMachine, version: str) -> MachineN
     """Return the error for a daemon that answers, but cannot serve a dashboard on another machine."""
     return NotInstalledOnMachine(
         f"its background service ({sanitize_line(version, 60) or 'unknown version'}) "
-        "is too old to show its agents here; "
-        f"run `sot-tui machine add {machine.target}`, and close any old dashboard there"
+        "is too old to show its agents here",
+        f"run `sot-tui machine add {machine.target}`, and close any old dashboard there",
     )
 
 

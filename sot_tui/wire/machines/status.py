@@ -39,6 +39,11 @@ class MachineStatus(NamedTuple):
 class MachineUnreachable(RefusedError):
     """A machine's daemon could not be reached, or the connection to it broke."""
 
+    def __init__(self, problem: str, advice: str = "") -> None:
+        super().__init__(f"{problem}; {advice}" if advice else problem)
+        self.problem = problem
+        """The message without its advice."""
+
 
 class LoginFailed(MachineUnreachable):
     """The ssh login was refused, or it needed a prompt, such as for a password or an unknown host key."""

@@ -23,6 +23,10 @@ _URL = re.compile(
 _SSH_CONFIG_TIMEOUT_S = 5
 
 
+class NotOnGitHubError(RefusedError):
+    """The clone has no remote that gh can reach."""
+
+
 class GitRemote(NamedTuple):
     """A git remote, with the GitHub repositories behind its fetch and push URLs."""
 
@@ -82,7 +86,7 @@ class RepositoryRemotes(NamedTuple):
 
 
 def read_repository_remotes(folder: str) -> RepositoryRemotes:
-    """Read a clone's remotes, without using the network. Raises RefusedError if none is on GitHub."""
+    """Read a clone's remotes, without using the network. Raises NotOnGitHubError if none is on GitHub."""
     urls: dict[str, dict[str, list[str]]] = {}
     for name, url, use in re.findall(r"(?m)^(\S+)\t(.*?) \((fetch|push)\)", git.read_output(folder, "remote", "-v")):
         urls.setdefault(name, {"fetch": [], "push": []})[use].append(url)
@@ -95,7 +99,7 @@ def read_repository_remotes(folder: str) -> RepositoryRemotes:
         if by["fetch"] and by["push"]
     ]
     if not any(remote.fetches_from for remote in remotes):
-        raise RefusedError(NOT_ON_GITHUB)
+        raise NotOnGitHubError(NOT_ON_GITHUB)
     entries = (entry.partition("\n") for entry in git.read_nul_separated_output(folder, "config", "-z", "--list"))
     settings = {key: value for key, _, value in entries}
     remotes.sort(

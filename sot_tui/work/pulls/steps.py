@@ -13,7 +13,7 @@ from sot_tui.github.values import DRAFT, FAILED_CHECK, MERGED, OPEN, PullRequest
 from sot_tui.work import gh, remove_worktree
 from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.merge import build, cleanup
-from sot_tui.work.merge.context import MergeResult, MergeStage, MergeStoppedError
+from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merge.merge_log import log_merge_event
 from sot_tui.work.pulls import description, feedback, push, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up_after_merge, plan_pull_request
@@ -92,7 +92,9 @@ def _validate_and_run_pull_request_step(
         context.raise_if_cancelled()
         return MergeResult(ok=True, message=_run_pull_request_step(context, plan, options))
     except MergeStoppedError as stopped:
-        return stopped.result._replace(message=stopped.message.replace("Nothing was merged", "Nothing was changed"))
+        if stopped.result.failure is MergeFailureReason.CANCELLED:
+            return stopped.result._replace(message="Cancelled. Nothing was changed")
+        return stopped.result
     except push.PushRefusedError as refused:
         request = f"Pushing {shown.checkout.branch} was refused. Please fix the cause and commit. Do not push."
         prompt = f"{request} Git, its hook or the server printed:\n\n{feedback.format_as_block_quote(refused.output)}"

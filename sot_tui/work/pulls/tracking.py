@@ -12,7 +12,7 @@ from contextlib import suppress
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.github.cache import CachedRepositoryPullRequests, FolderPullRequestLink, PullRequestCache
-from sot_tui.github.values import MERGED, NO_PULL_REQUEST, NOT_ON_GITHUB, GitHubRepository, PullRequestStatus
+from sot_tui.github.values import MERGED, NO_PULL_REQUEST, GitHubRepository, PullRequestStatus
 from sot_tui.work import gh
 from sot_tui.work.pulls import matching, query, remotes
 
@@ -109,7 +109,7 @@ class PullRequestTracker:
         try:
             self.fetch_pull_request(checkout, remotes.read_repository_remotes(checkout.top))
         except SotError as error:
-            return status if error.message == NOT_ON_GITHUB else status._replace(error=error.message)
+            return status if isinstance(error, remotes.NotOnGitHubError) else status._replace(error=error.message)
         return self.link_folder_to_pull_request(folder, checkout)
 
     def refresh_if_due(self, folder: str, checkout: Checkout, timeout: float = gh.TIMEOUT_S) -> PullRequestStatus:

@@ -15,6 +15,7 @@ from sot_tui.base.text import short_hash
 from sot_tui.work import changes, diff, tree_merge
 from sot_tui.work.review.generated_files import classify_generated_files
 from sot_tui.work.review.values import DiffRange, FileDiff, ReviewDiff
+from sot_tui.work.timed_process import GitUsageError
 
 if TYPE_CHECKING:
     from sot_tui.base.git.status import ChangedFile
@@ -71,7 +72,7 @@ def _build_diff_for_range(
             return ReviewDiff(_diff_snapshot_against_tree(reader, seen.tree, snapshot), is_since_seen=True)
         except UnreadableError as error:
             note = "What you saw last is no longer stored, so this is everything"
-            if error.message == tree_merge.NEEDS_NEWER_GIT:
+            if isinstance(error, GitUsageError):
                 note = f"This is everything: to leave out what you saw before {snapshot.base} moved, {error.message}"
     return ReviewDiff(_attach_patches_to_files(reader, snapshot.fork, snapshot.tree, snapshot.files or ()), note)
 

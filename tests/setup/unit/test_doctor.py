@@ -30,6 +30,7 @@ from sot_tui.setup.checks.machine_checks import TimestampFromOtherProcess
 from sot_tui.setup.checks.notifier_checks import NotificationDiagnostics, NotifierWithDifferentSettings
 from sot_tui.setup.checks.terminal_checks import TerminalCapabilities
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
+from sot_tui.wire.client import NoResponse
 from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 from sot_tui.wire.topology import MachineConfig, MachineTopology, NoRouteToMachine
 from tests.support.fake_system import FakeMachine
@@ -501,7 +502,7 @@ def test_clock_when_the_newest_stamp_is_ahead_then_so_bad(ahead: float, level: F
 
 def test_names_when_they_make_no_sense_then_the_way_to_them() -> None:
     assert of(machine_checks.assess_host_name("box", "")) == (OK, "")
-    assert of(machine_checks.assess_host_name("", "SOT_SELF_HOST='a/b' cannot be ...")) == (
+    assert of(machine_checks.assess_host_name("", "SOT_SELF_HOST='a/b' cannot be ...", is_from_variable=True)) == (
         FAULT,
         "unset SOT_SELF_HOST",
     )
@@ -654,11 +655,11 @@ def test_daemon_and_relay_when_they_are_found_or_not_then_this() -> None:
         FAULT, "daemon", "odd", "unset SOT_SPAWN_ENDPOINT"
     )
     assert daemon_checks.assess_daemon("unix:/r/s", ()) == DoctorFinding(OK, "daemon", "running at unix:/r/s")
-    silent = daemon_checks.assess_daemon("unix:/r/s", (), "no answer within 2s", "7")
+    silent = daemon_checks.assess_daemon("unix:/r/s", (), NoResponse("no answer within 2s"), "7")
     said = "unix:/r/s does not answer: no answer within 2s"
     assert silent == DoctorFinding(FAULT, "daemon", said, "kill -CONT 7; kill 7")
-    assert daemon_checks.assess_daemon("unix:/r/s", (), "no answer within 2s").step.startswith("pgrep ")
-    other = daemon_checks.assess_daemon("unix:/r/s", (), "hello refused: it serves /a", "7")
+    assert daemon_checks.assess_daemon("unix:/r/s", (), NoResponse("no answer within 2s")).step.startswith("pgrep ")
+    other = daemon_checks.assess_daemon("unix:/r/s", (), NoResponse("it serves /a", hello_refused=True), "7")
     assert (other.level, other.step) == (WARN, "sot-tui info"), "one that answers is not to be killed"
     assert daemon_checks.assess_daemon("", ()).fact.startswith("not running; ")
     unset = "unset SOT_RELAY_ENDPOINT SOT_SPAWN_ENDPOINT"

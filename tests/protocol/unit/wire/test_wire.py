@@ -122,7 +122,7 @@ def test_ask_when_the_hello_is_refused_then_it_stops_at_once(peer: ScriptedDaemo
     peer.hello = TWO_ACCOUNTS
     peer.closes_at_hello = closes
     peer.hold = threading.Event()  # an answer that would come is not waited for
-    assert ask(peer) == NoResponse("hello refused: this host has said hello as two OS accounts")
+    assert ask(peer) == NoResponse("hello refused: this host has said hello as two OS accounts", hello_refused=True)
 
 
 def test_ask_when_an_older_daemon_refuses_and_serves_then_the_answer_decides(peer: ScriptedDaemon) -> None:
@@ -137,7 +137,9 @@ def test_ask_when_the_protocol_is_refused_and_nothing_follows_then_hello_refused
     peer.hello = MISMATCH
     peer.closes_at_hello = closes
     peer.answers["ping"] = None
-    assert ask(peer, seconds=60.0 if closes else 4.0) == NoResponse(f"hello refused: {MISMATCH['error']}")
+    assert ask(peer, seconds=60.0 if closes else 4.0) == NoResponse(
+        f"hello refused: {MISMATCH['error']}", hello_refused=True
+    )
 
 
 def test_ask_when_nothing_comes_then_the_window_ends_it(peer: ScriptedDaemon) -> None:
@@ -221,6 +223,7 @@ def test_ask_when_another_account_listens_then_not_a_byte_is_sent(
         f"the daemon did not answer at {peer.endpoint}: {peer.path}: not connecting: another OS account listens on "
         "this socket",
         unsent=True,
+        other_user=True,
     )
     assert not peer.received_bytes
 
@@ -418,7 +421,7 @@ def test_connected_when_its_queue_is_full_and_the_window_is_over_then_it_waits_n
         listener.bind(str(path))
         listener.listen(0)
         other.connect(str(path))
-        assert isinstance(wire.connect_unix_socket(clock, str(path), clock.monotonic()), str)
+        assert isinstance(wire.connect_unix_socket(clock, str(path), clock.monotonic()), NoResponse)
         assert clock.slept == []
 
 
