@@ -94,6 +94,7 @@ def test_needs_and_answer_when_an_agent_asks_there_then_only_the_user_answers_it
     listed = json.loads(laptop("list", "--json").stdout)
     assert [(one["listed_as"], one["state"]) for one in listed["sessions"]] == [("api@atlas", "blocked")]
     assert listed["counts"]["needs_you"] == 1
+    assert listed["sessions"][0]["git"] is None
     assert "blocked" in laptop("wait", "api@atlas", code=4).stdout
     assert "only a person" in laptop("answer", need["id"], "1", code=1, below=AS_AN_AGENT).stderr
     assert not hook.has_finished()

@@ -104,7 +104,9 @@ def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply])
     """Combine the local `list --json` output with other machines' replies. Agents that need the user come first."""
     if not replies:
         return local
-    combined = {key: [{**one, "machine": None} for one in local[key]] for key in ("agents", "sessions", "planned", "needs_you")}
+    combined = {
+        key: [{**one, "machine": None} for one in local[key]] for key in ("agents", "sessions", "planned", "needs_you")
+    }
     counts = dict(local["counts"])
     shared = {(agent["handle"], agent["host"]): agent for agent in combined["agents"] if not agent["here"]}
     for reply in replies:
@@ -115,7 +117,7 @@ def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply])
                     twin["machine"] = name
                     already_listed.add(agent["handle"])
                     continue
-                labelled = {"listed_as": f"{agent['listed_as']}@{name}", "here": False, "machine": name}
+                labelled = {"listed_as": f"{agent['listed_as']}@{name}", "here": False, "machine": name, "git": None}
                 combined[key].append(agent | labelled)
                 if isinstance(counts.get(agent["state"]), int):
                     counts[agent["state"]] += 1
