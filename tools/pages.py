@@ -29,7 +29,7 @@ _SETTINGS_HEAD = """\
 # Settings
 
 `$XDG_CONFIG_HOME/sot/tui.toml`, or `~/.config/sot/tui.toml` when the variable is not set. The file is optional.
-"Open settings" in the palette (`^p`) opens it in your editor, and first creates it with examples if it is missing.
+`,` opens it in your editor, and first creates it with examples if it is missing.
 Otherwise sot-tui never writes it. `sot-tui info` prints every setting with its value and source.
 
 An unknown key, a value of the wrong type or an unreadable file causes one warning, in `sot-tui doctor` and on the
@@ -75,7 +75,8 @@ are [settings](settings.md).
 
 ## Changing keys
 
-Name the action in the `[keys]` table of your [settings](settings.md). The tables below list the names.
+Name the action in the `[keys]` table of your [settings](settings.md). The tables below list the names, as does
+`sot-tui info --keys`.
 The help, the key line and the messages follow as soon as you save.
 
 ```toml
@@ -89,7 +90,8 @@ send = "ctrl+s"
 new_line = "enter"
 ```
 
-- Your keys replace the action's default keys, which become free for other actions.
+- Your keys replace the action's default keys, which become free for other actions. If you repeat a default key that
+  another screen uses otherwise, the action keeps its own default there.
 - A key is a character (`x` and `X` differ), `f1` to `f20`, `enter`, `esc`, `tab`, `space`, `backspace`, `delete`,
   `insert`, `home`, `end`, `pageup`, `pagedown`, `up`, `down`, `left` or `right`, after any of `ctrl+`, `alt+` and
   `shift+`. `^x`, `C-x` and `<c-x>` work too. Not every terminal sends every combination.
@@ -99,6 +101,15 @@ new_line = "enter"
 - Where you type text, keys that type or edit cannot be bound. There, `open_editor = "i"` leaves `^o` in place.
 - `answer` takes ten keys: for No, and then for answers 1 to 9. `back` and `command_palette` cannot be unbound.
 - The editing keys of text fields, and the keys inside the palette, are fixed.
+"""
+_MAIN_CONTEXTS = tuple(actions.KeyContext[name] for name in ("EVERYWHERE", "LISTS", "AGENTS", "CHANGES", "MERGE"))
+_OTHER_KEYS_HEAD = """
+## Other screens
+
+The help on each screen, and `sot-tui info --keys`, say what these actions do.
+
+| Where | Table | Actions and keys |
+|---|---|---|
 """
 _KEYS_FOOT = """
 `make docs` generates this page from `sot_tui/keys/table.py`.
@@ -163,11 +174,15 @@ def _format_toml_value(value: str | float) -> str:
 
 
 def render_keys_page() -> str:
-    """Return the text of keys.md: the global keys, then those of each screen."""
-    contexts = dict.fromkeys(
-        [actions.KeyContext.EVERYWHERE, actions.KeyContext.LISTS, *(action.where for action in actions.TABLE)]
-    )
-    return _KEYS_HEAD + "".join(_format_key_section(context) for context in contexts) + _KEYS_FOOT
+    """Return the text of keys.md: a section for each main screen, and a row for each other one."""
+    others = dict.fromkeys(action.where for action in actions.TABLE if action.where not in _MAIN_CONTEXTS)
+    sections, rows = map(_format_key_section, _MAIN_CONTEXTS), map(_format_key_row, others)
+    return "".join((_KEYS_HEAD, *sections, _OTHER_KEYS_HEAD, *rows, _KEYS_FOOT))
+
+
+def _format_key_row(context: actions.KeyContext) -> str:
+    keys = ", ".join(f"{action.name} {_format_action_keys(action)}" for action in actions.actions_for_context(context))
+    return f"| {context.value} | `[keys.{get_section_name_for_key_context(context)}]` | {keys} |\n"
 
 
 def _format_key_section(context: actions.KeyContext) -> str:

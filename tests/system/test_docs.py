@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from tools.live import KNOWN
+
 ROOT = Path(__file__).parents[2]
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 _TEST_INPUT = (ROOT / "tests" / "data", ROOT / "tests/answers/questions", ROOT / "tests" / "compat" / "data")
@@ -54,6 +56,12 @@ def test_pages_when_compared_with_the_products_tables_then_they_say_the_same() -
     command = [sys.executable, str(ROOT / "tools" / "pages.py"), "--check"]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     assert (ran.returncode, ran.stdout) == (0, "")
+
+
+def test_versions_when_the_live_tests_pin_an_agent_then_the_table_names_that_version() -> None:
+    page = (ROOT / "docs/reference/versions.md").read_text(encoding="utf-8").lower()
+    tested = dict(re.findall(r"(?m)^\| (\w+)[^|]*\| tested with (\S+)", page))
+    assert {agent: tested.get(agent) for agent in KNOWN} == KNOWN
 
 
 def test_folders_when_they_hold_code_or_pages_then_none_has_more_than_thirty_files() -> None:

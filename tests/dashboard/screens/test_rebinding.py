@@ -81,8 +81,7 @@ async def test_palette_when_settings_are_opened_then_the_file_is_created_and_the
     async def edit(_app, _command, name):
         assert (name, "# [keys]" in path.read_text()) == (str(path), True)
         assert tomllib.loads(path.read_text()) == {}
-        listed = " ".join(path.read_text().split())
-        assert all(words in listed for words in ("[keys.in_agents]", "# new_agent n Start", "# first home g "))
+        assert "sot-tui info --keys" in path.read_text()
         path.write_text('[keys]\nnew_agent = "s"\n')
         return ""
 
