@@ -3,10 +3,17 @@
 from __future__ import annotations
 
 import re
+from itertools import count
 
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
 _SUBJECT_CHARS = 72
+_NUMBERED_STEM_CHARS = 36
+"""Leaves room for a number within the 40 characters of a worktree's name."""
 _POLITE_OPENING = re.compile(
     r"(?i)^(?:(?:hi|hey|hello|ok|okay|now|please|pls|kindly|just|(?:can|could|would|will) (?:you|we)|let['’]?s|help me"
     r"|go ahead and|(?:i|we)(?: want| need| would like|['’]d like)(?: you)? to|(?:we|you) should|try to)[\s,!:]+)+"
@@ -29,6 +36,12 @@ def make_worktree_name(text: str) -> str:
     words = re.findall(r"[a-z0-9]+", "".join(char for char in decomposed if not unicodedata.combining(char)))
     telling = [word for word in words if not _FILLER.fullmatch(word)] or words
     return "-".join(word[:12] for word in telling[:3])
+
+
+def make_unique(stem: str, taken: Collection[str]) -> str:
+    """Return `stem`, with a number if it is taken, as in `fix-the-tests-2`."""
+    numbered = (f"{stem[:_NUMBERED_STEM_CHARS].rstrip('-')}-{number}" for number in count(2))
+    return next(name for name in numbered if name not in taken) if stem in taken else stem
 
 
 def make_commit_subject(text: str) -> str:

@@ -25,6 +25,7 @@ from sot_tui.engine.command_types.machine_setup import *  # noqa: F403
 from sot_tui.engine.command_types.mail import *  # noqa: F403
 from sot_tui.engine.command_types.merges import *  # noqa: F403
 from sot_tui.engine.command_types.needs import *  # noqa: F403
+from sot_tui.engine.command_types.planned import *  # noqa: F403
 from sot_tui.engine.command_types.projects import *  # noqa: F403
 from sot_tui.engine.command_types.prompts import *  # noqa: F403
 from sot_tui.engine.command_types.pulls import *  # noqa: F403

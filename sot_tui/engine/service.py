@@ -33,11 +33,12 @@ from sot_tui.engine.hosting import HOST_TRY_SECS, EngineWriteLock
 from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.merges import commands as merge_commands
+from sot_tui.engine.planned import commands as planned_commands, stay_awake
 from sot_tui.engine.prompts import commands as prompt_commands
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.refusal_log import RefusalLogRateLimiter
 from sot_tui.engine.service_supervisor import ServiceSupervisor
-from sot_tui.engine.system import free_memory, machine_setup, stay_awake
+from sot_tui.engine.system import free_memory, machine_setup
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import snoozes
@@ -71,6 +72,7 @@ FEATURES = (
     merge_commands,
     notifications,
     on_change,
+    planned_commands,
     prompt_commands,
     pull_request_commands,
     row_commands,
@@ -90,6 +92,7 @@ _INHERITED_FIELDS = (
     "queues",
     "pull_requests",
     "merges",
+    "planned",
     "checks",
     "reviews",
 )

@@ -98,6 +98,8 @@ class CreateRow(
     """Extra arguments for the agent. They are remembered for the project."""
     base: str = ""
     """With `worktree`: the local or remote branch to start from. Defaults to the main checkout's branch."""
+    mode: str = ""
+    """One of the agent's `start_modes`; empty for the user's own. It is not remembered."""
 
     def is_user_only(self) -> bool:
         """Return True if the new agent is given a first task, because only the user may prompt an agent."""

@@ -50,6 +50,17 @@ def resolve_agent_environment(home: CommHome, engine_env: Mapping[str, str], cal
     return _override_with_engine_variables(resolved, engine_env, fixed)
 
 
+def select_choices(environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+    """Return the variables that choose programs and accounts, empty if unset. They hold no secret, so may be stored."""
+    names = ("PATH", "VIRTUAL_ENV", "CONDA_PREFIX", *(table.folder_variable for table in catalog.BUILT_IN.values()))
+    return tuple((name, environ.get(name, "")) for name in names if name)
+
+
+def restore_choices(environ: Mapping[str, str], choices: tuple[tuple[str, str], ...]) -> dict[str, str]:
+    chosen = dict(choices)
+    return {name: value for name, value in {**environ, **chosen}.items() if value or name not in chosen}
+
+
 def read_capsule_environment(engine_env: Mapping[str, str], pid: int) -> dict[str, str]:
     """Return the environment of a terminal host process that an earlier engine started; empty if it cannot be read."""
     resolved = processes.read_environment(pid) or {}

@@ -198,9 +198,11 @@ class RowManager(CapsuleManager):
 
     # -- creating and stopping -----------------------------------------------------------------------------------------
 
-    async def create_terminal(self, spec: NewTerminalSpec) -> Row | TerminalRequestRefused:
+    async def create_terminal(
+        self, spec: NewTerminalSpec, caller_env: Mapping[str, str] | None = None
+    ) -> Row | TerminalRequestRefused:
         """Create a terminal and start its agent. A refused request changes nothing (docs/reference/socket.md)."""
-        environ = await self._resolve_agent_environment(spec.asker)
+        environ = caller_env or await self._resolve_agent_environment(spec.asker)
         async with self._create_lock:
             present = self.list_rows()
             checked = await self._blocking(

@@ -25,7 +25,7 @@ class StartCondition(NamedTuple):
     kind: str = ""
     """Empty for "now"."""
     at: float = 0.0
-    """The time for `AT`. For `AFTER` and `MERGED`, when the wait began."""
+    """The time for `AT` and `RESET`. For `AFTER` and `MERGED`, when the wait began."""
     name: str = ""
     """The agent or planned task to wait for, its predecessor."""
     folder: str = ""
@@ -41,8 +41,11 @@ class ConditionVerdict(NamedTuple):
     """What is in the way, such as "shop/tax failed its check". Empty if it only takes time."""
     needs_user: bool = False
     """Only the user can remove the obstacle, and no other line of the list asks them to."""
-    merged_into: str = ""
-    """The branch that holds the predecessor's work, once that is merged."""
+    repository: str = ""
+    """The shared git folder of a predecessor. A follower in the same repository starts from the next two."""
+    base: str = ""
+    stack_on: str = ""
+    """The commit with the predecessor's checked work; empty once that is merged into `base`."""
 
 
 def parse_condition(text: str, now: float) -> StartCondition:

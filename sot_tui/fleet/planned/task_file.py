@@ -8,6 +8,7 @@ from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.planned.conditions import ConditionVerdict
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (decoding uses it)
 
 if TYPE_CHECKING:
@@ -26,7 +27,12 @@ class StoredTask(NamedTuple):
     owns_folder: bool = False
     """Its folder was free when a start began, so a worktree or an agent that is there now is the task's own."""
     row: str = ""
-    restarts: int = 0
+    verdict: ConditionVerdict = ConditionVerdict()
+    """The one on which it started."""
+    restarts: tuple[float, ...] = ()
+    """When each of the interrupted turns began that it was told to continue."""
+    login: str = ""
+    """Its account, as in `Session.account`."""
     variables: tuple[tuple[str, str], ...] = ()
     """The few variables of the planner's environment that choose programs and accounts. None holds a secret."""
     size: tuple[int, int] | None = None

@@ -4,9 +4,16 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.errors import RefusedError, UsageError
+from sot_tui.base.git.check import MAX_TRIES
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import NOW, StartCondition, format_condition
 
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+PROMPT_CHARS = 100_000
+"""The longest prompt or task that is accepted."""
 MAX_TASKS = 500
 MAX_TASK_CHARS = 2_000_000
 """For all planned tasks together, because they share one file."""
@@ -52,6 +59,10 @@ class PlannedTask(NamedTuple):
     def title(self) -> str:
         return self.name or self.text[:_TITLE_CHARS].partition("\n")[0]
 
+    @property
+    def prompt_id(self) -> str:
+        return self.id.replace(":", "-")
+
     def describe_wait(self, now: float) -> str:
         if self.held_since or (self.note and not self.when.kind):
             return self.note
@@ -69,3 +80,20 @@ class PlanWarning(NamedTuple):
 
 TRUST, MODE, SETUP, CHECK, MACHINE = "trust", "mode", "set-up", "check", "machine"
 """The values of `PlanWarning.topic`."""
+
+
+def check_limits(texts: Sequence[str]) -> None:
+    """Raise RefusedError unless tasks with these texts can all wait at once."""
+    if len(texts) > MAX_TASKS:
+        raise RefusedError(f"at most {MAX_TASKS} tasks can wait, and this would make {len(texts):,}")
+    if not texts or not all(map(str.strip, texts)):
+        raise RefusedError("a planned task needs a text")
+    if max(map(len, texts)) > PROMPT_CHARS or sum(map(len, texts)) > MAX_TASK_CHARS:
+        raise RefusedError(f"a task has at most {PROMPT_CHARS:,} characters, and all together {MAX_TASK_CHARS:,}")
+
+
+def parse_tries(text: str) -> int:
+    """Return the number of attempts that the user allows, or 0 for an empty text. Raises UsageError."""
+    if text.strip() not in {"", *map(str, range(MAX_TRIES + 1))}:
+        raise UsageError(f"the tries are a number up to {MAX_TRIES}")
+    return int(text.strip() or 0)

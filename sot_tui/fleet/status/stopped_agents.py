@@ -33,12 +33,12 @@ def group_usage_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[Usag
 
     plans = {}
     for agent in sorted((agent for agent in get_roster(fleet) if agent.status(now).state is State.LIMITED), key=rank):
-        plans.setdefault(_find_plan(agent), []).append(agent)
+        plans.setdefault(find_usage_plan(agent), []).append(agent)
     _last_limited[:] = [(fleet, int(now), plans)]
     return plans
 
 
-def _find_plan(agent: AgentView) -> UsagePlan:
+def find_usage_plan(agent: AgentView) -> UsagePlan:
     if agent.session:
         return UsagePlan(agent.session.agent, agent.session.account)
     table = catalog.find_agent_by_app_name(agent.evidence.report.app) or catalog.DEFAULT

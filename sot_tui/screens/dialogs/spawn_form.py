@@ -12,13 +12,12 @@ from textual.content import Content
 
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.git.worktree_paths import split_worktree_path
-from sot_tui.base.task_text import make_worktree_name
+from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow, format_command_failure
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.dialogs.worktree_names import make_unique
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from itertools import count
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -13,14 +12,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 _MAX_TRIES = 20
-_NUMBERED_STEM_CHARS = 36
-"""Leaves room for a number within the 40 characters of a worktree's name."""
-
-
-def make_unique(stem: str, taken: Collection[str]) -> str:
-    """Return `stem`, with a number if it is taken, as in `fix-the-tests-2`."""
-    numbered = (f"{stem[:_NUMBERED_STEM_CHARS].rstrip('-')}-{number}" for number in count(2))
-    return next(name for name in numbered if name not in taken) if stem in taken else stem
 
 
 async def start_with_free_worktree_name(

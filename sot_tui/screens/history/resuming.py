@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.conversations import PastConversation
 from sot_tui.base import paths
-from sot_tui.base.task_text import make_worktree_name
+from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindAlternativeResumeFolders, ListFolders
 from sot_tui.fleet import explanation
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.dialogs.worktree_names import make_unique, start_with_free_worktree_name
+from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

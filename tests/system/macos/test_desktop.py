@@ -14,8 +14,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import folder_changes, hand_over
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.core import EngineCore
+from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.engine.system import stay_awake
 from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.screens import actions
 from sot_tui.screens.messages import editor
@@ -93,7 +93,7 @@ def test_ctrl_backslash_when_the_user_has_chosen_keys_then_the_choice_wins(monke
 async def test_away_when_it_ends_then_caffeinate_ends_and_a_failure_is_reported(install, tmp_path):
     install("caffeinate", 'echo "$$ $*" > "$0.new"; mv "$0.new" "$0.got"; exec sleep 300')
     core, back = EngineCore(get_current_comm_home(), os.environ, Fleet(away=True)), asyncio.Event()
-    task = asyncio.create_task(stay_awake.prevent_sleep_while_away(core, lambda: core.fleet.away or back.set()))
+    task = asyncio.create_task(stay_awake.SleepGuard(core, is_mac=True).run(lambda: core.fleet.away or back.set()))
     await until((tmp_path / "caffeinate.got").exists, "caffeinate runs")
     pid, *arguments = (tmp_path / "caffeinate.got").read_text().split()
     assert arguments == ["-i", "-w", str(os.getpid())]

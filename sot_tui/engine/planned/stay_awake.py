@@ -1,0 +1,94 @@
+"""Prevents sleep while planned work remains, and on a Mac also in away mode. A closed lid still wins."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+import sys
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base import runner
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.features import add_service
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.fleet.planned.readiness import has_unattended_work
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.engine.core import EngineCore
+
+CHECK_SECS = 5.0
+"""How often to check that the program which prevents sleep is still running."""
+LINGER_SECS = 15.0
+"""Bridges the gaps between a turn, its check and the next turn."""
+_INHIBIT = ("systemd-inhibit", "--what=sleep", "--who=sot-tui", "--why=Planned tasks remain")
+
+
+def can_prevent_sleep(environ: Mapping[str, str]) -> bool:
+    """Ask the system, which blocks. Linux refuses without systemd, and often over ssh."""
+    return sys.platform == "darwin" or runner.run_program([*_INHIBIT, "true"], CHECK_SECS, env=environ).code == 0
+
+
+class SleepGuard:
+    def __init__(self, core: EngineCore, *, is_mac: bool = sys.platform == "darwin") -> None:
+        self._core, self._is_mac, self._changed = core, is_mac, asyncio.Event()
+        self._worked_at: float | None = None
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        """Raises RefusedError if the program that prevents sleep cannot be started, or exits."""
+        core = self._core
+        unsubscribe = core.subscribe_to_changes(self._changed.set)
+        try:
+            while True:
+                while not self._is_needed():
+                    mark_healthy()
+                    self._changed.clear()
+                    await self._changed.wait()
+                if self._is_mac:  # -i lets the display sleep and lock. -w ends it with this process, even after a kill
+                    await self._run_while_needed(("caffeinate", "-i", "-w", str(os.getpid())), mark_healthy)
+                elif await core.pool.run(partial(can_prevent_sleep, core.environ)):
+                    await self._run_while_needed((*_INHIBIT, "cat"), mark_healthy)  # it ends with its input
+                else:  # the plan has said so
+                    mark_healthy()
+                    await asyncio.sleep(60 * CHECK_SECS)
+        finally:
+            unsubscribe()
+
+    def _is_needed(self) -> bool:
+        fleet, clock = self._core.fleet, self._core.home.clock
+        if has_unattended_work(fleet, clock.now(), counts_running=bool(self._core.get(TaskStore).tasks)):
+            self._worked_at = clock.monotonic()
+        elif self._worked_at is not None and clock.monotonic() > self._worked_at + LINGER_SECS:
+            self._worked_at = None
+        return self._worked_at is not None or (fleet.away and self._is_mac)
+
+    async def _run_while_needed(self, command: tuple[str, ...], mark_healthy: Callable[[], None]) -> None:
+        null, risk = subprocess.DEVNULL, f"this machine may fall asleep: {command[0]}"
+        try:
+            process = await asyncio.create_subprocess_exec(
+                *command, env=self._core.environ, cwd="/", start_new_session=True,
+                stdin=subprocess.PIPE, stdout=null, stderr=null,
+            )  # fmt: skip
+        except OSError as error:
+            raise RefusedError(f"{risk} could not be started: {error.strerror}") from error
+        try:
+            while self._is_needed():
+                self._changed.clear()
+                is_quiet = not await wait_for_event(self._changed, CHECK_SECS)
+                if process.returncode is not None:
+                    raise RefusedError(f"{risk} exited with {process.returncode}")
+                if is_quiet:
+                    mark_healthy()
+        finally:
+            if process.stdin:
+                process.stdin.close()
+            if process.returncode is None:
+                process.kill()
+            await process.wait()
+
+
+add_service("stay awake", lambda core, healthy: SleepGuard(core).run(healthy))
