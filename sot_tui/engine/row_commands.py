@@ -123,7 +123,7 @@ async def _start_terminal(context: CommandContext, rows: RowManager, command: Cr
 
 
 def _build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
-    return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code)
+    return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code, cause=refusal.cause)
 
 
 def _log_warnings(context: CommandContext, warnings: Iterable[str]) -> None:

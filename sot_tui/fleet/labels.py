@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.user_marks import UserMarks
+    from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
     from sot_tui.fleet.values import Fleet
 
 YOU = "You"
@@ -83,7 +83,7 @@ def build_agent_label(fleet: Fleet, agent: AgentView, marks: UserMarks | None = 
 
     A name that the user assigned is only used if `marks` is given.
     """
-    own_name = marks.get_agent_annotations(find_user_marks_key(fleet, agent, marks)).name if marks else ""
+    own_name = get_user_marks(fleet, agent, marks).name if marks else ""
     return build_agent_label_from_unique_name(agent, display_name(fleet, agent), own_name)
 
 
@@ -103,6 +103,11 @@ def build_agent_label_from_unique_name(agent: AgentView, name: str, title_from_u
         session.place if session and not row else "",
         "" if agent.is_local else _short_host_name(agent),
     )
+
+
+def get_user_marks(fleet: Fleet, agent: AgentView, marks: UserMarks, machine: str = "") -> AgentAnnotations:
+    """Return the custom name, note and pin that the user gave an agent."""
+    return marks.get_agent_annotations(find_user_marks_key(fleet, agent, marks, machine))
 
 
 def find_user_marks_key(fleet: Fleet, agent: AgentView, marks: UserMarks, machine: str = "") -> str:

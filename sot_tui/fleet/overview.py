@@ -151,7 +151,7 @@ def build_agent_list_entry(
     The dashboard reuses the result while the inputs that `screens/list/overview_cache.py` lists are unchanged.
     """
     stable_key = prefix_key_with_machine(machine, agent.id)
-    mark = marks.get_agent_annotations(labels.find_user_marks_key(fleet, agent, marks, machine))
+    mark = labels.get_user_marks(fleet, agent, marks, machine)
     state, need = agent.status(now).state, get_reason_agent_needs_user(fleet, agent, now)
     why = need.why if need else None
     if mark.unseen and why is None and state not in _BUSY and not is_snoozed(agent):

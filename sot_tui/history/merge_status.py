@@ -54,7 +54,7 @@ class BranchMergeHistory:
             self._base = work_tree.base or work_tree.branch
             self._state = self._load_commits(work_tree.top, name, f"--since=@{int(since)}")
         except SotError as error:
-            self._commits, self._state = [], "" if error.message == checkout.NO_REPOSITORY else UNKNOWN
+            self._commits, self._state = [], "" if isinstance(error, checkout.NoRepositoryError) else UNKNOWN
 
     def _load_uncommitted_files(self) -> None:
         for entry in _run_git(self.top, "status", "--porcelain", "-z", "--no-renames", "-uall").split("\0")[:-1]:

@@ -67,7 +67,8 @@ class PhonePushStatus(NamedTuple):
     serving: tuple[serving.PushSenderProcess, ...]
     """The running processes that send pushes, each compared with this environment's topic."""
     doubts: tuple[str, ...] = ()
-    """Warnings about unusable settings and the rate limit."""
+    """Warnings about unusable settings."""
+    rate_limit_warning: str = ""
 
 
 def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Config) -> PhonePushStatus:
@@ -90,7 +91,8 @@ def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Con
         held.HeldPushQueue(home, state_dir, hours).count_held_pushes(),
         _read_last_push_result(home, f"{state_dir}/{decision_log.FILE_NAME}"),
         serving.list_running_push_senders(home, environ),
-        (*settings.find_push_config_warnings(home, environ), *filter(None, [rate_limit_warning])),
+        tuple(settings.find_push_config_warnings(home, environ)),
+        rate_limit_warning,
     )
 
 

@@ -149,7 +149,7 @@ def read_git_snapshot(
             own = tuple(file for file in files if file.path not in earlier)
             return snapshot._replace(files=own, earlier_files=len(files) - len(own), tree=tree, omitted=omitted)
     except RefusedError as refused:
-        watched = [f"{folder}/.git"] * (refused.message == checkout.NO_REPOSITORY)
+        watched = [f"{folder}/.git"] * isinstance(refused, checkout.NoRepositoryError)
         return GitSnapshot(
             snapshot.at, (refused.message,), fingerprints=tuple((path, fingerprint_file(path)) for path in watched)
         )

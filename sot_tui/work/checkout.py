@@ -19,6 +19,10 @@ NO_REPOSITORY, NO_FOLDER = "no repository", "folder is gone"
 HALF_REMOVED = "removal not finished; run sot-tui worktree-clean"
 
 
+class NoRepositoryError(RefusedError):
+    """The folder is in no git work tree."""
+
+
 class Checkout(NamedTuple):
     """One working tree of a git repository, with its branch and base branch."""
 
@@ -60,7 +64,7 @@ def locate_checkout(folder: str, reader: GitReader) -> Checkout:
         paths = reader.read_output_text("rev-parse", *options).split("\n")
     except UnreadableError as failure:
         if "not a git repository" in failure.message or "in a work tree" in failure.message:
-            raise RefusedError(NO_REPOSITORY) from None
+            raise NoRepositoryError(NO_REPOSITORY) from None
         raise
     top, git_folder, common = (
         paths if len(paths) == len(options) else (reader.read_output_text("rev-parse", option) for option in options)

@@ -20,6 +20,10 @@ from sot_tui.work.worktrees import WorktreeOrigin
 ORIGIN_NOT_RECORDED = "the worktree could not be marked as ours, so worktree-clean will leave it to you"
 
 
+class NameTakenError(RefusedError):
+    """The branch or the folder exists already. Another name avoids this."""
+
+
 class NewWorktree(NamedTuple):
     """A worktree that was just created."""
 
@@ -46,11 +50,11 @@ def create_worktree(
     with worktree_journal.lock_journal(repo, shortname) as journal:
         journal.discard_interrupted_worktree()
         if os.path.lexists(path):
-            raise RefusedError(f"{path} is there already; nothing was made. Choose another name")
+            raise NameTakenError(f"{path} is there already; nothing was made. Choose another name")
         if git.run(top, "rev-parse", "--verify", "--quiet", refs.HEADS + branch).ok:
-            raise RefusedError(f"there is a branch {branch} already, which may contain work; nothing was made")
+            raise NameTakenError(f"there is a branch {branch} already, which may contain work; nothing was made")
         if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
-            raise RefusedError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
+            raise NameTakenError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
         if stack_on:
             stacked.prepare_stacking(top, requested_base, stack_on)
             start = start_point.BranchStartPoint(stack_on, requested_base, requested_base)

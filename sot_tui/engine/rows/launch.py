@@ -100,6 +100,10 @@ _JOIN_FIRST = 'bin=$1 name=$2; shift 2; "$bin" join --name "$name"; exec "$@"'
 class AgentUnavailable(Exception):
     """The agent's definition, program or conversation is not available on this machine."""
 
+    def __init__(self, message: str, missing_program: str = "") -> None:
+        super().__init__(message)
+        self.missing_program = missing_program
+
 
 @dataclass(frozen=True, slots=True)
 class EngineLocations:
@@ -444,7 +448,7 @@ def _find_program(program: str, environ: Mapping[str, str], *extra_folders: str)
     for folder in folders:
         if _is_executable(f"{folder}/{program}"):
             return f"{folder}/{program}"
-    raise AgentUnavailable(f"{program} not found (searched: {', '.join(dict.fromkeys(folders))})")
+    raise AgentUnavailable(f"{program} not found (searched: {', '.join(dict.fromkeys(folders))})", program)
 
 
 def _is_executable(path: str) -> bool:

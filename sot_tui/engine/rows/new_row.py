@@ -20,6 +20,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.git.worktree_paths import split_worktree_path
 from sot_tui.comm import names, registry
+from sot_tui.engine.command_types.released_texts import NAME_TAKEN, NO_BASE
 from sot_tui.engine.command_types.rows import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
@@ -106,7 +107,9 @@ def create_worktree(
     try:
         added = new_worktree.create_worktree(folder, request.worktree, request.base)
     except SotError as error:
-        return TerminalRequestRefused("no_worktree", error.message)
+        causes = {new_worktree.NameTakenError: NAME_TAKEN, start_point.NoBaseError: NO_BASE}
+        cause = next((cause for kind, cause in causes.items() if isinstance(error, kind)), "")
+        return TerminalRequestRefused("no_worktree", error.message, cause=cause)
     return added._replace(path=added.path + subfolder) if os.path.isdir(added.path + subfolder) else added
 
 

@@ -132,6 +132,8 @@ class TerminalRequestRefused:
     sentence: str
     extra: tuple[tuple[str, object], ...] = ()
     """Additional fields for the error response."""
+    cause: str = ""
+    """See `StartRowResult.cause`."""
 
 
 @frozen

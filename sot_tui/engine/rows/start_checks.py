@@ -214,7 +214,7 @@ def _check_agent_can_start(
     try:
         launch.plan_launch(home, row, environ, engine_info, resumes=False)
     except launch.AgentUnavailable as error:
-        return TerminalRequestRefused("unsupported_agent_on_this_host", str(error))
+        return TerminalRequestRefused("unsupported_agent_on_this_host", str(error), cause=error.missing_program)
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
         return TerminalRequestRefused("state_root_inside_project", f"the state root lies inside the project: {folder}")

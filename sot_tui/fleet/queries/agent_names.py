@@ -58,7 +58,7 @@ def _agent_aliases(fleet: Fleet, agent: AgentView, marks: UserMarks) -> tuple[tu
         (agent.wire_key,),
         (labels.display_name(fleet, agent),),
         (agent.workspace_id, session.id if session else ""),
-        (marks.get_agent_annotations(labels.find_user_marks_key(fleet, agent, marks)).name,),
+        (labels.get_user_marks(fleet, agent, marks).name,),
         (labels.get_name_before_disambiguation(fleet, agent), agent.label),
     )
 

@@ -49,9 +49,8 @@ class _AgentToEnd(NamedTuple):
     def is_running(self) -> bool:
         return self.terminal is not None and not describe_how_program_ended(self.terminal)
 
-    @property
-    def state_and_summary_text(self) -> str:
-        return wording.format_agent_state_and_summary(self.machine.fleet, self.entry, self.machine.now())
+    def describe_state(self, *, short: bool = False) -> str:
+        return wording.format_agent_state_and_summary(self.machine.fleet, self.entry, self.machine.now(), short=short)
 
     @property
     def own_worktree(self) -> GitStatus | None:
@@ -175,7 +174,7 @@ async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
 
 
 def _describe_ending_one_agent(agent: _AgentToEnd, discard: DiscardPreview | None) -> list[tuple[str, str]]:
-    facts = [("Now", agent.state_and_summary_text)]
+    facts = [("Now", agent.describe_state())]
     if agent.terminal and agent.is_running:
         program = spell_agent_kind(get_terminal_program_name(agent.terminal))
         shell = ", including its shell" * agent.has_shell_open_beside_agent
@@ -223,7 +222,7 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
     for number, agent in enumerate(agents):
         git = status_text.find_git_status(agent.machine.fleet, agent.entry)
         branch = [git.branch, "uncommitted files" * (git.clean is False)] if git else []
-        state = agent.state_and_summary_text.partition(": ")[0]
+        state = agent.describe_state(short=True)
         facts.append(
             (
                 "" if number else "Agents",

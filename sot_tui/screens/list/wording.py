@@ -124,14 +124,12 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
     return prefix + (text or line.state_label)
 
 
-def format_agent_state_and_summary(fleet: Fleet, line: AgentListEntry, now: float) -> str:
-    """Return an agent's state and summary as one line."""
+def format_agent_state_and_summary(fleet: Fleet, line: AgentListEntry, now: float, *, short: bool = False) -> str:
+    """Return an agent's state and summary as one line. `short` leaves out the details."""
     state_name, text = line.state_label, format_agent_summary(fleet, line, now)
-    return (
-        text
-        if text.startswith(state_name) or line.state in _DASHBOARD_SUMMARY_STATES | {State.ENDED}
-        else f"{state_name}: {text}"
-    )
+    if text.startswith(state_name) or line.state in _DASHBOARD_SUMMARY_STATES | {State.ENDED}:
+        return text.partition(": ")[0] if short else text
+    return state_name if short else f"{state_name}: {text}"
 
 
 def describe_where_agent_runs(line: AgentListEntry) -> str:

@@ -92,17 +92,17 @@ class NotificationDiagnostics(NamedTuple):
     mismatched: tuple[NotifierWithDifferentSettings, ...] = ()
     problems: tuple[str, ...] = ()
     """One message for each configuration problem."""
+    rate_limit_warning: str = ""
 
 
 def assess_notifications(facts: NotificationDiagnostics) -> tuple[DoctorFinding, ...]:
     """Report on push notifications. Having none configured is fine, but a failed last delivery is a warning."""
     what = "pushes"
     findings = [
-        DoctorFinding(
-            FindingLevel.WARN, what, problem, TEST_COMMAND if "HTTP 429" in problem else "env | grep ^STEWARD_NTFY_"
-        )
-        for problem in facts.problems
+        DoctorFinding(FindingLevel.WARN, what, problem, "env | grep ^STEWARD_NTFY_") for problem in facts.problems
     ]
+    if facts.rate_limit_warning:
+        findings.append(DoctorFinding(FindingLevel.WARN, what, facts.rate_limit_warning, TEST_COMMAND))
     if facts.disabled:
         findings.append(DoctorFinding(FindingLevel.OK, what, "switched off by $STEWARD_NTFY_DISABLED"))
     elif not facts.sender:
@@ -165,6 +165,7 @@ def _gather_notification_diagnostics(home: CommHome, settings: Config) -> Notifi
             if process.sends is not PushTopicMatch.AS_HERE or process.settings
         ),
         status.doubts,
+        status.rate_limit_warning,
     )
 
 

@@ -19,6 +19,10 @@ _NO_PROMPTS = {
 }  # fmt: skip
 
 
+class NoBaseError(RefusedError):
+    """The branch to start from does not exist."""
+
+
 class BranchStartPoint(NamedTuple):
     """Where a new branch starts, and the local branch that it will be merged into."""
 
@@ -38,7 +42,7 @@ def choose_start_point(folder: str, requested: str) -> BranchStartPoint:
     `requested` is a local branch, a remote one such as `origin/main`, or a full commit id. If a local branch is only
     behind its remote branch, the remote one is used. If it has commits of its own, the local one is used.
     """
-    not_found = RefusedError(f"there is no branch {requested} to start from; nothing was made. See `git branch -a`")
+    not_found = NoBaseError(f"there is no branch {requested} to start from; nothing was made. See `git branch -a`")
     if git.to_full_ref_name(requested) == requested:
         if not git.run(folder, "rev-parse", "-q", "--verify", f"{requested}^{{commit}}").ok:
             raise not_found
