@@ -28,6 +28,7 @@ from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.engine.rows import new_row, past_conversation
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.terminals.starting import build_refusal_result, log_warnings, start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
@@ -68,17 +69,17 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
         )
         completed = await context.in_thread(complete)
         if isinstance(completed, TerminalRequestRefused):
-            return _build_refusal_result(completed)
+            return build_refusal_result(completed)
         if completed.instead_of:
             return await past_conversation.switch_conversation(rows, completed)
         command = completed
     if not command.worktree:
-        return await _start_terminal(context, rows, command)
+        return await start_terminal(context.core, rows, command)
     worktree = await context.in_thread(partial(new_row.create_worktree, home, environ, command))
     if isinstance(worktree, TerminalRequestRefused):
-        return _build_refusal_result(worktree)
-    _log_warnings(context, (f"{worktree.path}: {error}" for error in worktree.errors))
-    result = await _start_terminal(context, rows, replace(command, root=worktree.path))
+        return build_refusal_result(worktree)
+    log_warnings(context.core, (f"{worktree.path}: {error}" for error in worktree.errors))
+    result = await start_terminal(context.core, rows, replace(command, root=worktree.path))
     return replace(result, worktree=worktree.path, base=worktree.base, warnings=worktree.errors)
 
 
@@ -92,12 +93,12 @@ async def _start_terminal(context: CommandContext, rows: RowManager, command: Cr
         tries -= 1
         plan = await context.in_thread(partial(new_row.plan_new_terminal, home, environ, command, rows.list_rows()))
         if isinstance(plan, TerminalRequestRefused):
-            return _build_refusal_result(plan)
+            return build_refusal_result(plan)
         row = await rows.create_terminal(replace(new_row.build_terminal_spec(plan, command), program=program))
         if not tries or not isinstance(row, TerminalRequestRefused) or row.code != "handle_in_use":
             break
     if isinstance(row, TerminalRequestRefused):
-        return _build_refusal_result(row)
+        return build_refusal_result(row)
     _log_warnings(
         context, await context.in_thread(partial(spawning.preregister_agent_address, home, plan, row.id, row.agent))
     )
@@ -117,12 +118,12 @@ async def _start_terminal(context: CommandContext, rows: RowManager, command: Cr
                 )
             )
         except SotError as error:
-            _log_warnings(context, [error.message])
+            log_warnings(context.core, [error.message])
     handle_text = f" of @{plan.handle}" if plan.handle else ""
     return StartRowResult(good=True, sentence=f"started agent '{row.label}'{handle_text} in {row.cwd}", row=row.id)
 
 
-def _build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
+def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
     return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code, cause=refusal.cause)
 
 
@@ -152,7 +153,7 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
                 return StartRowResult(good=True, sentence="", row=existing.id)
         shell = await rows.create_terminal(replace(wanted, asker=command.asker, size=command.size))
     if isinstance(shell, TerminalRequestRefused):
-        return _build_refusal_result(shell)
+        return build_refusal_result(shell)
     return StartRowResult(good=True, sentence=f"opened a shell in {shell.cwd}", row=shell.id)
 
 

@@ -8,7 +8,7 @@ from typing import Self
 from sot_tui.base.json_values import OMITTED_IF_EMPTY
 from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.fleet.planned.values import PROMPT_CHARS as PROMPT_CHARS
+from sot_tui.fleet.planned.values import PROMPT_CHARS as PROMPT_CHARS  # noqa: PLC0414
 
 _NOT_SENT, NOT_CHANGED = "Not sent: ", "Not changed: "
 """How the refusals of a prompt and of a change to a queue begin. They are part of the window protocol."""

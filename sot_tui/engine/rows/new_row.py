@@ -13,7 +13,7 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import arguments, catalog, custom_agents
+from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.definition import expand_home
 from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
@@ -95,7 +95,7 @@ def plan_new_terminal(
 
 
 def create_worktree(
-    home: CommHome, environ: Mapping[str, str], request: CreateRow
+    home: CommHome, environ: Mapping[str, str], request: CreateRow, stack_on: str = ""
 ) -> new_worktree.NewWorktree | TerminalRequestRefused:
     """Create the requested git worktree. The returned path includes the requested subfolder, if it exists there."""
     folder = expand_home(request.root.strip(), environ)
@@ -105,7 +105,7 @@ def create_worktree(
         identity.find_project(home, {}, folder).folder
     )
     try:
-        added = new_worktree.create_worktree(folder, request.worktree, request.base)
+        added = new_worktree.create_worktree(folder, request.worktree, request.base, stack_on=stack_on)
     except SotError as error:
         causes = {new_worktree.NameTakenError: NAME_TAKEN, start_point.NoBaseError: NO_BASE}
         cause = next((cause for kind, cause in causes.items() if isinstance(error, kind)), "")
@@ -137,7 +137,9 @@ def build_terminal_spec(planned: spawning.SpawnPlan, request: CreateRow) -> NewT
         asker=request.asker,
         size=request.size,
         past=request.past,
-        arguments=request.arguments,
+        arguments=permission_modes.apply_start_mode(
+            catalog.get_agent_definition(request.agent), request.arguments, request.mode
+        ),
         replaces_ended=True,
     )
 

@@ -31,11 +31,27 @@ def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = F
         raise RefusedError(f"several agents are called {name}; give one of these names: {listed}")
     if matches:
         return matches[0]
+    if tasks := find_planned_tasks(fleet, name):
+        raise RefusedError(f"{tasks[0].label} is a planned task that has not started yet")
     from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
 
     known = [*fleet.agents, *labels.get_display_names_by_key(fleet).values()]
     suggestion = "".join(f", perhaps @{near} is meant" for near in get_close_matches(name, known, n=1))
     raise UnknownAgentError(f"no agent is called @{name}{suggestion or ' (`sot-tui list` shows them)'}")
+
+
+def find_planned_tasks(fleet: Fleet, name: str) -> list[AgentView]:
+    return [task for task in get_roster(fleet).planned if name in {task.label, labels.display_name(fleet, task)}]
+
+
+def resolve_agent_or_task(fleet: Fleet, marks: UserMarks, name: str) -> AgentView:
+    """Like `resolve_agent`, but it also finds a planned task, and takes `coupons` for `shop/coupons`."""
+    matches = find_planned_tasks(fleet, name) or find_matching_agents(fleet, marks, name)
+    names = {agent: labels.display_name(fleet, agent) for agent in get_roster(fleet).listed}
+    matches = matches or [agent for agent, listed in names.items() if listed.casefold().endswith(f"/{name}".casefold())]
+    if len(matches) > 1:
+        raise RefusedError(f"{name} could be any of {', '.join(sorted(names[agent] for agent in matches))}")
+    return matches[0] if matches else resolve_agent(fleet, marks, name)
 
 
 def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[AgentView]:

@@ -1,0 +1,71 @@
+"""Commands that plan tasks, and change or cancel those that have not started."""
+
+from __future__ import annotations
+
+from typing import Self
+
+from sot_tui.agents import catalog
+from sot_tui.engine.command_types.command import Command, CommandOutcome, CommandResult
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+from sot_tui.fleet.planned.conditions import NOW, StartCondition
+from sot_tui.fleet.planned.task_list import ListedTask  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (as above)
+
+
+@frozen
+class TaskPlan(CommandResult):
+    good: bool
+    sentence: str
+    """How the tasks will run, or why they were refused."""
+    tasks: tuple[PlannedTask, ...] = ()
+    """Their text is cut to its title."""
+    warnings: tuple[PlanWarning, ...] = ()
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:
+        return cls(good=False, sentence=reason)
+
+
+@frozen
+class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_refused="nothing was planned"):
+    """Store tasks that start when a condition holds: all of them, or none. With `preview`, only return the plan."""
+
+    root: str
+    tasks: tuple[ListedTask, ...]
+    when: StartCondition = NOW
+    """For the tasks that have no parent. With several tasks, "now" means "in turn"."""
+    id: str = ""
+    """Chosen by the sender, so that a repeated command plans nothing twice."""
+    preview: bool = False
+    agent: str = catalog.DEFAULT.key
+    account: str = ""
+    arguments: tuple[str, ...] | None = None
+    """None for the project's remembered arguments."""
+    mode: str = ""
+    tries: int = 0
+    review: bool = False
+    base: str = ""
+    in_place: bool = False
+    """Work in the folder itself, as outside git. This and the next two apply only to a single task."""
+    worktree: str = ""
+    name: str = ""
+    size: tuple[int, int] | None = None
+
+
+@frozen
+class ChangeTask(Command[CommandOutcome], name="change_task", if_refused="nothing was changed"):
+    """Change a planned task's text, condition or place. One that could not start is tried again."""
+
+    id: str
+    text: str = ""
+    when: StartCondition | None = None
+    step: int = 0
+    """How many places to move it down the list; negative for up."""
+
+
+@frozen
+class CancelTask(Command[CommandOutcome], name="cancel_task", if_refused="nothing was cancelled"):
+    """Remove a task that has not started. Its followers are held."""
+
+    id: str

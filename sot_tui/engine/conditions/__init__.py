@@ -1,0 +1,1 @@
+"""Decides whether the start condition of a task or a prompt holds."""

@@ -1,0 +1,130 @@
+"""Handlers for the commands that plan, change and cancel tasks, and the service that starts them."""
+
+from __future__ import annotations
+
+import os
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.engine.client import CancelTask, ChangeTask, CommandOutcome, EventTopic, PlanTasks, TaskPlan
+from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.conditions.judge import ConditionJudge
+from sot_tui.engine.features import add_service
+from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.planned import stay_awake
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.rows import environment_origin, launch
+from sot_tui.fleet.planned.task_file import WAITING, StoredTask
+from sot_tui.fleet.planned.values import check_limits, parse_tries
+from sot_tui.fleet.usage import UsagePlan
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable, Mapping
+
+    from sot_tui.engine.core import EngineCore
+
+
+@asynccontextmanager
+async def _open_store(context: CommandContext) -> AsyncIterator[TaskStore]:
+    store = context.get(TaskStore)
+    try:
+        async with store:
+            yield store
+    except (SotError, OSError) as error:
+        raise RefusedError(describe_error(error)) from error
+
+
+@command_handler(PlanTasks, rescan=False)
+async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
+    from sot_tui.engine.planned import obstacles, planning  # noqa: PLC0415  (not needed to draw the first list)
+
+    core, home = context.core, context.home
+    resolve = partial(environment_origin.resolve_agent_environment, home, context.environ, command.asker)
+    environ = await context.in_thread(resolve)
+    async with _open_store(context) as store:
+        if command.id in store.plans:
+            return TaskPlan(good=True, sentence="These tasks were already planned")
+        check_limits([task.text for task in core.fleet.planned.values()] + [task.text for task in command.tasks])
+        parse_tries(str(command.tries))
+        login = _find_login_folder(command, environ)
+        when = await context.get(ConditionJudge).resolve(
+            command.when, plan=UsagePlan(command.agent, login), preview=command.preview
+        )
+        others = [stored.task for stored in store.tasks.values()]
+        tasks = await context.in_thread(
+            partial(planning.build_tasks, home, environ, replace(command, when=when), others)
+        )
+        warnings = await context.in_thread(partial(obstacles.list_obstacles, core, environ, tasks[0]))
+        if not command.preview:
+            variables = environment_origin.select_choices(environ)
+            stored = [StoredTask(task, login=login, variables=variables, size=command.size) for task in tasks]
+            await store.save(*stored, plan=command.id)
+            store.environments |= {task.id: environ for task in tasks}
+            core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(tasks)} in {tasks[0].project}"))
+    stays_awake = await context.in_thread(partial(stay_awake.can_prevent_sleep, core.environ))
+    how = (
+        f"Up to {core.settings.config.values['max_working']} agents work at a time, and go on after a usage limit, an "
+        f"overload or a reboot. {'This machine is kept' if stays_awake else 'You must keep this machine'} awake. "
+        "Nothing is merged."
+    )
+    return TaskPlan(True, how, tuple(task._replace(text=task.title) for task in tasks), warnings)
+
+
+def _find_login_folder(command: PlanTasks, environ: Mapping[str, str]) -> str:
+    """Return what the agent's session will report as its account."""
+    if command.account not in {"", launch.DEFAULT_ACCOUNT}:
+        return launch.get_account_config_folder(environ, command.account)
+    table = catalog.get_agent_definition(command.agent)
+    folder = os.path.normpath(table.config_folder(environ))
+    return "" if folder == os.path.normpath(table.config_folder({**environ, table.folder_variable: ""})) else folder
+
+
+@command_handler(ChangeTask, rescan=False)
+async def _change_task(context: CommandContext, command: ChangeTask) -> CommandOutcome:
+    async with _open_store(context) as store:
+        stored = store.require_unstarted(command.id)
+        task = stored.task._replace(text=command.text.strip() or stored.task.text)
+        check_limits([one.text for one in {**context.core.fleet.planned, task.id: task}.values()])
+        if command.when is not None:
+            plan = UsagePlan(task.agent, stored.login)
+            task = task._replace(when=await context.get(ConditionJudge).resolve(command.when, task.folder, plan))
+        if not command.step:
+            stored = stored._replace(stage=WAITING)
+            task = task._replace(note="", held_since=0.0)
+        # Tasks that need the user are listed elsewhere, so a move passes over them.
+        order = [one for one in store.tasks.values() if one.task.id == task.id or _is_in_line(one)]
+        positions = [one.task.position for one in order]
+        del order[index := positions.index(task.position)]
+        order.insert(min(len(order), max(0, index + command.step)), stored._replace(task=task))
+        pairs = zip(order, positions, strict=True)
+        await store.save(*(one._replace(task=one.task._replace(position=position)) for one, position in pairs))
+    return CommandOutcome(good=True)
+
+
+def _is_in_line(stored: StoredTask) -> bool:
+    return stored.stage == WAITING and not stored.task.held_since
+
+
+@command_handler(CancelTask, log=EventTopic.ROW, rescan=False)
+async def _cancel_task(context: CommandContext, command: CancelTask) -> CommandOutcome:
+    async with _open_store(context) as store:
+        task = store.require_unstarted(command.id).task
+        await store.save(removed=[task.id])
+    return CommandOutcome(good=True, sentence=f"Cancelled the planned task {task.listed_as}")
+
+
+async def _run_planned_tasks(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    store = core.get(TaskStore)
+    async with store:
+        mark_healthy()
+    await store.has_had_tasks.wait()
+    from sot_tui.engine.planned.scheduler import TaskScheduler  # noqa: PLC0415  (as above)
+
+    await TaskScheduler(core).run(mark_healthy)
+
+
+add_service("planned tasks", _run_planned_tasks)

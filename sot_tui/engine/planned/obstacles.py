@@ -1,0 +1,63 @@
+"""Finds what would stop planned tasks while nobody watches. It reads the disk and runs git, so call it in a thread."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.base.errors import SotError
+from sot_tui.engine.rows import launch
+from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, SETUP, TRUST, PlanWarning
+from sot_tui.setup import services
+from sot_tui.work.working_copy import question
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.planned.values import PlannedTask
+
+
+def list_obstacles(core: EngineCore, environ: Mapping[str, str], task: PlannedTask) -> tuple[PlanWarning, ...]:
+    return *_examine_agent(environ, task), *_examine_project(task), *_examine_machine(core)
+
+
+def _examine_agent(environ: Mapping[str, str], task: PlannedTask) -> Iterator[PlanWarning]:
+    table, adapter = catalog.get_agent_definition(task.agent), get_adapter(task.agent)
+    name = table.name if task.agent in catalog.BUILT_IN else task.agent
+    if task.account:
+        environ = {**environ, table.folder_variable: launch.get_account_config_folder(environ, task.account)}
+    is_trusted = adapter.trusts_folder(environ, task.project)
+    if is_trusted is False:
+        problem = f"{name} will ask whether you trust {os.path.basename(task.project)}"
+        yield PlanWarning(TRUST, problem, "Start it there once, and answer")
+    stops = adapter.describe_stops(environ, task.project, task.arguments)
+    if stops:
+        yield PlanWarning(MODE, f"{name} {stops}")
+    elif stops is None or is_trusted is None:
+        yield PlanWarning(MODE, f"It is not known whether {name} will stop to ask you")
+
+
+def _examine_project(task: PlannedTask) -> Iterator[PlanWarning]:
+    if not task.has_worktree:
+        yield PlanWarning(CHECK, "Work outside a worktree is not checked", "Check it yourself")
+        return
+    asked = question.read_question(task.root, only_if_due=True)
+    if not asked.is_setup_approved:
+        yield PlanWarning(SETUP, "The set-up command is not approved, so every task will ask")
+    elif asked.proposed.setup != asked.current.setup or asked.proposed.copy != asked.current.copy:
+        yield PlanWarning(SETUP, "The worktrees will lack the project's dependencies or ignored files")
+    if not asked.current.check:
+        yield PlanWarning(CHECK, "The project has no check, so nothing is tested and no follower starts")
+
+
+def _examine_machine(core: EngineCore) -> Iterator[PlanWarning]:
+    if core.options.has_window and core.settings.config.get_str("on_leave") == "never":
+        yield PlanWarning(MACHINE, 'Nothing starts once you quit, as on_leave is "never"', "Keep the dashboard open")
+    with suppress(SotError):  # this system has no service manager
+        if not os.path.exists(services.build_service_file(core.environ, "sotd").path):
+            problem = "After a reboot, the tasks wait until you open sot-tui"
+            yield PlanWarning(MACHINE, problem, "To avoid that: sot-tui service install")

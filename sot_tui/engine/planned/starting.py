@@ -1,0 +1,123 @@
+"""Starts one planned task. Every step can be repeated, so an engine that was killed in between just begins again."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.engine.checks.store import CheckStore
+from sot_tui.engine.client import CreateRow, EventTopic, SendPrompt
+from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.conditions.judge import ConditionJudge
+from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.git.reviewers import ReviewerService
+from sot_tui.engine.limits.auto_continue import AutoContinuer
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.rows import environment_origin, new_row
+from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.terminals.starting import start_terminal
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.planned.task_file import FAILED, RUNNING
+from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.work import git, worktrees
+
+if TYPE_CHECKING:
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.rows.row import Row
+    from sot_tui.fleet.planned.task_file import StoredTask
+
+
+class TaskStart:
+    def __init__(self, core: EngineCore, stored: StoredTask) -> None:
+        self._core, self._store, self._context = core, core.get(TaskStore), CommandContext(core)
+        self._stored, self._task, self._rows = stored, stored.task, core.get(TerminalServices).require_rows()
+
+    async def run(self) -> None:
+        """Start the task, or leave it in the list with the reason. Raises SotError if that cannot be saved."""
+        task = self._task
+        try:
+            row = await self._start()
+        except (SotError, OSError) as error:
+            note = f"could not start: {describe_error(error)}"
+            failed = task._replace(note=note, held_since=self._core.home.clock.now())
+            await self._save(self._stored._replace(task=failed, stage=FAILED))
+            self._log(note, good=False)
+        else:
+            await self._save(self._stored._replace(task=task._replace(text=task.title), stage=RUNNING, row=row))
+            self._log("started as planned", good=True)
+
+    async def _start(self) -> str:
+        core, task = self._core, self._task
+        if not self._stored.owns_folder:
+            if self._find_row() or (task.has_worktree and await core.pool.run(partial(os.path.lexists, task.folder))):
+                raise RefusedError(f"{task.folder} is in use")
+            await self._save(self._stored._replace(owns_folder=True))
+        row = await self._start_agent()
+        agent_id = make_terminal_agent_id(row)
+        await core.get(AutoContinuer).enable(agent_id)
+        if task.name:
+            marks = UserPreferencesFile(core.home, core.environ)
+            await core.pool.run(partial(marks.update_preferences, agent_id, {"name": task.name}))
+        sent = await self._context.run_command(SendPrompt(agent_id, task.text, task.prompt_id, first_task=True))
+        if not sent.good:
+            raise RefusedError(sent.reason)
+        core.get(ConditionJudge).expect_turn(agent_id)
+        return row
+
+    def _find_row(self) -> Row | None:
+        """Return the terminal in the task's folder. In the project's own folder, an ended one is replaced."""
+        rows = (row for row in self._rows.list_rows() if row.root == self._task.folder and not row.beside)
+        return next((row for row in rows if self._task.has_worktree or row.phase not in FINAL_PHASES), None)
+
+    async def _start_agent(self) -> str:
+        core, task = self._core, self._task
+        if row := self._find_row():
+            if not (row.task and task.text.startswith(row.task)):
+                raise RefusedError(f"{task.folder} is in use")
+            if row.phase in {*FINAL_PHASES, TerminalPhase.STOPPED}:
+                await self._rows.restart_agent(row.id)
+            return row.id
+        request = CreateRow("", task.root, task.agent, task=task.text, account=task.account, arguments=task.arguments)
+        if task.has_worktree:
+            root, warnings = await core.pool.run(partial(self._find_or_create_worktree, request))
+            request = replace(request, root=root)
+            for warning in warnings:
+                self._log(warning, good=False)
+            await core.get(CheckStore).request_checks(task.folder, task.tries)
+        if task.review:
+            await core.get(ReviewerService).request(task.folder, after_check=True)
+        environ = self._store.environments.get(task.id)
+        if environ is None:
+            resolve = partial(environment_origin.resolve_agent_environment, core.home, core.environ, 0)
+            environ = environment_origin.restore_choices(await core.pool.run(resolve), self._stored.variables)
+        result = await start_terminal(core, self._rows, replace(request, size=self._stored.size), environ)
+        if not result.good:
+            raise RefusedError(result.sentence)
+        return result.row
+
+    def _find_or_create_worktree(self, request: CreateRow) -> tuple[str, tuple[str, ...]]:
+        """Return the folder to start in, and any warnings."""
+        task, verdict = self._task, self._stored.verdict
+        if task.folder in worktrees.list_created_worktrees(task.folder):  # it is listed only once it is complete
+            inner = task.folder + task.root.removeprefix(task.project)
+            return inner if os.path.isdir(inner) else task.folder, ()
+        follows = verdict.repository and os.path.samefile(verdict.repository, git.find_common_git_folder(task.root))
+        request = replace(request, worktree=task.short_name, base=verdict.base if follows else task.base)
+        created = new_row.create_worktree(
+            self._core.home, self._core.environ, request, verdict.stack_on * bool(follows)
+        )
+        if isinstance(created, TerminalRequestRefused):
+            raise RefusedError(created.sentence)
+        return created.path, created.errors
+
+    async def _save(self, stored: StoredTask) -> None:
+        async with self._store:
+            await self._store.save(stored)
+        self._stored = stored
+
+    def _log(self, text: str, *, good: bool) -> None:
+        self._core.apply_event(LogOnlyEvent(EventTopic.ROW, f"{self._task.listed_as}: {text}", good))

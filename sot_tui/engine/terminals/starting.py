@@ -1,0 +1,76 @@
+"""Starts an agent in a new terminal, in a folder that exists."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import SotError
+from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.comm import names
+from sot_tui.engine.client import (
+    CreateRow,
+    EventTopic,
+    StartRowResult,
+)
+from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.rows import new_row
+from sot_tui.engine.rows.row import TerminalRequestRefused
+from sot_tui.session import spawning, start_defaults
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.rows.row_manager import RowManager
+
+
+async def start_terminal(
+    core: EngineCore, rows: RowManager, command: CreateRow, planned_env: Mapping[str, str] | None = None
+) -> StartRowResult:
+    """A planned task brings its environment, and changes none of the project's defaults."""
+    home, environ = core.home, core.environ
+    command, program = await core.pool.run(partial(new_row.convert_command_to_agent_request, home, environ, command))
+    tries = len(names.TIERS)  # a concurrent spawn may take the planned handle first
+    while True:
+        tries -= 1
+        plan = await core.pool.run(partial(new_row.plan_new_terminal, home, environ, command, rows.list_rows()))
+        if isinstance(plan, TerminalRequestRefused):
+            return build_refusal_result(plan)
+        row = await rows.create_terminal(
+            replace(new_row.build_terminal_spec(plan, command), program=program), planned_env
+        )
+        if not tries or not isinstance(row, TerminalRequestRefused) or row.code != "handle_in_use":
+            break
+    if isinstance(row, TerminalRequestRefused):
+        return build_refusal_result(row)
+    log_warnings(core, await core.pool.run(partial(spawning.preregister_agent_address, home, plan, row.id, row.agent)))
+    if not (command.past or planned_env):
+        # Going back to an existing worktree says nothing about where the next task should start.
+        worktree = None if split_worktree_path(row.root)[0] and not command.worktree else bool(command.worktree)
+        try:
+            await core.pool.run(
+                partial(
+                    start_defaults.save_start_defaults,
+                    home,
+                    environ,
+                    row.root,
+                    row.agent,
+                    command.arguments,
+                    worktree=worktree,
+                )
+            )
+        except SotError as error:
+            log_warnings(core, [error.message])
+    handle_text = f" of @{plan.handle}" if plan.handle else ""
+    return StartRowResult(good=True, sentence=f"started agent '{row.label}'{handle_text} in {row.cwd}", row=row.id)
+
+
+def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
+    return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code)
+
+
+def log_warnings(core: EngineCore, warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        core.apply_event(LogOnlyEvent(EventTopic.ROW, warning, good=False))
