@@ -9,9 +9,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import processes
-from sot_tui.base.errors import SotError
-from sot_tui.base.git.worktree_paths import split_worktree_path
-from sot_tui.comm import names
 from sot_tui.engine.client import (
     CommandOutcome,
     CreateRow,
@@ -22,7 +19,6 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.command_types import rows as command_types
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.engine.rows import new_row, past_conversation
@@ -32,11 +28,8 @@ from sot_tui.engine.terminals.starting import build_refusal_result, log_warnings
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
-from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from sot_tui.engine.rows.row_manager import RowManager
 
 
@@ -81,55 +74,6 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
     log_warnings(context.core, (f"{worktree.path}: {error}" for error in worktree.errors))
     result = await start_terminal(context.core, rows, replace(command, root=worktree.path))
     return replace(result, worktree=worktree.path, base=worktree.base, warnings=worktree.errors)
-
-
-async def _start_terminal(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
-    home, environ = context.home, context.environ
-    command, program = await context.in_thread(
-        partial(new_row.convert_command_to_agent_request, home, environ, command)
-    )
-    tries = len(names.TIERS)  # a concurrent spawn may take the planned handle first
-    while True:
-        tries -= 1
-        plan = await context.in_thread(partial(new_row.plan_new_terminal, home, environ, command, rows.list_rows()))
-        if isinstance(plan, TerminalRequestRefused):
-            return build_refusal_result(plan)
-        row = await rows.create_terminal(replace(new_row.build_terminal_spec(plan, command), program=program))
-        if not tries or not isinstance(row, TerminalRequestRefused) or row.code != "handle_in_use":
-            break
-    if isinstance(row, TerminalRequestRefused):
-        return build_refusal_result(row)
-    _log_warnings(
-        context, await context.in_thread(partial(spawning.preregister_agent_address, home, plan, row.id, row.agent))
-    )
-    if not command.past:
-        # Going back to an existing worktree says nothing about where the next task should start.
-        worktree = None if split_worktree_path(row.root)[0] and not command.worktree else bool(command.worktree)
-        try:
-            await context.in_thread(
-                partial(
-                    start_defaults.save_start_defaults,
-                    home,
-                    environ,
-                    row.root,
-                    row.agent,
-                    row.arguments,
-                    worktree=worktree,
-                )
-            )
-        except SotError as error:
-            log_warnings(context.core, [error.message])
-    handle_text = f" of @{plan.handle}" if plan.handle else ""
-    return StartRowResult(good=True, sentence=f"started agent '{row.label}'{handle_text} in {row.cwd}", row=row.id)
-
-
-def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
-    return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code, cause=refusal.cause)
-
-
-def _log_warnings(context: CommandContext, warnings: Iterable[str]) -> None:
-    for warning in warnings:
-        context.core.apply_event(LogOnlyEvent(EventTopic.ROW, warning, good=False))
 
 
 @command_handler(command_types.OpenShell, log=EventTopic.ROW)

@@ -68,7 +68,7 @@ async def start_terminal(
 
 
 def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
-    return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code)
+    return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code, cause=refusal.cause)
 
 
 def log_warnings(core: EngineCore, warnings: Iterable[str]) -> None:
