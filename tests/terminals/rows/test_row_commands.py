@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import subprocess
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -148,6 +150,29 @@ async def test_create_when_refused_then_the_daemon_says_why_and_nothing_is_made(
         assert not engine.fleet.rows
         last = (await engine.run_command(ReadEventLog())).lines[-1]
         assert (last.what, last.text, last.good) == (EventTopic.ROW, done.sentence, False)
+
+
+async def test_create_when_refused_then_the_cause_needs_no_sentence(comm_home: Path) -> None:
+    script = "git init -q shop; cd shop; git -c user.name=a -c user.email=a@b commit -q --allow-empty -m a"
+    await asyncio.to_thread(subprocess.check_call, ["sh", "-ec", f"{script}; git branch wt/go"], cwd=comm_home.parent)
+    request = CreateRow("", str(comm_home.parent / "shop"), "none", command=SHELL)
+    async with engine_on(comm_home) as engine:
+        for changes, expected in (
+            ({"worktree": "go"}, (True, False, "")),
+            ({"worktree": "new", "base": "gone"}, (False, True, "")),
+            ({"command": ("nope",)}, (False, False, "nope")),
+        ):
+            result = replace(await engine.run_command(replace(request, **changes)), sentence="reworded")
+            assert (result.is_name_taken, result.is_base_missing, result.missing_program) == expected
+
+
+def test_create_when_a_released_engine_refuses_then_its_sentence_gives_the_cause() -> None:
+    def refused(sentence: str, code: str = "no_worktree") -> StartRowResult:
+        return StartRowResult(good=False, sentence=sentence, code=code)
+
+    assert refused("/w/shop-wt-go is there already; nothing was made").is_name_taken
+    assert refused("there is no branch gone to start from; nothing was made").is_base_missing
+    assert refused("nope not found (searched: /bin)", "unsupported_agent_on_this_host").missing_program == "nope"
 
 
 async def test_create_when_the_project_has_a_row_then_it_gets_no_second_one(comm_home: Path) -> None:
