@@ -43,6 +43,10 @@ class InputBoxStyle(NamedTuple):
     """Reasons not to type, each with a pattern to search for on a screen that has no input box."""
     before_bang: str | None = ""
     """The prefix that stops a leading `!` from running a shell command; None if there is none."""
+    before_slash: str = ""
+    """The prefix that stops a leading path from being taken for a command."""
+    pasted_image: str = ""
+    """Matches what an image's path turns into when it is pasted alone, without spaces. Empty if it stays a path."""
     needs_space: str = ""
     """Matches text that needs a trailing space, because Enter would otherwise autocomplete the last word or treat a
     final backslash as a newline. An agent that trims the space always gets one.
@@ -61,6 +65,7 @@ class InputBoxStyle(NamedTuple):
 
 _SHELL, _VIM = "its input box is in shell mode", "its input box is in vim's normal mode"
 CODEX_LIST = "Codex shows its list of tasks. Open one there, or end it and run it again"
+_NUMBERED_IMAGE = r"\[Image#\d+\]"
 _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
@@ -84,6 +89,7 @@ STYLES = {
         # Vim's normal mode is not shown, but pasting and Enter work there too.
         modes=(_VIM_MODES, ("it shows a sub-agent", r"(?m)^Message @\S|^[ ❯]+◯ main")),
         before_bang=" ",
+        pasted_image=_NUMBERED_IMAGE,
         piece=r"[^\n]{1,350}\n?|\n",
         stops=(
             (ESC, _build_regex_for_last_matching_line(r".{0,6}Interrupted ·", "[●❯]")),
@@ -100,6 +106,8 @@ STYLES = {
         modes=((_VIM, r"\b(?:NORMAL|REPLACE)\b|Vim: (?:Normal|Replace)"),),
         other_screens=((CODEX_LIST, r"\A\s*(?:Command Center  by |Agent command center  )"),),
         before_bang=" ",
+        before_slash=" ",
+        pasted_image=_NUMBERED_IMAGE,
         stops=(
             (ESC, _build_regex_for_last_matching_line("■ Conversation interrupted", "[•›■]")),
             (ERROR, _build_regex_for_last_matching_line("■ ", "[•›]")),

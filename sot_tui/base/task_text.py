@@ -10,6 +10,8 @@ from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Collection
+ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
+"""How a text names an attached file: kind, name and digest."""
 
 _SUBJECT_CHARS = 72
 _NUMBERED_STEM_CHARS = 36
@@ -25,6 +27,7 @@ _FILLER = re.compile(
 
 
 def _strip_opening(text: str) -> str:
+    text = ATTACHMENT_TAG.sub("", text)
     return _POLITE_OPENING.sub("", re.sub(r"^(?:[#>*-]+\s+)+", "", text.strip()))
 
 

@@ -16,6 +16,7 @@ from sot_tui.engine.command_types.command import (
     Command as Command,
     CommandOrigin as CommandOrigin,
 )
+from sot_tui.engine.command_types.composing import *  # noqa: F403
 from sot_tui.engine.command_types.events import *  # noqa: F403
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.history import *  # noqa: F403

@@ -36,6 +36,8 @@ class StoredPrompt(NamedTuple):
     continuation: Continuation | None = None
     ignores_limit: bool = False
     """The user wants it sent although the agent is at a usage limit."""
+    attach: bool = False
+    """The user wrote it, and it has attachments or mentions files."""
 
 
 class StoredPromptQueue(NamedTuple):

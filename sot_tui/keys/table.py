@@ -33,12 +33,28 @@ class UserAction(NamedTuple):
 _KEYS_HELP = "Show the keys that work here."
 _DRAFTS = "Show drafts, and prompts or messages that could not be sent."
 _NEW_LINE = "Start a new line."
+_SUGGESTION_UP = "Select the suggestion above. In an empty text box, recall an earlier prompt."
+_SUGGESTING = ("complete", "suggestion_up", "suggestion_down")
 _EDITOR = "Continue writing in your editor."
 _SWITCH = "Switch between the agent's terminal and its conversation."
 _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
 _PROJECT = "Choose the files that the project's worktrees get, and its set-up and check commands."
 _REVIEW = "Have Claude Code or Codex review the changes, or stop that. Asks first."
 _RECOVER = "Unlock the address book, the file that lists all agents, after a crash."
+
+
+def _list_text_box_actions(where: KeyContext, *names: str) -> list[UserAction]:
+    """Return actions that mean the same in every text box."""
+    shared = {
+        "new_line": (("ctrl+j", "alt+enter"), _NEW_LINE),
+        "open_editor": (("ctrl+o",), _EDITOR),
+        "complete": (("tab",), "Accept the suggested @file, /command or #issue."),
+        "suggestion_up": (("up",), _SUGGESTION_UP),
+        "suggestion_down": (("down",), "Select the suggestion below, or recall a later prompt."),
+        "paste_image": (("ctrl+v",), "Attach the image on the clipboard."),
+    }
+    return [UserAction(where, name, shared[name][0], "", shared[name][1], gives_way=True) for name in names]
+
 
 _ACTIONS = (
     UserAction(
@@ -292,12 +308,14 @@ _ACTIONS = (
     UserAction(KeyContext.COMMENT, "new_line", ("alt+enter", "ctrl+j"), "new line", _NEW_LINE),
     UserAction(KeyContext.COMMENT, "send", ("ctrl+s",), "", "Add the comment, and send all that are ready."),
     UserAction(KeyContext.COMMENT, "back", ("escape",), "close", "Stop writing. A draft is kept, but not sent."),
+    *_list_text_box_actions(KeyContext.COMMENT, *_SUGGESTING, "open_editor"),
     UserAction(
         KeyContext.PROMPT, "send", ("enter", "ctrl+s"), "send", "Send the prompt. A busy agent gets it after its turn."
     ),
     UserAction(KeyContext.PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
     UserAction(KeyContext.PROMPT, "back", ("escape",), "keep draft", "Close, and keep the draft."),
     UserAction(KeyContext.PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
+    *_list_text_box_actions(KeyContext.PROMPT, *_SUGGESTING, "paste_image"),
     UserAction(KeyContext.QUEUE, "pause", ("z",), "pause", "Pause the queue, or resume it.", writes=True),
     UserAction(KeyContext.QUEUE, "edit", ("enter",), "edit", "Edit the selected prompt.", writes=True),
     UserAction(
@@ -318,6 +336,7 @@ _ACTIONS = (
         KeyContext.EDIT_PROMPT, "back", ("escape",), "keep draft", "Leave the queue as it is; your edit is a draft."
     ),
     UserAction(KeyContext.EDIT_PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
+    *_list_text_box_actions(KeyContext.EDIT_PROMPT, *_SUGGESTING, "paste_image"),
     UserAction(KeyContext.PICK_AGENT, "accept", ("enter",), "choose", "Open the draft as a prompt for this agent."),
     UserAction(KeyContext.PICK_AGENT, "back", ("escape",), "cancel", "Leave the draft as it is."),
     UserAction(KeyContext.LOCKS, "clear_lock", ("ctrl+r", "enter"), "clear lock", _RECOVER),
@@ -432,12 +451,11 @@ _ACTIONS = (
     UserAction(KeyContext.MESSAGES, "clear_lock", ("ctrl+r",), "", _RECOVER),
     UserAction(KeyContext.MESSAGES, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.COMPOSE, "send", ("ctrl+s",), "send", "Send the message.", writes=True),
-    UserAction(
-        KeyContext.COMPOSE, "complete", ("tab",), "complete", "Accept the suggested address, or go to the next field."
-    ),
-    UserAction(KeyContext.COMPOSE, "suggestion_up", ("up",), "", "Select the suggestion above."),
+    UserAction(KeyContext.COMPOSE, "complete", ("tab",), "complete", "Accept the suggestion, or go to the next field."),
+    UserAction(KeyContext.COMPOSE, "suggestion_up", ("up",), "", _SUGGESTION_UP),
     UserAction(KeyContext.COMPOSE, "suggestion_down", ("down",), "", "Select the suggestion below."),
     UserAction(KeyContext.COMPOSE, "open_editor", ("ctrl+o",), "editor", _EDITOR),
+    *_list_text_box_actions(KeyContext.COMPOSE, "new_line"),
     UserAction(KeyContext.COMPOSE, "back", ("escape",), "keep draft", "Close, and keep the draft."),
     UserAction(KeyContext.COMPOSE, "help", ("f1",), "help", _KEYS_HELP),
     UserAction(KeyContext.DRAFTS, "open_draft", ("enter",), "open", "Continue writing the selected draft."),
@@ -475,10 +493,11 @@ _ACTIONS = (
         "complete",
         ("tab",),
         "complete",
-        "Accept the suggested folder or account, or go to the next field.",
+        "Accept the suggestion, or go to the next field.",
     ),
-    UserAction(KeyContext.NEW_AGENT, "suggestion_up", ("up",), "", "Select the suggestion above."),
+    UserAction(KeyContext.NEW_AGENT, "suggestion_up", ("up",), "", _SUGGESTION_UP),
     UserAction(KeyContext.NEW_AGENT, "suggestion_down", ("down",), "", "Select the suggestion below."),
+    *_list_text_box_actions(KeyContext.NEW_AGENT, "new_line", "open_editor", "paste_image"),
     UserAction(KeyContext.NEW_AGENT, "back", ("escape",), "close", "Close; what you filled in is kept."),
     UserAction(KeyContext.NEW_AGENT, "help", ("f1",), "help", _KEYS_HELP),
     UserAction(KeyContext.PROJECT, "confirm", ("ctrl+s", "y"), "accept", "Save this, and approve the commands."),

@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines import remote_agents
-from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
+from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 
@@ -24,14 +24,16 @@ Examples:
   sot-tui prompt @shop 'add a test for expired coupons'   send it now, or queue it if the agent is busy
   sot-tui prompt @shop /compact                           slash commands work too
   sot-tui prompt @shop --file plan.md                     read the prompt from a file; - is standard input
+  sot-tui prompt @shop --attach shot.png 'see @cart.py'   attach an image, and a file of its project
   sot-tui prompt @shop --resume                           let a paused queue go on
   sot-tui prompt @shop@atlas 'run the tests'              prompt an agent on the machine atlas
 
-Usage: sot-tui prompt @AGENT [--json] TEXT...
-       sot-tui prompt @AGENT [--json] --file PATH
+Usage: sot-tui prompt @AGENT [--json] [--attach PATH] TEXT...
+       sot-tui prompt @AGENT [--json] [--attach PATH] --file PATH
        sot-tui prompt @AGENT --resume
 
 AGENT is a name from the dashboard, an address, or a session's ID. Only you can prompt: agents use sot-tui send.
+--attach copies an image or another file of up to 10 MiB, also to another machine. It can be repeated.
 The exit code is 0 if the prompt was delivered or queued, and 1 if it was neither.
 """
 
@@ -58,14 +60,18 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         return report_usage_error(
             USAGE, f"sot-tui prompt: {args.error or 'give an agent, and either a text or --file'}"
         )
+    if resumes and args.has_option(attaching.ATTACH):
+        return report_usage_error(USAGE, "sot-tui prompt: --attach needs a text")
     try:
         with ExitStack() as connections:
             engine, to = _find_recipient(args.positionals[0], on, connections)
             if resumes:
                 outcome = engine.run_command("pause_queue", to=to, paused=False)
             else:
-                text = _read_prompt_file(path) if path else text
-                outcome = engine.run_command("send_prompt", to=to, text=text.encode("utf-8", "replace").decode())
+                text = attaching.append_attachments(_read_prompt_file(path) if path else text, args)
+                text = text.encode("utf-8", "replace").decode()
+                fields = {"attach": True} if attaching.upload_attachments(engine, text, to=to) else {}
+                outcome = engine.run_command("send_prompt", to=to, text=text, **fields)
     except RefusedError as refused:
         return report_failure(f"sot-tui prompt: {sanitize_line(refused.message)}")
     if args.has_option("--json") and not resumes:

@@ -114,6 +114,14 @@ def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: 
     return expected[offset:].endswith(parts[-1])
 
 
+def read_image_before_cursor(screen: ScreenSnapshot, style: InputBoxStyle) -> str:
+    """Return the label of the attached image with which the input box ends, or ""."""
+    box = find_input_box(screen, style)
+    shown = "".join("".join(_read_input_box_lines(screen, style, box, to_cursor=True)).split()) if box else ""
+    image = re.search(rf"{style.pasted_image}\Z", shown)
+    return image[0] if image else ""
+
+
 def is_text_gone_from_input_box(screen: ScreenSnapshot, style: InputBoxStyle, text: str) -> bool:
     """Return whether `text` has left the agent's input box, even if the box now holds something else."""
     box = find_input_box(screen, style)

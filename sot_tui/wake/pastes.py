@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
+import shlex
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.agents.prompting.syntax import begins_with_literal_slash
 
 if TYPE_CHECKING:
     from sot_tui.agents.input_boxes import InputBoxStyle
+    from sot_tui.agents.prompting.attachments import ExpandedPrompt
 
 _CONTROLS = re.compile("(?:\x1b\\[|\x9b)20[01]~|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
@@ -15,9 +19,18 @@ class UntypablePrompt(Exception):
     """The agent would not accept this text as a prompt. The message says why."""
 
 
+class PastedPiece(NamedTuple):
+    text: str
+    is_image: bool = False
+
+
 def sanitize_prompt(prompt: str) -> str:
     """Remove bracketed-paste markers, control characters other than tab and newline, and trailing whitespace."""
-    return _CONTROLS.sub("", prompt.replace("\r\n", "\n").replace("\r", "\n")).rstrip()
+    return _remove_controls(prompt).rstrip()
+
+
+def _remove_controls(text: str) -> str:
+    return _CONTROLS.sub("", text.replace("\r\n", "\n").replace("\r", "\n"))
 
 
 def list_slash_command_name_and_alias(text: str, style: InputBoxStyle) -> set[str]:
@@ -39,10 +52,28 @@ def split_into_pastes(text: str, style: InputBoxStyle) -> list[str]:
     """
     if not text:
         raise UntypablePrompt("the prompt is empty")
-    if text.lstrip().startswith("!"):
-        if style.before_bang is None:
-            raise UntypablePrompt("it would run a text that starts with ! as a shell command")
-        text = style.before_bang + text
+    text = _escape_start(text, style)
     if re.search(style.needs_space, text) and not list_slash_command_name_and_alias(text, style):
         text += " "
     return re.findall(style.piece, text)
+
+
+def plan_pastes(prompt: ExpandedPrompt, style: InputBoxStyle) -> list[PastedPiece]:
+    """Like `split_into_pastes`, for a prompt that may have images and is not cleaned yet."""
+    first, *later = map(_remove_controls, prompt.texts)
+    if not later:
+        return [PastedPiece(text) for text in split_into_pastes(first.rstrip(), style)]
+    later[-1] = later[-1].rstrip() + " "
+    pieces = [PastedPiece(text) for text in re.findall(style.piece, _escape_start(first, style))]
+    for image, text in zip(prompt.images, later, strict=True):
+        pieces.append(PastedPiece(shlex.quote(image), is_image=True))
+        pieces += map(PastedPiece, re.findall(style.piece, text.removeprefix(" ")))  # the agent adds that space
+    return pieces
+
+
+def _escape_start(text: str, style: InputBoxStyle) -> str:
+    if not text.lstrip().startswith("!"):
+        return style.before_slash + text if begins_with_literal_slash(text) else text
+    if style.before_bang is None:
+        raise UntypablePrompt("it would run a text that starts with ! as a shell command")
+    return style.before_bang + text

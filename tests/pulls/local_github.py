@@ -79,6 +79,7 @@ class LocalGitHub:
     def __init__(self, folder):
         self.folder, self.pulls, self.logs, self._ids = folder, [], {}, count(100)
         self._git_lock = threading.RLock()
+        self.issues = {}
         self.exchanges = []
         """Each GraphQL request with its reply."""
         self.points_left = 5000
@@ -285,7 +286,10 @@ class _Handler(BaseHTTPRequestHandler):
         """Redirect a request for a job's log to a download link, as GitHub does."""
         job = re.fullmatch(rf"/repos/{PROJECT}/{NAME}/actions/jobs/(\d+)/logs|/download/(\d+)", self.path)
         log = job and self.server.github.logs.get(int(job[1] or job[2]))
-        if not log:
+        issue = re.fullmatch(rf"/repos/{PROJECT}/{NAME}/issues/(\d+)", self.path)
+        if issue and int(issue[1]) in self.server.github.issues:
+            self._send(200, self.server.github.issues[int(issue[1])])
+        elif not log:
             self._send(404, {"message": "Not Found"})
         elif job[1]:
             self._send(302, "", Location=f"http://logs.{HOST}/download/{job[1]}")

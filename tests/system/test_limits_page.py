@@ -25,8 +25,9 @@ from sot_tui.notify import claims, decision_log, engine_pushes, quiet_queue, sen
 from sot_tui.notify.phone import budget, envelope, offers
 from sot_tui.screens.changes import diff_view
 from sot_tui.screens.conversation import rendering
-from sot_tui.screens.messages import compose, mail_search, message_list
+from sot_tui.screens.messages import mail_search, message_list
 from sot_tui.screens.terminal import wall
+from sot_tui.screens.text_box import sanitized
 from sot_tui.session import ancestry, start_defaults
 from sot_tui.verbs import send
 from sot_tui.wake import passthrough
@@ -54,7 +55,7 @@ LIMITS = {
     "`poll` run by an agent": [poll_pages.PAGE_BYTES, poll_pages.PAGE_LINES],
     "Status text": [facts.TEXT_LIMIT],
     "Message shown in the dashboard": [mail_commands.BODY_CHARS],
-    "Paste into a message": [compose.PASTE_LIMIT],
+    "Paste into a message": [sanitized.PASTE_LIMIT],
     "Text returned from your editor": [window_state_store.EDITOR_FILE_BYTES],
     "Copy of a message": [message_list.MAX_COPY_BYTES],
     "Hits of a message search": [search.MAX_HITS_PER_INBOX, mail_search.MAX_RESULTS],

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import re
 
+from sot_tui.agents.prompting.syntax import begins_with_literal_slash
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
 
 
@@ -56,8 +59,8 @@ class AgentServer(Protocol):
     def fetch_latest_turns(self, thread: str) -> list[ServerTurn] | None:
         """Return a thread's latest turns, newest first, or None while a turn is running."""
 
-    def start_turn_if_idle(self, thread: str, text: str, message_id: str) -> bool:
-        """Send a prompt or slash command. If a turn is running, send nothing and return False."""
+    def start_turn_if_idle(self, thread: str, text: str, message_id: str, images: Sequence[str] = ()) -> bool:
+        """Send a slash command, or a prompt with image files. If a turn is running, send nothing and return False."""
 
     def interrupt_turn(self, thread: str) -> bool:
         """Stop the running turn as Esc does, and return whether there was one."""
@@ -69,4 +72,4 @@ class AgentServer(Protocol):
 def parse_slash_command(text: str) -> tuple[str, str] | None:
     """Split a slash command into its name and arguments. Returns None for other text, such as the path `/etc/hosts`."""
     match = re.fullmatch(r"/([\w:-]+)(?:\s+(.*))?", text.strip(), re.DOTALL)
-    return (match[1], match[2] or "") if match else None
+    return (match[1], match[2] or "") if match and not begins_with_literal_slash(text) else None

@@ -10,6 +10,7 @@ const [program] = PATHS;
 const START_TIMEOUT_MS = 10_000;
 const REMEMBERED_RESULTS = 64;
 const RESTORED_CHARS = 8000; // a state report must fit the line that the engine reads
+const LISTED_COMMANDS = 1000;
 
 const instance = Math.random().toString(36).slice(2); // tells the engine whose memory `results` is
 const results = new Map();
@@ -103,6 +104,13 @@ async function clearRestoredPrompt($) {
   return (await $.prompt.fill({ text: "" })).isFilled;
 }
 
+async function listCommands($) {
+  const listed = (await $.command.list()).slice(0, LISTED_COMMANDS);
+  const commands = listed.map(({ name, description }) => ({ name, description: description?.slice(0, 80) }));
+  await send($, { type: "commands", commands });
+  return true;
+}
+
 async function answer($, id, work) {
   try {
     await send($, { type: "result", id, result: (await work) ? "delivered" : "not_now" });
@@ -115,6 +123,7 @@ async function answer($, id, work) {
 async function handle($, { type, id, text }) {
   if (type === "interrupt") return answer($, id, interrupt($));
   if (type === "clear") return answer($, id, clearRestoredPrompt($));
+  if (type === "commands") return answer($, id, listCommands($));
   if (pending?.id === id) return; // its result follows
   if (type === "prompt" && results.get(id)?.result === "unknown") results.delete(id); // the user wants another try
   if (results.has(id)) return send($, { type: "result", id, ...results.get(id) });

@@ -25,6 +25,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from typing import Any
 
     from sot_tui.base.clock import Clock
@@ -114,12 +115,12 @@ class CodexClient:
         turns = [] if _is_thread_active(state) else self._fetch_turns(state)
         return None if _is_thread_active(state) or (turns and turns[0].status == "inProgress") else turns
 
-    def start_turn_if_idle(self, thread: str, text: str, message_id: str) -> bool:
+    def start_turn_if_idle(self, thread: str, text: str, message_id: str, images: Sequence[str] = ()) -> bool:
         if _is_thread_active(get_nested_value(self.call_method("thread/read", threadId=thread), "thread")):
             return False
         match parse_slash_command(text):
             case None:
-                content = _build_text_input(text)
+                content = [{"type": "localImage", "path": path} for path in images] + _build_text_input(text)
                 self.call_method("turn/start", threadId=thread, input=content, clientUserMessageId=message_id)
             case ("compact", ""):
                 self.call_method("thread/compact/start", threadId=thread)
@@ -326,7 +327,8 @@ def _parse_turn(turn: Any) -> ServerTurn:
         ),
         "",
     )
-    prompt = get_nested_text(next(iter(list_or_empty(get_nested_value(message, "content"))), None), "text")
+    texts = (get_nested_text(part, "text") for part in list_or_empty(get_nested_value(message, "content")))
+    prompt = next(filter(None, texts), "")  # images come first
     return ServerTurn(
         get_nested_text(turn, "id"),
         get_nested_text(turn, "status"),

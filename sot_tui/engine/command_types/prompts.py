@@ -49,6 +49,8 @@ class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY
     first_task: bool = False
     """If the new agent turns out to have only an inbox, send the prompt as mail; if that fails too, save it as a draft.
     """
+    attach: bool = False
+    """Attach the files that the text names, as for a first task. Never set it for text that quotes other people."""
 
     def build_refusal(self, reason: str) -> SendPromptResult:
         return self.build_failure(_NOT_SENT + reason)

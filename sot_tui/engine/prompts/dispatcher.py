@@ -25,6 +25,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts import delays, keyboard, pausing
+from sot_tui.engine.prompts.attaching import Addressee, has_files_to_attach
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 from sot_tui.engine.prompts.queues import PromptQueueStore
 from sot_tui.engine.prompts.routes import PromptRouter
@@ -149,6 +150,8 @@ class PromptDispatcher:
         name, owner = labels.display_name(self._core.fleet, agent), await self._read_agent_instance_id(agent)
         if get_roster(self._core.fleet).refresh(agent).ended:
             raise RefusedError(f"{name} has ended; run it again first")
+        may_attach = command.attach or command.first_task
+        attach = may_attach and await has_files_to_attach(self._core, Addressee.from_agent(agent), text)
         await self._discard_replaced_agent_queue(key, owner)
         runner, continues = self._get_or_create_queue_runner(key), first or continuation is not None
         skips_pause = continues or await self._should_skip_pause(agent, runner)
@@ -161,6 +164,7 @@ class PromptDispatcher:
             command.first_task,
             continuation=continuation,
             ignores_limit=first,
+            attach=attach,
         )
         if wait:
             runner.worker.refusals[prompt.id] = ""

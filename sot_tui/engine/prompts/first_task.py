@@ -23,6 +23,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.prompts.attaching import open_attachment_store
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.roster import get_roster
@@ -84,7 +85,8 @@ class FirstTaskSender:
             ):
                 break
             await asyncio.sleep(POLL_SECS)
-        command: Command[Any] = SendMessage(handle, prompt.text) if handle else replace(prompt, first_task=False)
+        mail = SendMessage(handle, open_attachment_store(self._core).expand(prompt.text).texts[0])
+        command: Command[Any] = mail if handle else replace(prompt, first_task=False, attach=True)
         outcome = await self._do(command)
         if outcome.good:
             await self._do(DeleteDraft(slot))

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from weakref import WeakSet
 
 from sot_tui.agents import catalog, input_boxes, terminal_status
+from sot_tui.agents.prompting.attachments import ExpandedPrompt
 from sot_tui.agents.report import BLOCKED, WORKING
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.engine.prompts import route
@@ -106,6 +107,9 @@ class TypingRoute:
         """Paste the text into the empty input box, and press Enter."""
         return await type_prompt(self.rows, self.row, self.agent, prompt.text)
 
+    async def deliver_with_images(self, _prompt_id: str, prompt: ExpandedPrompt) -> DeliveryResult:
+        return await type_prompt(self.rows, self.row, self.agent, prompt)
+
 
 class _TypingAborted(Exception):
     """Aborts an attempt to type a prompt, and carries the resulting delivery status."""
@@ -128,11 +132,12 @@ async def explain_why_prompt_must_wait(rows: RowManager, row_id: str, agent: str
     return "" if obstacle == UNKNOWN_BOX else obstacle
 
 
-async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str) -> DeliveryResult:
+async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str | ExpandedPrompt) -> DeliveryResult:
     """Type and submit a prompt in an agent's terminal. `agent` is its key in the catalog of supported agents."""
     try:
         style = await _detect_input_box_style(rows, row_id, agent)
-        await _TypingAttempt(rows, row_id, agent, style, pastes.sanitize_prompt(text)).run()
+        prompt = ExpandedPrompt((text,)) if isinstance(text, str) else text
+        await _TypingAttempt(rows, row_id, agent, style, prompt).run()
     except pastes.UntypablePrompt as error:
         return DeliveryResult(DeliveryStatus.FAILED, str(error))
     except _TypingAborted as stopped:
@@ -229,8 +234,10 @@ async def _poll_screen_snapshots(
 class _TypingAttempt:
     """One attempt to type a prompt into a terminal. Each step raises `_TypingAborted` if it cannot continue."""
 
-    def __init__(self, rows: RowManager, row_id: str, agent: str, style: InputBoxStyle, text: str) -> None:
-        self._rows, self._row_id, self._agent, self._style, self._text = rows, row_id, agent, style, text
+    def __init__(self, rows: RowManager, row_id: str, agent: str, style: InputBoxStyle, prompt: ExpandedPrompt) -> None:
+        self._rows, self._row_id, self._agent, self._style = rows, row_id, agent, style
+        self._text, self._pieces = pastes.sanitize_prompt("".join(prompt.texts)), pastes.plan_pastes(prompt, style)
+        self._last_image = ""
         self._before: ScreenSnapshot
         """The screen just before the first paste."""
         self._inputs = 0
@@ -238,10 +245,16 @@ class _TypingAttempt:
 
     async def run(self) -> None:
         """Paste and submit the prompt, and return once the agent has accepted it."""
-        first, *more = self._group_pastes_into_writes()
-        await self._paste_into_empty_box(first)
-        for data in more:
-            await self._write_when_screen_matches(data, lambda _: True)
+        for index, (data, piece) in enumerate(self._group_pastes_into_writes()):
+            at_once = data if len(data) <= QUEUE_LIMIT else b""
+            if index:
+                await self._write_when_screen_matches(at_once, lambda _: True)
+            else:
+                await self._paste_into_empty_box(at_once)
+            if not at_once:
+                await self._send_paste_in_parts(piece.text)
+            if piece.is_image:
+                await self._wait_for_image()
         if self._text.startswith("/") and (client := self._rows.get_capsule_client(self._row_id)):
             _started.discard(client)
         if names := pastes.list_slash_command_name_and_alias(self._text, self._style):
@@ -250,21 +263,30 @@ class _TypingAttempt:
             await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
         await self._wait_until_submitted()
 
-    def _group_pastes_into_writes(self) -> list[bytes]:
-        """Encode the prompt as bracketed pastes, and pack them into chunks that fit the terminal's input buffer.
+    def _group_pastes_into_writes(self) -> list[tuple[bytes, pastes.PastedPiece]]:
+        """Pack the bracketed pastes into chunks that fit the terminal's input buffer, each with its last piece.
 
-        A paste is never split, even if it is too long for a chunk.
+        A paste is never split, even if it is too long for a chunk. An image is a chunk of its own.
         """
-        writes = [b""]
-        for paste in pastes.split_into_pastes(self._text, self._style):
-            data = _encode_bracketed_paste(paste)
-            if writes[-1] and len(writes[-1]) + len(data) > QUEUE_LIMIT // 2:
-                writes.append(b"")
-            writes[-1] += data
+        writes: list[tuple[bytes, pastes.PastedPiece]] = []
+        for piece in self._pieces:
+            data = _encode_bracketed_paste(piece.text)
+            is_more_text = writes and not (piece.is_image or writes[-1][1].is_image)
+            if is_more_text and len(writes[-1][0]) + len(data) <= QUEUE_LIMIT // 2:
+                data = writes.pop()[0] + data
+            writes.append((data, piece))
         return writes
 
+    async def _wait_for_image(self) -> None:
+        """Wait until the agent has read a pasted image. Later text would overtake it."""
+
+        def read_label(snapshot: TerminalSnapshot) -> str:
+            return input_box.read_image_before_cursor(snapshot.screen, self._style)
+
+        shown = await self._write_when_screen_matches(b"", lambda now: read_label(now) not in {"", self._last_image})
+        self._last_image = read_label(shown)
+
     async def _paste_into_empty_box(self, data: bytes) -> None:
-        is_long = len(data) > QUEUE_LIMIT
         now = asyncio.get_running_loop().time
         began, client, longest = now(), self._rows.get_capsule_client(self._row_id), START_SECS + READY_SECS
         if client is None:
@@ -276,22 +298,21 @@ class _TypingAttempt:
                 continue
             _started.add(client)
             self._before, self._inputs = snapshot.screen, snapshot.inputs
-            refused = await self._rows.type_if_screen_unchanged(self._row_id, b"" if is_long else data, snapshot)
+            refused = await self._rows.type_if_screen_unchanged(self._row_id, data, snapshot)
             if refused is None:
                 raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
             if not refused:
-                if is_long:
-                    await self._send_paste_in_parts(client)
                 return
         raise _TypingAborted(DeliveryStatus.NOT_NOW, CHANGING)
 
-    async def _send_paste_in_parts(self, client: CapsuleClient) -> None:
+    async def _send_paste_in_parts(self, text: str) -> None:
         """Send a paste that is too long for one write.
 
         The terminal host process blocks other input meanwhile, and always sends the end-of-paste marker.
         """
+        client = self._rows.get_capsule_client(self._row_id)
         try:
-            if await client.paste("".join(pastes.split_into_pastes(self._text, self._style))):
+            if client is None or await client.paste(text):
                 raise _TypingAborted(DeliveryStatus.FAILED, "it did not read the whole prompt: check its input box")
             self._inputs = (
                 await client.fetch_screen_snapshot()

@@ -10,11 +10,13 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import re
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.prompting import syntax
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import route
@@ -30,7 +32,10 @@ if TYPE_CHECKING:
 ATTEMPT_PREFIX = "plugin:"
 RESULT_SECS = 60.0
 """Generous, because the user's own hooks run before a turn begins and may be slow."""
+COMMANDS_SECS = 5.0
 
+_WORD_JOINER = "\u2060"
+"""Invisible. Claude Code refuses a plugin's prompt that begins with a slash, even after a space."""
 _STOPS = {"aborted": route.ESC, "error": route.ERROR, "refusal": route.ERROR}
 _AFTER_ESC = "after Esc, Claude Code takes the next prompt only in its own terminal"
 _NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setup, then restart it"
@@ -45,6 +50,7 @@ class PluginRoute:
         self._writer = writer
         self.state: dict[str, Any] = {}
         """The plugin's latest state report; empty before the first."""
+        self._commands: dict[str, str] = {}
         self._results: dict[str, asyncio.Future[DeliveryResult]] = {}
 
     @property
@@ -103,7 +109,24 @@ class PluginRoute:
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Send a prompt or slash command to Claude Code's plugin, and wait for the result of the delivery."""
-        return await self._send_to_plugin_and_await_result({"type": "prompt", "id": prompt.id, "text": prompt.text})
+        text = prompt.text
+        if syntax.begins_with_literal_slash(text) and not await self._may_be_command(text.split()[0]):
+            text = _WORD_JOINER + text
+        return await self._send_to_plugin_and_await_result({"type": "prompt", "id": prompt.id, "text": text})
+
+    async def list_commands(self) -> dict[str, str]:
+        """Return the session's slash commands and skills, with their descriptions. An older plugin lists none."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(COMMANDS_SECS):
+                await self._send_to_plugin_and_await_result({"type": "commands", "id": os.urandom(8).hex()})
+        return self._commands
+
+    async def _may_be_command(self, word: str) -> bool:
+        """The user may have named a skill after a folder, such as `/dev`."""
+        if not word[1:].isalpha():
+            return False
+        commands = await self.list_commands()
+        return not commands or word in commands
 
     async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult:
         """Ask the plugin for the result of an earlier delivery attempt."""
@@ -128,6 +151,11 @@ class PluginRoute:
                     if get_nested_text(message, "type") == "state":
                         self.state = message
                         changed()
+                    elif get_nested_text(message, "type") == "commands":
+                        self._commands = {
+                            f"/{get_nested_text(command, 'name')}": get_nested_text(command, "description")
+                            for command in list_or_empty(message.get("commands"))
+                        }
                     else:
                         status = _STATUSES.get(get_nested_text(message, "result"), DeliveryStatus.UNKNOWN)
                         self._set_delivery_result(
@@ -166,8 +194,9 @@ class MissingPluginRoute:
 
 
 def _strip_plugin_error_prefix(message: str) -> str:
-    """Shorten a plugin's error message to one line, without its `$.command.run: ` prefix."""
-    return " ".join(message.split()).rpartition("$.command.run: ")[2][:200]
+    """Shorten a plugin's error message to one line for the user, who knows nothing of the plugin's API."""
+    reason = " ".join(message.split()).rpartition("$.command.run: ")[2]
+    return "Claude Code takes this prompt only in its own terminal" if re.search(r"\$\.\w+\.", reason) else reason[:200]
 
 
 class ClaudePluginConnections:

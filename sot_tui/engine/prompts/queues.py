@@ -7,6 +7,7 @@ import errno
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.prompting import syntax
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.fleet_events import LogOnlyEvent
@@ -146,6 +147,8 @@ class PromptQueueStore:
                 raise RefusedError("prompts that wait for something stay behind the others")
             if text and prompt.continuation:  # the user's own words must not lapse
                 prompt = prompt._replace(continuation=None)
+            if syntax.find_references(text) - syntax.find_references(prompt.text):
+                prompt = prompt._replace(attach=True)
             if text or position is not None:
                 first_free = int(bool(prompts and prompts[0].attempt))
                 prompts.insert(

@@ -8,16 +8,20 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
+from sot_tui.agents.prompting import syntax
 from sot_tui.agents.report import NO_REPORT
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import plugin_route, server_route
+from sot_tui.engine.prompts.attaching import Addressee, open_attachment_store
 from sot_tui.engine.prompts.keyboard import BY_KEYS, TypingRoute
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.fleet.agent_keys import PLUGIN, SERVER
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 
 if TYPE_CHECKING:
+    from sot_tui.agents.prompting.attachments import AttachmentStore
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
@@ -52,6 +56,34 @@ class UnavailableRoute:
         return DeliveryResult(DeliveryStatus.FAILED, self.obstacle)
 
 
+@dataclass(frozen=True, slots=True)
+class AttachingRoute:
+    """Gives another route a prompt's attachments in the best form that it takes."""
+
+    route: PromptRoute
+    addressee: Addressee
+    store: AttachmentStore
+    work: ThreadRunner
+
+    @property
+    def route_id(self) -> str:
+        return self.route.route_id
+
+    async def check_readiness(self) -> PromptReadiness:
+        return await self.route.check_readiness()
+
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
+        route, addressee = self.route, self.addressee
+        try:
+            await self.work(lambda: self.store.require_copies(prompt.text))
+        except RefusedError as refused:
+            return DeliveryResult(DeliveryStatus.FAILED, refused.message)
+        if isinstance(route, TypingRoute | server_route.ServerRoute) and addressee.takes_images(prompt.text):
+            expanded = self.store.expand(prompt.text, images=True, mentions=addressee.expands_mentions)
+            return await route.deliver_with_images(prompt.id, expanded)
+        return await route.deliver(prompt._replace(text=self.store.expand(prompt.text).texts[0]))
+
+
 class PromptRouter:
     """Chooses how to deliver each prompt, and recovers the results of interrupted deliveries."""
 
@@ -67,6 +99,12 @@ class PromptRouter:
         self._began = core.home.clock.now()
 
     def choose_route(self, agent: AgentView, prompt: StoredPrompt) -> PromptRoute:
+        route = self._choose_plain_route(agent, prompt)
+        if prompt.attach and syntax.list_attachments(prompt.text):
+            return AttachingRoute(route, Addressee.from_agent(agent), open_attachment_store(self._core), self._work)
+        return route
+
+    def _choose_plain_route(self, agent: AgentView, prompt: StoredPrompt) -> PromptRoute:
         fleet = self._core.fleet
         row, session = agent.row, agent.session
         key = session.agent if session else agent_kind_in_terminal(row)
@@ -74,7 +112,7 @@ class PromptRouter:
         if plugin := session and self._plugins.get_route_for_pid(session.pid):
             return (
                 TypingRoute(self._rows, row.id, key, NO_REPORT, plugin)
-                if row and plugin.is_refusing_prompts
+                if row and (plugin.is_refusing_prompts or _is_exact_only_if_typed(prompt))
                 else plugin
             )
         if prompt.first_task and (folder := self._find_unexpected_conversation_folder(agent)):
@@ -140,3 +178,8 @@ class PromptRouter:
                 False,
             )
         return result or (None if may_reconnect else DeliveryResult(DeliveryStatus.UNKNOWN, "its delivery was cut off"))
+
+
+def _is_exact_only_if_typed(prompt: StoredPrompt) -> bool:
+    """A plugin's prompt can neither attach a file nor begin with a slash. Typing expands even unwanted mentions."""
+    return prompt.attach or (syntax.begins_with_literal_slash(prompt.text) and not syntax.list_mentions(prompt.text))

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
+from sot_tui.agents.prompting.attachments import ExpandedPrompt
 from sot_tui.agents.report import ERROR, IDLE
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.errors import RefusedError
@@ -57,9 +58,15 @@ class ServerRoute:
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Start a turn with the prompt."""
+        return await self.deliver_with_images(prompt.id, ExpandedPrompt((prompt.text,)))
+
+    async def deliver_with_images(self, prompt_id: str, prompt: ExpandedPrompt) -> DeliveryResult:
+        """Start a turn. The text refers to each image by the label that Codex gives it."""
+        labelled = (f"[Image #{number}]{text}" for number, text in enumerate(prompt.texts[1:], 1))
+        text = prompt.texts[0] + "".join(labelled)
         try:
             started = await self._call_server(
-                lambda server: server.start_turn_if_idle(self._thread, prompt.text, prompt.id)
+                lambda server: server.start_turn_if_idle(self._thread, text, prompt_id, prompt.images)
             )
         except RefusedError as refused:
             return DeliveryResult(DeliveryStatus.FAILED, refused.message)

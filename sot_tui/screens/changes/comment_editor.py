@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.prompts.field import ActionKeyTextArea
+from sot_tui.screens.text_box.box import TextBox
 from sot_tui.work.review.comments import format_location
 from sot_tui.work.review.values import ReviewComment
 
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.changes.comments import ReviewComments
     from sot_tui.screens.changes.diff_view import DiffView
+    from sot_tui.screens.text_box.attaching import Destination
+    from sot_tui.screens.window_state import WindowState
 
 _MAX_EDITOR_ROWS = 8
 
@@ -22,16 +24,17 @@ _MAX_EDITOR_ROWS = 8
 class CommentEditor:
     """Edits one review comment at a time inside the diff, and saves it after every change."""
 
-    def __init__(self, comments: ReviewComments, view: DiffView, redraw_comments: Callable[[], None]) -> None:
+    def __init__(
+        self, comments: ReviewComments, view: DiffView, redraw_comments: Callable[[], None], destination: Destination
+    ) -> None:
         self._comments, self._view, self._redraw_comments = comments, view, redraw_comments
-        self.field = ActionKeyTextArea(KeyContext.COMMENT, id="comment")
+        self.field = TextBox(KeyContext.COMMENT, lambda: [destination], id="comment")
         self.editing_id = ""
         """The id of the open comment; empty while the editor is closed."""
 
     def open(self, comment: ReviewComment) -> None:
         self._comments.by_id[comment.id], self.editing_id, self._view.range_from = comment, comment.id, None
-        self.field.load_text(show.sanitize_for_editing(comment.text))
-        self.field.move_cursor(self.field.document.end)
+        self.field.set_text(show.sanitize_for_editing(comment.text))
         self.field.display = True
         self.field.screen.set_focus(self.field, scroll_visible=False)
         self.save_typed_text()
@@ -48,6 +51,10 @@ class CommentEditor:
     def _with_typed_text(self, comment: ReviewComment) -> ReviewComment:
         edits_finding = bool(comment.author) and comment.text != self.field.text
         return comment._replace(text=self.field.text, edited=comment.edited or edits_finding)
+
+    async def edit_in_editor(self, window_state: WindowState) -> None:
+        if error := await self.field.edit_in_editor(window_state):
+            window_state.show_error(error)
 
     def close(self, *, is_finished: bool) -> None:
         """Stop editing the comment and save it, or delete it if it is empty.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -16,7 +17,7 @@ from textual.content import Content
 from textual.widgets import TextArea
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.client import LoadReview
+from sot_tui.engine.client import LoadReview, PromptTarget
 from sot_tui.fleet.status.reviews import DONE, NO_REVIEW, AgentReview
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
@@ -35,8 +36,9 @@ from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.merging.opening import open_merge_dialog
 from sot_tui.screens.messages import editor
-from sot_tui.screens.prompts.field import ActionKeyTextArea
 from sot_tui.screens.prompts.recipients import can_write_to
+from sot_tui.screens.text_box.attaching import Destination
+from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 from sot_tui.work import diff
@@ -68,7 +70,8 @@ class ChangesScreen(BaseScreen[None]):
         self._loader = DiffLoader(window_state.client, folder)
         self.comments, self.files = ReviewComments(window_state, folder), ChangedFileList()
         self.diff = DiffView(self._loader.load_file_lines, self._wrap_comment)
-        self._editor = CommentEditor(self.comments, self.diff, self._show_comments)
+        destination = Destination(window_state.client, PromptTarget(folder=folder))
+        self._editor = CommentEditor(self.comments, self.diff, self._show_comments, destination)
         self._findings, self._last_review = (
             FindingTriage(self.comments, self.diff, self._show_comments),
             self._agent_review,
@@ -535,8 +538,8 @@ class ChangesScreen(BaseScreen[None]):
     def _handle_comment_edit(self) -> None:
         self._editor.save_typed_text()
 
-    @on(ActionKeyTextArea.Acted)
-    async def _handle_comment_editor_action(self, event: ActionKeyTextArea.Acted) -> None:
+    @on(TextBox.Acted)
+    async def _handle_comment_editor_action(self, event: TextBox.Acted) -> None:
         self.action_typed(event.action)
         if event.action == "send":
             await self.action_act("send")
@@ -553,9 +556,9 @@ class ChangesScreen(BaseScreen[None]):
                 self.search.close()
             else:
                 self.search.go_to_next_match(1 if name == "next_match" else -1)
-        elif name == "new_line":
-            self._editor.field.insert("\n")
-        else:
+        elif name == "open_editor":
+            self.start_worker(partial(self._editor.edit_in_editor, self.window_state))
+        elif not self._editor.field.start_own_action(name):
             self._close_comment_editor(name)
 
     def _close_comment_editor(self, action: str) -> None:

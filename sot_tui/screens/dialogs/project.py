@@ -17,7 +17,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.messages.compose import SanitizedTextArea
+from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 

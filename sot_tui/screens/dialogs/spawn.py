@@ -16,7 +16,7 @@ from textual.widgets import Button, Input, TextArea
 
 from sot_tui.agents import catalog
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
-from sot_tui.engine.client import REPLY_LOST, CreateRow, FolderSuggestions, ListFolders
+from sot_tui.engine.client import REPLY_LOST, CreateRow, FolderSuggestions, ListFolders, PromptTarget
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -34,7 +34,9 @@ from sot_tui.screens.dialogs.spawn_form import (
 )
 from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions, paint_suggestion
 from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
-from sot_tui.screens.messages.compose import SanitizedTextArea
+from sot_tui.screens.text_box.attaching import Destination
+from sot_tui.screens.text_box.prompt_field import PromptField
+from sot_tui.screens.text_box.recall import remember_prompt
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
@@ -92,6 +94,7 @@ class StartAgentDialog(Dialog[str]):
         self._shown_arguments = self._form.get_extra_arguments_text(self._folder_suggestions)
         self._starting = False
         self._error = ""
+        self._task_box = PromptField(self.WHERE, self._list_destinations, self._form.task, id="spawn-task")
 
     def compose(self) -> ComposeResult:
         form = self._form
@@ -107,7 +110,7 @@ class StartAgentDialog(Dialog[str]):
                 )
             yield _build_form_row("folder", TextField(form.folder, "/ or ~ …", id="spawn-folder", compact=True))
             yield _build_form_row("known", LineList(paint_suggestion, id="spawn-known"), label=False)
-            yield SanitizedTextArea(form.task, id="spawn-task", show_line_numbers=False)
+            yield self._task_box
             yield _build_form_row(
                 "agent",
                 RadioGroup(AGENTS, form.agent, self._handle_agent_change, self._focus_next_field, id="spawn-agent"),
@@ -151,7 +154,7 @@ class StartAgentDialog(Dialog[str]):
             field.intercepted_keys, field.key_handler = frozenset({"tab", "enter"}), self._handle_next_field_key
         self._suggestions.attach_to_fields()
         folder = self.get_cached_child("spawn-folder", TextField)
-        task = self.get_cached_child("spawn-task", SanitizedTextArea)
+        task = self._task_box
         task.border_title = Content("Task (optional)")
         task.move_cursor(task.document.end)
         self.set_focus(task)
@@ -350,6 +353,23 @@ class StartAgentDialog(Dialog[str]):
         self._form.task = event.text_area.text
         self._show_applicable_fields()
 
+    def _list_destinations(self) -> list[Destination]:
+        return [Destination(self.window_state.client, PromptTarget("", self._form.agent, self._form.folder.strip()))]
+
+    @on(PromptField.Attached)
+    def _show_attachment_error(self, event: PromptField.Attached) -> None:
+        self._show_error(event.error)
+
+    def action_new_line(self) -> None:
+        self._task_box.start_own_action("new_line")
+
+    def action_paste_image(self) -> None:
+        self._task_box.start_own_action("paste_image")
+
+    @work(group="editor", exclusive=True, exit_on_error=False)
+    async def action_open_editor(self) -> None:
+        self._show_error(await self._task_box.edit_in_editor(self.window_state))
+
     # -- starting ------------------------------------------------------------------------------------------------------
 
     def _show_error(self, error: str) -> None:
@@ -362,6 +382,7 @@ class StartAgentDialog(Dialog[str]):
         if field:
             self.set_focus(self.query_one(f"#spawn-{field}"))
 
+    @on(PromptField.WarningChanged)
     def _show_progress_or_problem(self) -> None:
         result = self.get_cached_child("spawn-result", show.SanitizedTextWidget)
         listing = self._folder_suggestions.fault if self.get_cached_child("spawn-folder", TextField).has_focus else ""
@@ -370,11 +391,13 @@ class StartAgentDialog(Dialog[str]):
             listing = outage.format_headline_and_reason(self.window_state.local_machine_time())
         elif not starts_in_parent_repo and (name := self._find_agent_working_in_folder()):
             listing = f"This folder is in use by {name}"
-        result.display = self._starting or bool(self._error or listing)
+        result.display = self._starting or bool(self._error or self._task_box.warning or listing)
         if self._starting:
             result.set_content(Content.styled("Starting …", "$faint"))
         elif self._error:
             result.set_content(show.make_sanitized_content(self._error, "b $error"))
+        elif self._task_box.warning:
+            result.set_content(show.make_sanitized_content(self._task_box.warning, "b $warning"))
         else:
             result.set_content(show.make_sanitized_content(listing, "$second"))
 
@@ -444,7 +467,7 @@ class StartAgentDialog(Dialog[str]):
 
     async def _start_agent(self, request: CreateRow) -> None:
         try:
-            if (
+            if not await self._task_box.upload() or (
                 request.worktree
                 and await ask_if_due(self, self.window_state, request.root, for_new_worktree=True) is False
             ):
@@ -452,6 +475,7 @@ class StartAgentDialog(Dialog[str]):
                 return
             result = await self._request_start(request)
             if result.good:
+                await remember_prompt(request.task)
                 await self._handle_agent_started(result, result.worktree or request.root)
                 return
             if result.code in FOLDER_IN_USE_CODES:

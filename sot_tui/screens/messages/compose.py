@@ -11,18 +11,15 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
-from textual.message import Message
 from textual.widgets import Button, Input, TextArea
 
-from sot_tui.base.text import sanitize_lines
 from sot_tui.comm.names import is_valid_handle
+from sot_tui.engine.client import PromptTarget
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.internals.widgets import paste_text
 from sot_tui.screens.list import wording
-from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.drafts import (
     BROADCAST_SLOT,
     Draft,
@@ -31,6 +28,9 @@ from sot_tui.screens.messages.drafts import (
     make_draft_key_for_recipient,
     make_draft_key_for_reply,
 )
+from sot_tui.screens.text_box.attaching import Destination
+from sot_tui.screens.text_box.box import TextBox
+from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.status_lines import KeyHintLine
@@ -38,15 +38,12 @@ from sot_tui.screens.widgets.suggestions import Autocomplete
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
-    from textual.events import Paste
     from textual.timer import Timer
 
     from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
 
-PASTE_LIMIT = 100_000
-"""Maximum characters per paste. There are better ways to give an agent a whole file."""
 PASTE_TRUNCATED_MESSAGE = (
     f"Only the first {PASTE_LIMIT:,} characters were pasted. To send a whole file, use sot-tui send --file"
 )
@@ -126,21 +123,6 @@ def explain_why_draft_cannot_be_sent(draft: Draft) -> str:
     return "" if draft.text.strip() else "Not sent: the message is empty"
 
 
-class SanitizedTextArea(TextArea):
-    """A text area that strips control characters from pasted text and limits its length."""
-
-    class Cut(Message):
-        """Posted when a paste was truncated to `PASTE_LIMIT`."""
-
-    async def on_paste(self, event: Paste) -> None:
-        clean = sanitize_lines(event.text.replace("\r", "\n") if "\n" not in event.text else event.text, PASTE_LIMIT)
-        await paste_text(self, clean[:PASTE_LIMIT])
-        if max(len(clean), len(event.text)) > PASTE_LIMIT:
-            self.post_message(self.Cut())
-        event.stop()
-        event.prevent_default()
-
-
 class ComposeScreen(Dialog[None]):
     """Edits one draft until it is sent or the dialog is closed."""
 
@@ -163,7 +145,7 @@ class ComposeScreen(Dialog[None]):
             yield LineList(self._paint_suggestion, id="compose-known")
             yield show.SanitizedTextWidget(id="compose-live")
             yield show.SanitizedTextWidget(id="compose-about")
-            yield SanitizedTextArea(self._draft.text, id="compose-text", show_line_numbers=False)
+            yield TextBox(KeyContext.COMPOSE, self._list_destinations, self._draft.text, id="compose-text")
             yield show.SanitizedTextWidget(id="compose-result")
             with Horizontal(id="compose-buttons"):
                 yield Button(Content("Send"), id="compose-send", variant="primary", compact=True)
@@ -183,7 +165,7 @@ class ComposeScreen(Dialog[None]):
         self._suggestions = Autocomplete(
             recipient_field, self.get_cached_child("compose-known", LineList), self._set_draft_recipient
         )
-        text_area = self.get_cached_child("compose-text", SanitizedTextArea)
+        text_area = self.get_cached_child("compose-text", TextBox)
         text_area.border_title = Content("Message")
         self.set_widget_text("compose-title", self._format_title())
         about = self.get_cached_child("compose-about", show.SanitizedTextWidget)
@@ -308,7 +290,7 @@ class ComposeScreen(Dialog[None]):
                 self._sync_recipient_field()
                 if self._draft.to not in self.window_state.fleet.agents:
                     self._suggestions.accept_selected_suggestion()
-                self.set_focus(self.get_cached_child("compose-text", SanitizedTextArea))
+                self.set_focus(self.get_cached_child("compose-text", TextBox))
         return True
 
     def action_suggestion_up(self) -> None:
@@ -344,7 +326,7 @@ class ComposeScreen(Dialog[None]):
         self._draft.text = event.text_area.text
         self._schedule_autosave()
 
-    @on(SanitizedTextArea.Cut)
+    @on(TextBox.Cut)
     def _warn_paste_truncated(self) -> None:
         self._show_error(PASTE_TRUNCATED_MESSAGE)
 
@@ -360,11 +342,15 @@ class ComposeScreen(Dialog[None]):
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_editor(self) -> None:
         """Edit the draft in the user's external editor."""
-        text, error = await editor.edit_text(self.app, self.window_state, self._draft.text)
-        text_area = self.get_cached_child("compose-text", SanitizedTextArea)
-        text_area.text = text
-        text_area.move_cursor(text_area.document.end)
-        self._show_error(error)
+        self._show_error(await self.get_cached_child("compose-text", TextBox).edit_in_editor(self.window_state))
+
+    def action_new_line(self) -> None:
+        self.get_cached_child("compose-text", TextBox).type_text("\n")
+
+    def _list_destinations(self) -> list[Destination]:
+        line = self.window_state.find_agent_list_entry(self._draft.to)
+        is_here = line is not None and line.agent.is_local
+        return [Destination(self.window_state.client, PromptTarget(self._draft.to))] if is_here else []
 
     # -- sending -------------------------------------------------------------------------------------------------------
 

@@ -10,9 +10,12 @@ from textual.content import Content
 from textual.widgets import TextArea
 
 from sot_tui.screens import show
+from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.messages import editor
-from sot_tui.screens.messages.compose import AUTOSAVE_SECS, PASTE_LIMIT, SanitizedTextArea
-from sot_tui.screens.prompts.field import ActionKeyTextArea
+from sot_tui.screens.messages.compose import AUTOSAVE_SECS
+from sot_tui.screens.prompts.recipients import find_destination
+from sot_tui.screens.text_box.prompt_field import PromptField
+from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -22,6 +25,7 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.actions import KeyContext
     from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.text_box.attaching import Destination
     from sot_tui.screens.window_state import WindowState
 
 
@@ -33,7 +37,7 @@ class PromptBox(Vertical):
 
     DEFAULT_CSS = """
     PromptBox { height: auto; display: none; }
-    PromptBox #prompt-note { height: auto; max-height: 3; padding: 0 1; }
+    PromptBox #prompt-note { height: auto; max-height: 4; padding: 0 1; }
     PromptBox #prompt-text, PromptBox #prompt-text:focus {
         height: auto; max-height: 10; padding: 0 1; scrollbar-size-vertical: 1;
         border: round $primary; background: $background;
@@ -48,7 +52,7 @@ class PromptBox(Vertical):
         super().__init__()
         self._window_state, self._on_submit, self._on_close = window_state, submit, closed
         self.draft: Draft | None = None
-        self.field = ActionKeyTextArea(where, id="prompt-text")
+        self.field = PromptField(where, self._list_destinations, id="prompt-text")
         self._note = show.SanitizedTextWidget(id="prompt-note")
         self._save_timer: Timer | None = None
         self._labels = ("", "")
@@ -63,7 +67,7 @@ class PromptBox(Vertical):
         self.close()
         self.draft, draft.is_editing, self.display = draft, True, True
         draft.close_box = self._close_without_saving
-        self._set_text_with_cursor_at_end(draft.text)
+        self.field.set_text(draft.text)
         self.show_error(draft.send_error)
         self.screen.set_focus(self.field, scroll_visible=False)
 
@@ -94,24 +98,40 @@ class PromptBox(Vertical):
             self._warning = warning
             self._show_error_or_warning()
 
+    @on(PromptField.WarningChanged)
     def _show_error_or_warning(self) -> None:
-        text, style = (self._error, "b $error") if self._error else (self._warning, "b $warning")
-        self._note.display = bool(text)
+        first = (self._error, "b $error") if self._error else (self._warning, "b $warning")
+        notes = [note for note in ((self.field.warning, "b $warning"), first) if note[0]]
+        self._note.display = bool(notes)
         self._note.set_content(
-            Content("\n").join(show.make_sanitized_content(line, style) for line in text.split("\n"))
+            Content("\n").join(
+                show.make_sanitized_content(line, style) for text, style in notes for line in text.split("\n")
+            )
         )
 
     def run_edit_or_submit_action(self, action: str) -> None:
-        """Run an action of the prompt box: `new_line`, `open_editor` or `back`. Any other name submits the prompt."""
-        if action == "new_line":
-            self.field.insert("\n")
-        elif action == "open_editor":
+        """Run an action of the field, `open_editor` or `back`. Any other name submits the prompt."""
+        if self.field.start_own_action(action):
+            return
+        if action == "open_editor":
             self._edit_in_external_editor()
         elif action == "back":
             self.close()
         elif not self.field.text.strip():
             self._window_state.show_error("The prompt is empty")
-        elif draft := self._hide_and_take_draft():
+        elif self.field.has_references:
+            self._submit_unless_warned()
+        else:
+            self._submit()
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _submit_unless_warned(self) -> None:
+        draft = self.draft
+        if await self.field.confirm_sending() and draft is self.draft:
+            self._submit()
+
+    def _submit(self) -> None:
+        if draft := self._hide_and_take_draft():
             self._on_submit(draft)
             self._on_close()
 
@@ -126,16 +146,20 @@ class PromptBox(Vertical):
             draft.close_box = None
         return draft
 
-    def _set_text_with_cursor_at_end(self, text: str) -> None:
-        self.field.load_text(text)
-        self.field.move_cursor(self.field.document.end)
+    def _list_destinations(self) -> list[Destination]:
+        recipients = self.draft.recipients if self.draft else ()
+        return list(filter(None, (find_destination(self._window_state, recipient) for recipient in recipients)))
 
-    @on(ActionKeyTextArea.Acted)
-    def _handle_field_action(self, event: ActionKeyTextArea.Acted) -> None:
+    @on(PromptField.Attached)
+    def _show_attachment_error(self, event: PromptField.Attached) -> None:
+        self.show_error(event.error)
+
+    @on(PromptField.Acted)
+    def _handle_field_action(self, event: PromptField.Acted) -> None:
         event.stop()
         self.run_edit_or_submit_action(event.action)
 
-    @on(SanitizedTextArea.Cut)
+    @on(PromptField.Cut)
     def _warn_paste_truncated(self) -> None:
         self.show_error(f"Only the first {PASTE_LIMIT:,} characters were pasted")
 
@@ -157,7 +181,7 @@ class PromptBox(Vertical):
         draft = self.draft
         text, error = await editor.edit_text(self.app, self._window_state, self.field.text)
         if draft is self.draft:
-            self._set_text_with_cursor_at_end(text)
+            self.field.set_text(text)
             self.show_error(error)
         elif draft is not None:
             draft.text = text

@@ -7,7 +7,15 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.containers import Vertical
 
-from sot_tui.engine.client import NOT_CHANGED, EditPrompt, RemovePrompt, ReorderQueuedPrompt, SetPromptQueuePaused
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.client import (
+    NOT_CHANGED,
+    CommandOutcome,
+    EditPrompt,
+    RemovePrompt,
+    ReorderQueuedPrompt,
+    SetPromptQueuePaused,
+)
 from sot_tui.fleet.values import NO_QUEUE
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -15,7 +23,7 @@ from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.box import PromptBox
-from sot_tui.screens.prompts.recipients import find_recipient_entry
+from sot_tui.screens.prompts.recipients import find_destination, find_recipient_entry
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
@@ -207,7 +215,12 @@ class PromptQueueDialog(Dialog[None]):
         window_state = self.window_state
         if not draft.is_empty:
             await window_state.drafts.save(draft)
-            outcome = await window_state.client.run_command(EditPrompt(prompt_id, draft.text))
+            try:
+                if destination := find_destination(window_state, draft.recipients[0]):
+                    await destination.upload(draft.text)
+                outcome = await window_state.client.run_command(EditPrompt(prompt_id, draft.text))
+            except RefusedError as refused:
+                outcome = CommandOutcome.failure(refused.message)
             if not outcome.good:
                 draft.send_error = f"Your edit was not saved: {outcome.sentence.removeprefix(NOT_CHANGED)}"
                 await window_state.drafts.save(draft)

@@ -13,8 +13,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_valid_handle
+from sot_tui.engine.client import PromptTarget
 from sot_tui.fleet.agent_keys import is_queue_tied_to_process
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
+from sot_tui.screens.text_box.attaching import Destination
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -64,6 +66,14 @@ def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentList
     queue, _, conversation = key.partition(" ") if is_queue_tied_to_process(key) else (key, "", "")
     owners = (line for line in state.agents_on_this_machine.entries.values() if line.agent.queue_key == queue)
     return state.find_agent_list_entry(queue) or next(owners, None) or state.find_agent_list_entry(conversation)
+
+
+def find_destination(window_state: WindowState, recipient: str) -> Destination | None:
+    """Return where a prompt's attachments go. None for a mail address, or an agent that has been removed."""
+    line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
+    if line is None:
+        return None
+    return Destination(window_state.machine_state_for_entry(line).client, PromptTarget(line.agent.id))
 
 
 def format_recipient_names(window_state: WindowState, recipients: Iterable[str]) -> str:

@@ -7,11 +7,21 @@ import hashlib
 from collections import defaultdict
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.prompting import syntax
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import CommandOutcome, SendMessage, SendPrompt, SendPromptResult, format_command_failure
+from sot_tui.engine.client import (
+    CommandOutcome,
+    PromptTarget,
+    SendMessage,
+    SendPrompt,
+    SendPromptResult,
+    format_command_failure,
+)
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient, recipient_for_agent
+from sot_tui.screens.text_box.attaching import Destination
+from sot_tui.screens.text_box.recall import remember_prompt
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -26,17 +36,21 @@ async def send_to_agent(window_state: WindowState, line: AgentListEntry, text: s
     return await send_prompt_or_message(window_state, recipient_for_agent(line), text, source)
 
 
-async def send_prompt_or_message(window_state: WindowState, recipient: str, text: str, source: str) -> SendPromptResult:
+async def send_prompt_or_message(
+    window_state: WindowState, recipient: str, text: str, source: str, *, attach: bool = False
+) -> SendPromptResult:
     """Send text to one recipient. The outcome has an id only if the text was sent as a prompt.
 
     `source` identifies the text's origin, such as a draft. The same text from the same source reaches an agent only
-    once, so it is safe to retry after a lost reply.
+    once, so it is safe to retry after a lost reply. Set `attach` only if the user wrote all of the text.
     """
     state, key = window_state.split_key_into_machine_state_and_key(recipient)
     if state is None:
         return SendPromptResult(good=False, sentence=AGENT_REMOVED_MESSAGE)
     try:
         if is_mail_recipient(recipient):
+            if attach and syntax.list_attachments(text):
+                return SendPromptResult(good=False, sentence="it takes only messages, which have no attachments")
             mailed = await state.client.run_command(SendMessage(key, text))
             return SendPromptResult(mailed.good, mailed.sentence, code=mailed.code)
         line = find_recipient_entry(window_state, recipient)
@@ -44,7 +58,8 @@ async def send_prompt_or_message(window_state: WindowState, recipient: str, text
             return SendPromptResult(good=False, sentence=AGENT_REMOVED_MESSAGE)
         prompt_id = _hash_prompt_into_id(source, recipient, text)
         key = key if state.find_agent_list_entry(key) else line.agent.id
-        outcome = await state.client.run_command(SendPrompt(key, text, prompt_id))
+        attach = attach and await Destination(state.client, PromptTarget(key)).upload(text)
+        outcome = await state.client.run_command(SendPrompt(key, text, prompt_id, attach=attach))
     except SotError as error:
         return SendPromptResult(good=False, sentence=error.message)
     if outcome.good:
@@ -127,7 +142,7 @@ class PromptSender:
         }
         sent = await asyncio.gather(
             *(
-                send_prompt_or_message(window_state, key, draft.text, draft.id_shared_across_dashboards)
+                send_prompt_or_message(window_state, key, draft.text, draft.id_shared_across_dashboards, attach=True)
                 for key in draft.recipients
             )
         )
@@ -141,6 +156,7 @@ class PromptSender:
             await window_state.drafts.save(draft)
             summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
             return CommandOutcome(good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts (u)")
+        await remember_prompt(draft.text)
         await window_state.drafts.delete(draft)
         if len(sent) == 1:
             return CommandOutcome(

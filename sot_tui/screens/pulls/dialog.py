@@ -26,9 +26,9 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merging import follow_up
-from sot_tui.screens.messages.compose import SanitizedTextArea
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.paged_text import MustReadTextView
+from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine

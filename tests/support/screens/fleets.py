@@ -14,11 +14,15 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import ReclaimMarker, RegistryLockReclaimMarkers
 from sot_tui.engine.client import (
+    AttachmentReport,
     BranchSuggestions,
     BroadcastResult,
+    CheckAttachments,
     ClearStaleRegistryLock,
     Command,
     CommandOutcome,
+    CompleteWord,
+    Completions,
     CreateRow,
     DeleteDraft,
     DiscardPreview,
@@ -319,6 +323,8 @@ class FakeClient:
                 LockRecoveryStatus.CLEARED, "cleared registry lock, held by box pid 4121"
             ),
             ReadProjectQuestion: ProjectQuestionResult(),
+            CompleteWord: Completions(),
+            CheckAttachments: AttachmentReport(good=True),
             PlanDiscard: DiscardPreview(),
             LoadDrafts: SavedDraftList(),
             SearchMail: MailSearchResult(tuple(reversed(sample_messages()))),

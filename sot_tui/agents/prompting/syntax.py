@@ -1,0 +1,57 @@
+"""Finds the attachments, mentions and paths in a prompt's text. No I/O.
+
+An attachment is a tag such as `[Image shot.png 3fa9c2d1e0b4]`, so whatever stores the text also keeps its attachments.
+"""
+
+from __future__ import annotations
+
+import re
+
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.task_text import ATTACHMENT_TAG
+
+IMAGE, FILE = "Image", "File"
+
+_MENTION = re.compile(r'(?<![^\s\ufeff。、？！])@(?:"([^"\n]+)"|(\S+))')
+_ROOT_FOLDERS = "bin|boot|dev|etc|home|lib|media|mnt|opt|private|proc|root|sbin|srv|sys|tmp|usr|var|Users|Volumes"
+_LITERAL_SLASH = re.compile(rf"\s*/(?:(?![\w:-]+(?:\s|\Z))|(?:{_ROOT_FOLDERS})(?:\s|\Z))")
+
+
+class Attachment(NamedTuple):
+    kind: str
+    name: str
+    digest: str
+
+    @property
+    def tag(self) -> str:
+        return f"[{self.kind} {self.name} {self.digest}]"
+
+
+def list_attachments(text: str) -> list[Attachment]:
+    """Return a text's attachments in order, without repeats."""
+    return list(dict.fromkeys(Attachment(*groups) for groups in ATTACHMENT_TAG.findall(text)))
+
+
+def list_mentions(text: str) -> list[str]:
+    """Return the names that follow an `@`, without a range of lines or the sentence's punctuation."""
+    names = (quoted or bare.rstrip(".,;:!?)'\"`") for quoted, bare in _MENTION.findall(text))
+    return list(dict.fromkeys(filter(None, (name.partition("#")[0] for name in names))))
+
+
+def find_references(text: str) -> frozenset[Attachment | str]:
+    return frozenset((*list_attachments(text), *list_mentions(text)))
+
+
+def format_mention(path: str) -> str:
+    return f'@"{path}"' if re.search(r"\s", path) else f"@{path}"
+
+
+def escape_references(text: str) -> str:
+    """Make somebody else's text safe to quote. A mention in it would hand the model any file, without a permission."""
+    text = re.sub(r"(?<![\w\\`])@(?=\S)", r"\\@", text)
+    return ATTACHMENT_TAG.sub(lambda tag: f"({tag[0][1:-1]})", text)
+
+
+def begins_with_literal_slash(text: str) -> bool:
+    """Return whether a text only looks like a command, as `/etc/hosts is wrong` and `/tmp is full` do."""
+    return _LITERAL_SLASH.match(text) is not None

@@ -1,0 +1,225 @@
+"""The text box, with its keys, completions and recall. `prompt_field.py` adds attachments."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from typing import TYPE_CHECKING
+
+from textual import on, work
+from textual.message import Message
+from textual.widgets import TextArea
+
+from sot_tui.engine.client import CompleteWord, Completions
+from sot_tui.screens import actions, show
+from sot_tui.screens.internals.terminal_driver import get_original_key_press
+from sot_tui.screens.messages import editor
+from sot_tui.screens.text_box import recall
+from sot_tui.screens.text_box.menu import CompletionMenu
+from sot_tui.screens.text_box.sanitized import SanitizedTextArea
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from textual.events import Key
+
+    from sot_tui.screens.text_box.attaching import Destination
+    from sot_tui.screens.window_state import WindowState
+
+TYPING_SECS, ISSUE_SECS = 0.04, 0.4
+"""The pause in typing after which a word is looked up. An issue costs a request to GitHub."""
+ACCEPT_SECS = 3.0
+"""How long Tab waits for completions that are on their way."""
+
+_WORD = re.compile(r'(?<!\S)(?:@"[^"]*|@[^\s"]*|#[0-9]{1,9})\Z')
+_COMMAND = re.compile(r"/[\w:-]*")
+_WORD_CHARS = 300
+_OWN_ACTIONS = frozenset({"new_line", "complete", "suggestion_up", "suggestion_down", "paste_image"})
+
+
+class TextBox(SanitizedTextArea):
+    """A text area with the keys of the context `where`.
+
+    In a dialog, the keys that it does not use go on to the dialog's bindings. Elsewhere it posts `Acted` for them.
+    Words are completed for the first of its `destinations`.
+    """
+
+    TAKES_COMMANDS = False
+
+    class Acted(Message):
+        """Posted when the user presses a key that is bound to an action."""
+
+        def __init__(self, action: str) -> None:
+            super().__init__()
+            self.action = action
+
+    def __init__(
+        self,
+        where: actions.KeyContext,
+        destinations: Callable[[], Sequence[Destination]],
+        text: str = "",
+        *,
+        id: str,  # noqa: A002  (Textual's own name)
+    ) -> None:
+        super().__init__(text, id=id, highlight_cursor_line=where not in actions.TYPING)
+        self._where, self.list_destinations = where, destinations
+        self._actions = {key: action.name for action in actions.actions_for_context(where) for key in action.keys}
+        self.menu = CompletionMenu(self, self._accept_completion)
+        self._word, self._lookup_done = "", asyncio.Event()
+        """The word that the menu is for."""
+        self._recent: list[str] = []
+        self._recalled = 0
+
+    def set_text(self, text: str) -> None:
+        """Replace the text and put the cursor at its end, without offering to complete its last word."""
+        self.load_text(text)
+        self.move_cursor(self.document.end)
+        self._recalled = 0
+        self._close_menu()
+
+    async def on_key(self, event: Key) -> None:
+        key = get_original_key_press(event)  # Textual reports Alt+Enter as Enter
+        action = "new_line" if key and key.name == "enter" and (key.alt or key.shift) else self._actions.get(event.key)
+        if event.key == "enter" and action != "new_line" and self.menu.was_browsed:
+            action = "complete"  # otherwise Enter keeps its meaning, whether or not a list has just appeared
+        if not (action and await self.run_own_action(action)):
+            if self._where not in actions.TYPING or action in {"suggestion_up", "suggestion_down"}:
+                return
+            if action:
+                self.post_message(self.Acted(action))
+            elif event.key != "shift+tab":  # it would move focus away mid-typing
+                return
+        event.stop()
+        event.prevent_default()
+
+    def start_own_action(self, action: str) -> bool:
+        """Like `run_own_action`, for a click on a key's hint or the palette."""
+        if action in _OWN_ACTIONS:
+            self.call_later(self.run_own_action, action)
+        return action in _OWN_ACTIONS
+
+    async def run_own_action(self, action: str) -> bool:
+        """Run an action if it concerns only this box, and return whether it did."""
+        match action:
+            case "new_line":
+                self.type_text("\n")
+            case "complete":
+                return await self._complete() or self._where in actions.TYPING
+            case "suggestion_up" | "suggestion_down" if self.menu.selected:
+                self.menu.move(-1 if action == "suggestion_up" else 1)
+            case "suggestion_up" | "suggestion_down":
+                return await self._recall(1 if action == "suggestion_up" else -1)
+            case "back" if self.menu.selected:
+                self._close_menu()
+            case _:
+                return False
+        return True
+
+    def type_text(self, text: str, replacing: int = 0) -> None:
+        """Insert text in place of the selection and of `replacing` characters before it."""
+        (row, column), end = sorted(self.selection)
+        self.replace(text, (row, column - replacing), end, maintain_selection_offset=False)
+
+    async def edit_in_editor(self, window_state: WindowState) -> str:
+        """Continue in the user's editor. Return an error message, or ""."""
+        text, error = await editor.edit_text(self.app, window_state, self.text)
+        self.set_text(text)
+        return error
+
+    # -- recall --------------------------------------------------------------------------------------------------------
+
+    async def _recall(self, step: int) -> bool:
+        """Show an older or newer prompt. Text that the user has written or changed is never replaced."""
+        if not self.text:
+            self._recent, self._recalled = ["", *map(show.sanitize_for_editing, await recall.load_recent_prompts())], 0
+        elif not (self._recalled and self.text == self._recent[self._recalled] and self.cursor_at_end_of_text):
+            return False
+        index = min(max(self._recalled + step, 0), len(self._recent) - 1)
+        self.set_text(self._recent[index])
+        self._recent[index], self._recalled = self.text, index
+        return True
+
+    # -- completion ----------------------------------------------------------------------------------------------------
+
+    @property
+    def word_at_cursor(self) -> str:
+        """The word that ends at the cursor, if it is of a kind that can be completed."""
+        row, column = self.cursor_location
+        line = self.document.get_line(row)
+        if not self.selection.is_empty or line[column : column + 1].strip():
+            return ""
+        if self.TAKES_COMMANDS and row == 0 and _COMMAND.fullmatch(line, 0, column):
+            return line[:column]
+        match = _WORD.search(line, max(0, column - _WORD_CHARS), column)
+        return match[0] if match else ""
+
+    @on(TextArea.Changed)
+    def _follow_typing(self) -> None:
+        if (word := self.word_at_cursor) == self._word:
+            return
+        if word and self.has_focus:
+            self._start_lookup(word)
+        else:
+            self._close_menu()
+
+    @on(TextArea.SelectionChanged)
+    def _follow_cursor(self) -> None:
+        if self._word:
+            self._follow_typing()
+
+    def on_blur(self) -> None:
+        self._close_menu()
+
+    def on_hide(self) -> None:
+        self._close_menu()
+
+    def on_resize(self) -> None:
+        self.menu.redraw()
+
+    def _close_menu(self) -> None:
+        self._word = self.word_at_cursor
+        self._lookup_done.set()
+        self.menu.close()
+
+    def _start_lookup(self, word: str) -> None:
+        self._word, self._lookup_done, self.menu.was_browsed = word, asyncio.Event(), False
+        self._look_up(word, self._lookup_done)
+
+    @work(group="completion", exclusive=True, exit_on_error=False)
+    async def _look_up(self, word: str, done: asyncio.Event) -> None:
+        """Fill the menu, unless `done` is set meanwhile."""
+        is_issue, completions = word.startswith("#"), Completions()
+        try:
+            await asyncio.sleep(ISSUE_SECS if is_issue else TYPING_SECS)
+            for client, target in () if done.is_set() else self.list_destinations()[:1]:
+                completions = await client.run_command(CompleteWord(target, word))
+            if not done.is_set():
+                if self.menu.parent is None:
+                    self.screen.mount(self.menu)
+                key = actions.key_label_for("complete", self._where)
+                self.menu.offer(completions, f"{key} {'quotes it' if is_issue else 'completes'}")
+        finally:
+            done.set()
+
+    async def _complete(self) -> bool:
+        """Accept the selected completion. Return whether there was one, or may yet be."""
+        if not self._word or self._word != self.word_at_cursor:
+            return False
+        try:
+            # In a form, Tab after `#12` means the next field until the issue has been offered.
+            if not self._word.startswith("#") or self._where in actions.TYPING:
+                await asyncio.wait_for(self._lookup_done.wait(), ACCEPT_SECS)
+        except TimeoutError:
+            return True
+        return self._accept_completion()
+
+    def _accept_completion(self) -> bool:
+        item = self.menu.selected
+        if item is None or not self._lookup_done.is_set():
+            return False
+        text = show.sanitize_for_editing(item.text)
+        # A folder stays open, so that its files are offered next.
+        text = text.removesuffix('"') if text.endswith(("/", '/"', "\n")) else f"{text} "
+        self.menu.close()
+        self.type_text(text, replacing=len(self._word))
+        return True

@@ -1,0 +1,42 @@
+"""The prompts and tasks that the user sent from this machine's dashboards: `tui/recent-prompts.json`."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from contextlib import suppress
+
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import decode_stored
+
+RECALL_LIMIT = 100
+_TOTAL_CHARS = 500_000
+
+
+async def load_recent_prompts() -> tuple[str, ...]:
+    """Return them newest first."""
+    return await asyncio.to_thread(_read, _open_file())
+
+
+async def remember_prompt(text: str) -> None:
+    """Add a prompt that was sent. A failure is ignored, as the agent's conversation has it too."""
+    if text.strip():
+        await asyncio.to_thread(_add, _open_file(), text)
+
+
+def _open_file() -> JsonFile:
+    return JsonFile(Disk(), f"{paths.tui_state_folder(os.environ)}/recent-prompts.json")
+
+
+def _read(file: JsonFile) -> tuple[str, ...]:
+    return file.read_or_default(lambda fields: decode_stored(tuple[str, ...], fields["prompts"]), ())
+
+
+def _add(file: JsonFile, text: str) -> None:
+    with suppress(OSError), file.hold_lock():
+        prompts = list(dict.fromkeys((text, *_read(file))))[:RECALL_LIMIT]
+        while sum(map(len, prompts)) > _TOTAL_CHARS:
+            prompts.pop()
+        file.write({"prompts": prompts})
