@@ -12,6 +12,7 @@ from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import spawning
 from sot_tui.verbs.machines import remote_spawn
+from sot_tui.verbs.shared import attaching
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
@@ -27,12 +28,13 @@ Examples:
   sot-tui spawn atlas:src/api              start it in ~/src/api on the machine atlas
 
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name ADDRESS]
-                     [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
+                     [--attach PATH] [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
 
 AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or your own (docs/reference/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
 It is named after its project. To run a second agent in the same project, use `sot-tui worktree-new`.
 An agent that has ended in FOLDER is replaced. The task is your first prompt; from an agent, it is sent as a message.
+--attach adds an image or another file to the task, as in `sot-tui prompt`.
 Your ARGS are remembered for this project and agent, and used when you give none. A bare -- clears them.
 The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
 """
@@ -46,7 +48,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     args = options.parse_args(argv, USAGE)
     values, error = args.values_by_option_name, args.error
     operands, agent_args = split_agent_arguments(argv, args)
-    fields = {option.removeprefix("--"): value for option, value in values.items()}
+    fields = {option.removeprefix("--"): value for option, value in values.items() if option != attaching.ATTACH}
     if error or len(operands) > 1:
         return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
     home = get_current_comm_home()
@@ -62,6 +64,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         return report_usage_error(USAGE, "comm-spawn.sh: a shell takes no arguments")
     fields["name"] = user_input.parse_handle(fields.get("name", ""))
     folder = folder if is_remote or not folder else user_input.resolve_typed_path(folder, os.environ)
+    fields["task"] = attaching.read_task(args, machine)
     request = spawning.SpawnRequest(folder, arguments=agent_args, **fields)
     if machine:
         return report_spawn_outcome(remote_spawn.spawn_on_machine(home, machine, request))

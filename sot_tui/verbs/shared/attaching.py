@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents import catalog
 from sot_tui.agents.prompting import syntax
 from sot_tui.agents.prompting.attachments import AttachmentStore
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import print_stderr
+from sot_tui.wire.local_engine import LocalEngineClient
 
 if TYPE_CHECKING:
     from sot_tui.base.options import ParsedArgs
-    from sot_tui.wire.local_engine import LocalEngineClient
     from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 ATTACH = "--attach"
 
@@ -24,6 +27,23 @@ def append_attachments(text: str, args: ParsedArgs) -> str:
     """Copy the files of `--attach`, and return the text with their tags."""
     tags = [_open_store().add_file(path).tag for option, path in args.options if option == ATTACH]
     return " ".join(filter(None, (text, *tags)))
+
+
+def read_task(args: ParsedArgs, machine: RemoteMachine | None = None) -> str:
+    """Return the text of `--task` with its attachments, which are then on the agent's machine."""
+    home, values = get_current_comm_home(), args.values_by_option_name
+    task, agent = values.get("--task", ""), values.get("--agent", catalog.DEFAULT.key)
+    if ATTACH not in values:
+        return task
+    if not task.strip() or "--endpoint" in values:
+        raise UsageError(f"{ATTACH} needs --task, and does not work with --endpoint")
+    tags = append_attachments("", args)
+    if machine:
+        with remote_agents.open_remote_daemon_session(home, machine) as session:
+            upload_attachments(session, tags, agent=agent)
+    else:
+        upload_attachments(LocalEngineClient(home, os.environ), tags, agent=agent)
+    return f"{task} {tags}"
 
 
 def upload_attachments(engine: LocalEngineClient | RemoteDaemonSession, text: str, **target: str) -> bool:

@@ -17,6 +17,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.session import identity, rows, spawning
 from sot_tui.session.handle_owners import AddressOwnerLookup
+from sot_tui.verbs.shared import attaching
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
@@ -40,7 +41,7 @@ Examples:
   sot-tui worktree-new rotation -- --model opus          pass arguments to the agent
   sot-tui worktree-new rotation --restore                bring back a worktree that was discarded
 
-Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--no-row] [-- ARGS...]
+Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--attach PATH] [--no-row] [-- ARGS...]
        sot-tui worktree-new SHORTNAME --restore [--base BRANCH]
 
 Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.
@@ -59,10 +60,10 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
     operands, agent_args = split_agent_arguments(argv, args)
-    agent, task = values.get("--agent", catalog.DEFAULT.key), values.get("--task", "")
+    agent = values.get("--agent", catalog.DEFAULT.key)
     if usage_error := args.error or _find_usage_error(args, operands, agent_args):
         return report_usage_error(USAGE, f"{_PREFIX} {usage_error}")
-    home = get_current_comm_home()
+    home, task = get_current_comm_home(), attaching.read_task(args)
     caller = identify_caller(home, needs_address=False)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
