@@ -6,21 +6,27 @@ See docs/reference/socket.md.
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from functools import partial
 
 from sot_tui.base import config, options, user_input
+from sot_tui.base.errors import ExitCode, UnreadableError
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
+from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.roster import get_roster
 from sot_tui.session.terminal_control import despawning
 from sot_tui.verbs.shared.caller import identify_caller
-from sot_tui.verbs.shared.console import report_usage_error
+from sot_tui.verbs.shared.console import print_result, report_usage_error
 from sot_tui.verbs.spawn import report_spawn_outcome
+from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\
 Examples:
   sot-tui despawn @Docs-mac    stop an agent and remove it from the list
   sot-tui despawn Docs         the same, by its name in the list or its terminal's ID
+  sot-tui despawn shop/tax     cancel a planned task
 
 Usage: sot-tui despawn @AGENT [--endpoint ENDPOINT]
 
@@ -37,12 +43,25 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'name one agent'}")
     home = get_current_comm_home()
     endpoint = values.get("--endpoint", "")
+    if not endpoint and _cancel_planned_task(home, user_input.parse_handle(operands[0])):
+        return ExitCode.OK
     listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))
     return report_spawn_outcome(
         despawning.despawn_agent(
             home, os.environ, identify_caller(home, needs_address=False), operands[0], endpoint, listed_row=listed_row
         )
     )
+
+
+def _cancel_planned_task(home: CommHome, name: str) -> bool:
+    """Cancel the planned task with this name, and return whether there is one. Raises RefusedError."""
+    with suppress(UnreadableError):  # that must not keep an agent from being stopped
+        for task in task_file.read_task_file(home, os.environ).planned.values():
+            if task.listed_as == name:
+                outcome = LocalEngineClient(home, os.environ).run_command("cancel_task", id=task.id)
+                print_result(sanitize_line(outcome["sentence"]))
+                return True
+    return False
 
 
 def _find_terminal_id_by_name(home: CommHome, name: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import ExitStack
 
-from sot_tui.base import options, text_encoding
+from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
@@ -13,6 +13,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
+from sot_tui.verbs.shared.prompt_file import read_prompt_file
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 
 if TYPE_CHECKING:
@@ -36,8 +37,6 @@ AGENT is a name from the dashboard, an address, or a session's ID. Only you can 
 --attach copies an image or another file of up to 10 MiB, also to another machine. It can be repeated.
 The exit code is 0 if the prompt was delivered or queued, and 1 if it was neither.
 """
-
-_MAX_FILE_BYTES = 1 << 20
 
 
 def text_after(_argv: list[str]) -> int:
@@ -68,7 +67,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
             if resumes:
                 outcome = engine.run_command("pause_queue", to=to, paused=False)
             else:
-                text = attaching.append_attachments(_read_prompt_file(path) if path else text, args)
+                text = attaching.append_attachments(read_prompt_file(path) if path else text, args)
                 text = text.encode("utf-8", "replace").decode()
                 fields = {"attach": True} if attaching.upload_attachments(engine, text, to=to) else {}
                 outcome = engine.run_command("send_prompt", to=to, text=text, **fields)
@@ -95,16 +94,3 @@ def _find_recipient(
     if fleet is None:
         raise RefusedError("nothing was sent")
     return engine, agent_lookup.resolve_agent(home, fleet, name).id
-
-
-def _read_prompt_file(path: str) -> str:
-    try:
-        with open(0 if path == "-" else path, "rb", closefd=path != "-") as file:
-            data = file.read(_MAX_FILE_BYTES + 1)
-        if len(data) > _MAX_FILE_BYTES:
-            raise RefusedError(f"{path} is too large for a prompt; name the file in the prompt instead")
-        return text_encoding.decode_text(data)
-    except OSError as error:
-        raise RefusedError(f"{path} could not be read: {error.strerror}") from error
-    except ValueError as error:
-        raise RefusedError(f"{path}: {error}") from error

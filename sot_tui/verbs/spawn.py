@@ -26,9 +26,12 @@ Examples:
   sot-tui spawn --task 'fix the tests'     give it a first prompt
   sot-tui spawn -- --model opus            pass arguments to the agent
   sot-tui spawn atlas:src/api              start it in ~/src/api on the machine atlas
+  sot-tui spawn --task 'add refunds' --when 'after @coupons'   start once that work has passed its check
+  sot-tui spawn --tasks tonight.md --tries 2                   plan a Markdown list; a nested item follows its parent
 
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name ADDRESS]
                      [--attach PATH] [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
+       sot-tui spawn [FOLDER] [--task TEXT] [--tasks FILE] [--when WHEN] [--tries N] [--review] [--dry-run] [--yes]
 
 AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or your own (docs/reference/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
@@ -37,7 +40,10 @@ An agent that has ended in FOLDER is replaced. The task is your first prompt; fr
 --attach adds an image or another file to the task, as in `sot-tui prompt`.
 Your ARGS are remembered for this project and agent, and used when you give none. A bare -- clears them.
 The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
+The second form plans tasks, each in a new worktree (docs/guide/unattended.md). WHEN is now, in turn, after @NAME,
+after @NAME is merged, at 02:00, or when the limit resets. A list is shown first, and a terminal asks unless --yes.
 """
+_PLANNING = ("--tasks", "--when", "--tries", "--review", "--dry-run")
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
@@ -49,6 +55,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     values, error = args.values_by_option_name, args.error
     operands, agent_args = split_agent_arguments(argv, args)
     fields = {option.removeprefix("--"): value for option, value in values.items() if option != attaching.ATTACH}
+    fields = {name: value for name, value in fields.items() if name in spawning.SpawnRequest._fields}
     if error or len(operands) > 1:
         return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")
     home = get_current_comm_home()
@@ -66,6 +73,10 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     folder = folder if is_remote or not folder else user_input.resolve_typed_path(folder, os.environ)
     fields["task"] = attaching.read_task(args, machine)
     request = spawning.SpawnRequest(folder, arguments=agent_args, **fields)
+    if args.has_option(*_PLANNING):
+        from sot_tui.verbs.shared import planning  # noqa: PLC0415  (an ordinary start does not need it)
+
+        return planning.plan_tasks(home, args, request, machine)
     if machine:
         return report_spawn_outcome(remote_spawn.spawn_on_machine(home, machine, request))
     return report_spawn_outcome(

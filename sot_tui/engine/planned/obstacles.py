@@ -50,7 +50,9 @@ def _examine_project(task: PlannedTask) -> Iterator[PlanWarning]:
         yield PlanWarning(SETUP, "The set-up command is not approved, so every task will ask")
     elif asked.proposed.setup != asked.current.setup or asked.proposed.copy != asked.current.copy:
         yield PlanWarning(SETUP, "The worktrees will lack the project's dependencies or ignored files")
-    if not asked.current.check:
+    if not asked.is_check_approved:
+        yield PlanWarning(CHECK, "The check is not approved, so nothing is tested and no follower starts")
+    elif not asked.current.check:
         yield PlanWarning(CHECK, "The project has no check, so nothing is tested and no follower starts")
 
 

@@ -33,7 +33,7 @@ _GROUPS = {
         "Keys to watch agents": "switch_view scroll_back to_terminal tool_calls zoom wall details",
         "Keys to review work": "undo feedback merge_queue review finished_work history shell",
         "Keys to manage agents": "queue run_again continue_agents account away",
-        "Keys to organize the list": "snooze pin rename mark back",
+        "Keys to organize the list": "snooze pin rename move_up move_down mark back",
         "Keys for messages": "compose broadcast drafts copy",
         "Keys for setup and troubleshooting": (
             "machines set_up_project set_up_terminals set_up_phone events locks clear_lock"

@@ -34,10 +34,12 @@ from sot_tui.screens.dialogs.spawn_form import (
 )
 from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions, paint_suggestion
 from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
+from sot_tui.screens.planned.form_fields import PlanFields
+from sot_tui.screens.planned.plan_dialog import Unplanned
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.prompt_field import PromptField
 from sot_tui.screens.text_box.recall import remember_prompt
-from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.field import TextField, build_form_row
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
@@ -46,7 +48,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from textual.app import ComposeResult
-    from textual.widget import Widget
 
     from sot_tui.engine.client import StartRowResult
     from sot_tui.screens.window_state import WindowState
@@ -63,13 +64,8 @@ _LOCATION_FIELD_IDS = ("spawn-where", "spawn-branch", "spawn-base")
 _LOCATION_OPTIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a new worktree"))
 
 
-def _build_form_row(name: str, *widgets: Widget, label: bool = True) -> Horizontal:
-    label_widget = show.SanitizedTextWidget(Content(name.capitalize() if label else ""), classes="spawn-label")
-    return Horizontal(label_widget, *widgets, classes="spawn-line", id=f"spawn-{name}-line")
-
-
 class StartAgentDialog(Dialog[str]):
-    """The form for starting an agent. Returns the id of the agent's new terminal, or "" if cancelled.
+    """The form for starting an agent. Returns the id of the new agent or planned task, or "" if cancelled.
 
     `window_state` is the state of the machine that is currently chosen in the form.
     """
@@ -95,6 +91,7 @@ class StartAgentDialog(Dialog[str]):
         self._starting = False
         self._error = ""
         self._task_box = PromptField(self.WHERE, self._list_destinations, self._form.task, id="spawn-task")
+        self._plan_fields = PlanFields(self, self._form, self._show_applicable_fields)
 
     def compose(self) -> ComposeResult:
         form = self._form
@@ -102,29 +99,29 @@ class StartAgentDialog(Dialog[str]):
             yield show.SanitizedTextWidget(form.format_title(""), id="spawn-title")
             if len(self._machines) > 1:
                 machines = [RadioOption(name, name or "this machine") for name in self._machines]
-                yield _build_form_row(
+                yield build_form_row(
                     "machine",
                     RadioGroup(
                         machines, form.machine, self._handle_machine_change, self._focus_next_field, id="spawn-machine"
                     ),
                 )
-            yield _build_form_row("folder", TextField(form.folder, "/ or ~ …", id="spawn-folder", compact=True))
-            yield _build_form_row("known", LineList(paint_suggestion, id="spawn-known"), label=False)
+            yield build_form_row("folder", TextField(form.folder, "/ or ~ …", id="spawn-folder", compact=True))
+            yield build_form_row("known", LineList(paint_suggestion, id="spawn-known"), label=False)
             yield self._task_box
-            yield _build_form_row(
+            yield build_form_row(
                 "agent",
                 RadioGroup(AGENTS, form.agent, self._handle_agent_change, self._focus_next_field, id="spawn-agent"),
             )
-            yield _build_form_row("account", TextField(form.account, "default", id="spawn-account", compact=True))
-            yield _build_form_row("accounts", LineList(paint_suggestion, id="spawn-accounts"), label=False)
-            yield _build_form_row(
+            yield build_form_row("account", TextField(form.account, "default", id="spawn-account", compact=True))
+            yield build_form_row("accounts", LineList(paint_suggestion, id="spawn-accounts"), label=False)
+            yield build_form_row(
                 "command", TextField(form.command, "A program and its arguments", id="spawn-command", compact=True)
             )
             extra = self._shown_arguments
-            yield _build_form_row(
+            yield build_form_row(
                 "arguments", TextField(extra, "Optional, such as --model NAME", id="spawn-arguments", compact=True)
             )
-            yield _build_form_row(
+            yield build_form_row(
                 "where",
                 RadioGroup(
                     _LOCATION_OPTIONS,
@@ -135,12 +132,13 @@ class StartAgentDialog(Dialog[str]):
                 ),
             )
             prefix = show.SanitizedTextWidget(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix")
-            yield _build_form_row("branch", prefix, TextField(form.branch, id="spawn-branch", compact=True))
-            yield _build_form_row("base", TextField(form.base, id="spawn-base", compact=True))
-            yield _build_form_row("bases", LineList(paint_suggestion, id="spawn-bases"), label=False)
-            yield _build_form_row(
+            yield build_form_row("branch", prefix, TextField(form.branch, id="spawn-branch", compact=True))
+            yield build_form_row("base", TextField(form.base, id="spawn-base", compact=True))
+            yield build_form_row("bases", LineList(paint_suggestion, id="spawn-bases"), label=False)
+            yield build_form_row(
                 "name", TextField(form.name, "Optional; only you see it", id="spawn-name", compact=True)
             )
+            yield self._plan_fields
             yield show.SanitizedTextWidget(id="spawn-result")
             with Horizontal(id="spawn-buttons"):
                 yield Button(Content("Start"), id="spawn-start", variant="primary", compact=True)
@@ -235,7 +233,7 @@ class StartAgentDialog(Dialog[str]):
         self._show_suggestions()
         self._form.visited_location |= self.focused is not None and self.focused.id in _LOCATION_FIELD_IDS
         for line in self.query(".spawn-line"):
-            has_focus = self.focused is not None and self.focused in line.children
+            has_focus = self.focused is not None and line in self.focused.ancestors
             line.query_one(".spawn-label").set_class(has_focus, "here")
 
     @on(Input.Changed, "#spawn-base")
@@ -319,6 +317,7 @@ class StartAgentDialog(Dialog[str]):
         self.get_cached_child("spawn-where", RadioGroup).set_selected(where, is_provisional=is_provisional)
         self.get_cached_child("spawn-branch-line", Horizontal).display = where == WORKTREE
         self.get_cached_child("spawn-base-line", Horizontal).display = where == WORKTREE
+        self._plan_fields.show_applicable_fields(has_worktree=where == WORKTREE)
         if where == WORKTREE:
             self._suggestions.load_branches_in_background()
         self._show_suggested_branch()
@@ -413,6 +412,7 @@ class StartAgentDialog(Dialog[str]):
     def action_start(self) -> None:
         if self._starting:
             return
+        self._plan_fields.read_fields()
         where = self.get_cached_child("spawn-where", RadioGroup).selected_key
         if not self._suggestions.is_folder_list_up_to_date and self._form.folder.strip():
             self._load_project_defaults_and_start_agent(where)
@@ -465,11 +465,28 @@ class StartAgentDialog(Dialog[str]):
             return await self.window_state.client.run_command(request)
         return await start_with_free_worktree_name(self.window_state, request, self._suggest_branch_name)
 
+    async def _plan_instead(self, request: CreateRow) -> bool:
+        """Plan a task that is to wait, or a list. Return False if it is an ordinary start."""
+        outcome = await self._plan_fields.plan(request)
+        if isinstance(outcome, FormError) and self.is_open:
+            self._show_field_error(outcome.message, outcome.field)
+        elif isinstance(outcome, FormError):
+            self.window_state.show_error(outcome.message)
+        elif isinstance(outcome, str):
+            await remember_prompt(request.task)
+            if self.is_open:
+                self.dismiss(outcome)
+        return outcome is not Unplanned.STARTS_NOW
+
     async def _start_agent(self, request: CreateRow) -> None:
         try:
-            if not await self._task_box.upload() or (
-                request.worktree
-                and await ask_if_due(self, self.window_state, request.root, for_new_worktree=True) is False
+            if (
+                not await self._task_box.upload()
+                or await self._plan_instead(request)
+                or (
+                    request.worktree
+                    and await ask_if_due(self, self.window_state, request.root, for_new_worktree=True) is False
+                )
             ):
                 self.call_later(self._show_progress_or_problem)
                 return
@@ -519,4 +536,4 @@ class StartAgentDialog(Dialog[str]):
         else:
             window_state.show_success(f"{started} in {folder}{result.base and f', from {result.base}'}")
         if self.is_open:
-            self.dismiss(row)
+            self.dismiss(key)

@@ -85,6 +85,11 @@ class StartAgentForm:
     """The name of the machine to start on; empty for this one."""
     prefilled_by_machine: dict[str, str] = dataclass_field(default_factory=dict)
     """The folders that were proposed on the machines that were chosen before."""
+    modes: dict[str, str] = dataclass_field(default_factory=dict)
+    """The chosen permission mode, per agent."""
+    when: str = ""
+    tries: str = ""
+    review: bool = False
     shown_location: str = dataclass_field(default=HERE, compare=False)
     """The choice of folder or worktree that the form shows, whether the user made it or the form proposed it."""
     visited_location: bool = False
@@ -132,11 +137,12 @@ class StartAgentForm:
         """Return where the agent will work: `HERE` (in the folder itself) or `WORKTREE`.
 
         An explicit choice by the user wins. Otherwise the result is `WORKTREE` if another agent uses the folder, the
-        project's last agent got one, or `keeps_worktree` is set, but never for a folder outside git.
+        project's last agent got one, the task waits, or `keeps_worktree` is set, but never for a folder outside git.
         `is_in_git` is None if that is not known yet.
         """
-        is_remembered = was_last_choice and self.is_chosen_program_an_agent
-        wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree or is_remembered)
+        waits = not "now".startswith(self.when.strip().lower())
+        suits_agent = (was_last_choice or waits) and self.is_chosen_program_an_agent
+        wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree or suits_agent)
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location
 
@@ -217,6 +223,7 @@ class StartAgentForm:
             account=self.account.strip() if catalog.get_agent_definition(self.agent).accounts else "",
             command=command,
             arguments=extra,
+            mode=self.modes.get(self.agent, ""),
         )
 
 

@@ -27,8 +27,8 @@ async def start_agent(
 ) -> None:
     """Open the "Start an agent" form, preset to the selected agent's project. Then select the new agent."""
     dialog = StartAgentDialog(*choose_start_folder(screen.window_state, selection, machine), size)
-    if row := await screen.push_screen_and_await_result(dialog):
-        selection.select_entry(dialog.window_state.prefix_key_with_machine(make_terminal_agent_id(row)))
+    if started := await screen.push_screen_and_await_result(dialog):
+        selection.select_entry(dialog.window_state.prefix_key_with_machine(started))
 
 
 async def open_shell(

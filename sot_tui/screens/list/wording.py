@@ -27,6 +27,7 @@ from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.planned.wording import format_planned_task
 from sot_tui.screens.requests.edits import shorten_summary
 
 if TYPE_CHECKING:
@@ -204,6 +205,8 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
 
 def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
     """Return the text shown instead of an agent's terminal. `reason` explains why it is unavailable."""
+    if line.agent.planned:
+        return format_planned_task(line.agent.planned, now)
     if line.state is State.YOU:
         advice = f"Press {key_label_for('open')} to open your messages"
     elif line.state is State.STALE:

@@ -1,9 +1,11 @@
-"""A single-line text input whose owner can intercept some keys."""
+"""A single-line text input whose owner can intercept some keys, and a labelled row of a form."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from textual.containers import Horizontal
+from textual.content import Content
 from textual.widgets import Input
 
 from sot_tui.screens import show
@@ -12,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from textual.events import Key, Paste
+    from textual.widget import Widget
 
 
 class TextField(Input):
@@ -31,3 +34,8 @@ class TextField(Input):
     def on_paste(self, event: Paste) -> None:
         """Join pasted lines and strip control characters. Textual's `Input` would keep only the first line."""
         event.text = show.sanitize_for_editing(" ".join(event.text.splitlines()))
+
+
+def build_form_row(name: str, *widgets: Widget, label: bool = True) -> Horizontal:
+    label_widget = show.SanitizedTextWidget(Content(name.capitalize() if label else ""), classes="spawn-label")
+    return Horizontal(label_widget, *widgets, classes="spawn-line", id=f"spawn-{name}-line")

@@ -41,7 +41,7 @@ class RadioGroup(show.SanitizedTextWidget, can_focus=True):
         options: Sequence[RadioOption],
         chosen: str,
         changed: Callable[[str], None],
-        leave: Callable[[], None],
+        leave: Callable[[], object],
         *,
         id: str | None = None,  # noqa: A002  (Textual's own name)
     ) -> None:

@@ -41,7 +41,7 @@ def spawn_on_machine(
     notes: tuple[str, ...] = ()
     try:
         with remote_agents.open_remote_daemon_session(home, machine) as session:
-            folder, remembered = _resolve_remote_folder_and_args(session, request)
+            folder, remembered = resolve_remote_folder_and_args(session, request)
             if request.arguments is None and remembered:
                 notes = (
                     (
@@ -65,7 +65,7 @@ def spawn_on_machine(
     return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started['sentence'])} (terminal {row}).", notes)
 
 
-def _resolve_remote_folder_and_args(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
+def resolve_remote_folder_and_args(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
     """Return the folder's path on the remote machine, and the agent's command-line arguments saved for that project."""
     folder, own_home = request.folder, paths.home_folder(os.environ)
     folder = folder if folder.startswith(("/", "~")) else f"~/{folder}"
@@ -75,7 +75,7 @@ def _resolve_remote_folder_and_args(session: RemoteDaemonSession, request: Spawn
         if not session.daemon.session or not folder.startswith(f"{own_home}/"):
             raise SotError(f"{error.message}; nothing was spawned") from error
         # The shell has replaced `~` with this machine's home folder.
-        return _resolve_remote_folder_and_args(session, request._replace(folder=folder.replace(own_home, "~", 1)))
+        return resolve_remote_folder_and_args(session, request._replace(folder=folder.replace(own_home, "~", 1)))
     by_agent = project.get("arguments")
     arguments = by_agent.get(request.agent) if isinstance(by_agent, dict) else None
     remembered = [str(argument) for argument in arguments] if isinstance(arguments, list) else []

@@ -1,0 +1,99 @@
+"""Edits a planned task's text and start condition. The text is a draft until the engine has stored it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual import work
+from textual.containers import Vertical
+
+from sot_tui.base.errors import RefusedError, UsageError
+from sot_tui.engine.client import ChangeTask, PromptTarget
+from sot_tui.fleet.planned.conditions import format_condition, parse_condition
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.planned.when_field import WhenField
+from sot_tui.screens.prompts.box import PromptBox
+from sot_tui.screens.text_box.attaching import Destination
+from sot_tui.screens.widgets.field import build_form_row
+from sot_tui.screens.widgets.status_lines import KeyHintLine
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.window_state import WindowState
+
+
+class EditTaskDialog(Dialog[None]):
+    WHERE = KeyContext.EDIT_PROMPT
+    AUTO_FOCUS = ""
+
+    def __init__(self, window_state: WindowState, task: PlannedTask) -> None:
+        super().__init__(window_state)
+        self._planned, self._is_saving = task, False
+        self._shown_when = show.sanitize(format_condition(task.when, window_state.local_machine_time()))
+        self._when = WhenField(self._shown_when, lambda: window_state.fleet, self._leave_condition)
+        self._box = PromptBox(window_state, self.WHERE, self._submit, self._close_unless_saving)
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SanitizedTextWidget(show.make_sanitized_content(f"Edit {self._planned.listed_as}", "b"))
+            yield self._box
+            yield build_form_row("start", self._when)
+            yield KeyHintLine(self.WHERE)
+
+    def on_mount(self) -> None:
+        task, state = self._planned, self.window_state
+        draft = state.drafts.get_or_create_queued_prompt_edit(
+            task.prompt_id, state.prefix_key_with_machine(task.id), show.sanitize_for_editing(task.text)
+        )
+        draft.about = f"Task of {task.listed_as}"
+        self._box.open(draft)
+        self._box.set_border_title_and_hint("Task", "tab: when to start")
+
+    def on_unmount(self) -> None:
+        if draft := self._box.draft:
+            draft.is_editing = False
+            self.app.run_worker(self.window_state.drafts.save(draft), group="keep", exit_on_error=False)
+
+    async def action_act(self, name: str, key: str = "") -> None:
+        """Pass every action to the text box, also while the condition has the focus."""
+        del key
+        self._box.run_edit_or_submit_action(name)
+
+    def _leave_condition(self, key: str) -> None:
+        if key == "enter":
+            self._box.run_edit_or_submit_action("send")
+        else:
+            self.set_focus(self._box.field)
+
+    def _close_unless_saving(self) -> None:
+        if self.is_open and not self._is_saving:
+            self.dismiss()
+
+    def _submit(self, draft: Draft) -> None:
+        self._is_saving = True
+        self._save(draft, self._when.read_text())
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _save(self, draft: Draft, typed: str) -> None:
+        state, task = self.window_state, self._planned
+        await state.drafts.save(draft)
+        try:
+            when = None if typed == self._shown_when else parse_condition(typed, state.local_machine_time())
+            await Destination(state.client, PromptTarget("", task.agent, task.root)).upload(draft.text)
+            outcome = await state.client.run_command(ChangeTask(task.id, "" if draft.is_empty else draft.text, when))
+            error = "" if outcome.good else outcome.sentence
+        except (UsageError, RefusedError) as refused:
+            error = refused.message
+        if error:
+            self._box.open(draft)
+            self._box.show_error(f"Not saved: {error}")
+            self._is_saving = False
+        else:
+            await state.drafts.delete(draft)
+            state.show_success("Saved the task")
+            self.dismiss()

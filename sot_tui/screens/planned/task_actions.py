@@ -1,0 +1,59 @@
+"""What the list's keys do on a planned task's line: edit it, start it now, move it or cancel it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import CancelTask, ChangeTask
+from sot_tui.fleet.planned.conditions import NOW
+from sot_tui.screens import show
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.planned.edit_dialog import EditTaskDialog
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.window_state import WindowState
+
+
+async def run_action(screen: BaseScreen[None], name: str, lines: Sequence[AgentListEntry]) -> None:
+    """Run one of `wording.ACTION_LABELS` on planned tasks. Only "end" takes several."""
+    tasks = [
+        (screen.window_state.machine_state_for_entry(line), task) for line in lines if (task := line.agent.planned)
+    ]
+    machine, task = tasks[0]
+    if name == "end":
+        await _cancel(screen, tasks)
+    elif name == "run_again":
+        await _start_now(screen, machine, task)
+    elif name in {"move_up", "move_down"}:
+        outcome = await machine.client.run_command(ChangeTask(task.id, step=-1 if name == "move_up" else 1))
+        machine.show_command_result(outcome)
+    else:
+        await screen.push_screen_and_await_result(EditTaskDialog(machine, task))
+
+
+async def _start_now(screen: BaseScreen[None], machine: WindowState, task: PlannedTask) -> None:
+    facts = [("Task", task.title), ("Instead of", task.describe_wait(machine.now()))]
+    if task.when.folder:
+        facts.append(("Base", f"{task.base or 'Its folder'}, without any unmerged work of {task.when.name}"))
+    dialog = ConfirmDialog(machine, f"Start {task.listed_as} now?", tuple(facts), "Start", focus_confirm=True)
+    if await screen.push_screen_and_await_result(dialog):
+        outcome = await machine.client.run_command(ChangeTask(task.id, when=NOW))
+        machine.show_success_or_error(outcome, f"Starting {task.listed_as}")
+
+
+async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[WindowState, PlannedTask]]) -> None:
+    facts, ids = [("Task", task.title) for _, task in tasks], {task.id for _, task in tasks}
+    for machine, task in tasks:
+        followers = (other for other in machine.fleet.planned.values() if other.when.folder == task.folder)
+        facts += [("Holds", other.listed_as) for other in followers if other.id not in ids]
+    count = show.pluralize(len(tasks), "planned task")
+    if await screen.push_screen_and_await_result(
+        ConfirmDialog(screen.window_state, f"Remove {count}?", tuple(facts), "Remove")
+    ):
+        outcomes = [await machine.client.run_command(CancelTask(task.id)) for machine, task in tasks]
+        screen.window_state.show_success_or_error(min(outcomes, key=lambda one: one.good), f"Removed {count}")

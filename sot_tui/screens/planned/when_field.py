@@ -1,0 +1,97 @@
+"""The text field for a start condition, with suggestions below it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual import on
+from textual.containers import Vertical
+
+from sot_tui.base.git.worktree_paths import split_worktree_path
+from sot_tui.fleet import labels
+from sot_tui.fleet.roster import get_roster
+from sot_tui.screens.dialogs.spawn_suggestions import paint_suggestion
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.suggestions import Autocomplete
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual.app import ComposeResult
+
+    from sot_tui.fleet.values import Fleet
+
+_SHOWN_LINES = 6
+
+
+def suggest_conditions(fleet: Fleet, typed: str) -> list[str]:
+    """Return the conditions that contain all typed words; none once the text is one of them."""
+    agents = reversed(get_roster(fleet).listed)
+    names = [
+        labels.display_name(fleet, agent)
+        for agent in agents
+        if agent.planned or (agent.accepts_prompts and split_worktree_path(agent.work_folder)[0])
+    ]
+    offers = ["now", "in turn", "at 02:00", "when the limit resets"]
+    offers += [f"after {name}{end}" for name in names for end in ("", " is merged")]
+    words = typed.lower().replace("@", "").split()
+    if typed.strip() in offers or (words[:1] != ["after"] and any(map(str.isdigit, typed))):
+        return []
+    matches = [offer for offer in offers if all(word in offer.lower() for word in words)]
+    return sorted(matches, key=len) if words[1:] else matches
+
+
+class WhenField(Vertical):
+    """Arrows choose a suggestion. Tab or Enter accepts it and calls `leave`."""
+
+    DEFAULT_CSS = """
+    WhenField { height: auto; width: 1fr; }
+    WhenField > TextField, WhenField > LineList { background: $foreground 6%; }
+    """
+
+    def __init__(self, text: str, get_fleet: Callable[[], Fleet], leave: Callable[[str], object]) -> None:
+        super().__init__()
+        self._get_fleet, self._leave = get_fleet, leave
+        self.field = TextField(text, "now; or in turn, after NAME, at 02:00 …", id="spawn-when", compact=True)
+        self.field.intercepted_keys = frozenset({"up", "down", "tab", "enter"})
+        self.field.key_handler = self._handle_key
+        self._lines = LineList(paint_suggestion)
+        self._suggestions = Autocomplete(self.field, self._lines, str)
+        self._was_chosen = False
+
+    def compose(self) -> ComposeResult:
+        yield self.field
+        yield self._lines
+
+    def read_text(self) -> str:
+        """Return the condition, which is the suggestion if the user has moved to one."""
+        if self._was_chosen:
+            self._suggestions.accept_selected_suggestion()
+        return self.field.value
+
+    def _show_suggestions(self) -> None:
+        offers = suggest_conditions(self._get_fleet(), self.field.value) if self.field.has_focus else []
+        self._suggestions.show_suggestions(offers, min(_SHOWN_LINES, self.app.size.height // 8))
+
+    def on_input_changed(self) -> None:
+        self._was_chosen = False
+        self._show_suggestions()
+
+    on_descendant_focus = on_descendant_blur = _show_suggestions
+
+    @on(LineList.Clicked)
+    def _accept_clicked(self, event: LineList.Clicked) -> None:
+        event.stop()
+        self._suggestions.accept_clicked_suggestion()
+
+    def _handle_key(self, key: str) -> bool:
+        self._show_suggestions()  # keys can arrive before the change that precedes them
+        if key in {"up", "down"}:
+            self._was_chosen = True
+            (self._suggestions.select_previous if key == "up" else self._suggestions.select_next)()
+            return True
+        if self._was_chosen or self.field.value:
+            self._suggestions.accept_selected_suggestion()
+        self._leave(key)
+        return True
