@@ -41,7 +41,8 @@ Examples:
   sot-tui worktree-new rotation -- --model opus          pass arguments to the agent
   sot-tui worktree-new rotation --restore                bring back a worktree that was discarded
 
-Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--attach PATH] [--no-row] [-- ARGS...]
+Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--attach PATH]
+                            [--no-row] [-- ARGS...]
        sot-tui worktree-new SHORTNAME --restore [--base BRANCH]
 
 Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.

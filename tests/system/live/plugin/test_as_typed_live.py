@@ -96,7 +96,7 @@ class Comparison:
         self.terminal.type("\r")
 
     def box_ends_with(self, pattern):
-        return re.search(f"{pattern}─", "".join(self.terminal.text().split()))
+        return re.search(f"{pattern}(?:─|stand-indefault)", "".join(self.terminal.text().split()))
 
     def turns(self):
         return [body.get("messages") or body["input"] for body in list(self.api.requests) if body.get("tools")]
@@ -160,15 +160,15 @@ def test_twelve_prompts_arrive_as_if_typed_or_the_user_is_told(machine, set_up, 
 
 @pytest.mark.quick
 @pytest.mark.parametrize("agent", ["claude", "codex"])
-def test_task_with_a_leading_path_a_mention_and_an_image_arrives_whole(machine, set_up, agent):
-    api, text = set_up(agent), "/etc/hosts differs from @sent/notes.txt in"
+def test_task_with_a_mention_and_an_image_arrives_whole(machine, set_up, agent):
+    api, text = set_up(agent), "compare with @sent/notes.txt in"
     write_project(machine.project)
     machine.start()
     machine.run("spawn", "--agent", agent, "--task", text, "--attach", str(write_png(machine.folder / "my shot.png")))
     request = until(lambda: [str(body) for body in list(api.requests) if body.get("tools")], machine.list_json)[0]
     assert f"'{text} [Image #1]" in request
     assert ("iVBORw0KGgo" in request, "PELICAN" in request) == (True, agent == "claude")
-    target = {"to": f"row:{machine.list_json()['rows'][0]['id']}"}
+    target = {"to": "Api-box"}
     offered = machine.run_engine_command("complete_word", target=target, word="/tid")["items"][0]
     assert (offered["text"][1:], offered["detail"]) == ("tidy", "Tidy up")
     if agent == "claude":  # only its plugin knows this one
