@@ -2,13 +2,14 @@
 
 Each round merges one commit into a target that has moved, so git makes a real merge commit. The check is `true`, so the
 result is checked out and the check is started, but takes no time. The first merge, which creates the scratch worktree,
-is a warm-up.
+is a warm-up. For checked work, a check of two seconds passes beforehand, as it does at a turn's end.
 """
 
 from __future__ import annotations
 
 import os
 import subprocess
+import sys
 import time
 from itertools import count
 from typing import TYPE_CHECKING
@@ -24,6 +25,18 @@ _ROUNDS = 3
 _RACY_SECS = 1.1
 """Git rereads files that are as new as its index, so new checkouts are left to age for this long."""
 _numbers = count()
+_SLOW_CHECK = "sleep 2"
+_CHECK_TURN = """\
+import sys
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.work.checks.run import TurnCheck
+from sot_tui.work.checks.values import CheckDetails
+from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.working_copy import question, values
+question.save_answer(sys.argv[1], values.ProjectRecipe(check=sys.argv[2]))
+context = MergeContext(get_current_comm_home(), list, print, len)
+sys.exit(TurnCheck(context, sys.argv[1], CheckDetails(), 600).run(reuse_pass=True).check.summary or 0)
+"""
 
 
 def figures(folder: Path) -> Iterator[Figure]:
@@ -34,6 +47,12 @@ def figures(folder: Path) -> Iterator[Figure]:
     yield Figure(name, ours, project.merge_by_hand, 1, "", rounds=_ROUNDS, peer="the same steps in git")
     yield Figure(
         f"{name}, beside an unchecked one", ours, project.merge_unchecked, 1, "", rounds=_ROUNDS, peer="git merge"
+    )
+    name = f"merge of checked work, {files:,} files"
+    checked, unchecked = project.merge_checked_work, project.merge_without_check
+    yield Figure(name, checked, unchecked, 1, "", rounds=_ROUNDS, peer="merge --no-check")
+    yield Figure(
+        f"{name}: time added", lambda: max(0.0, checked() - unchecked()), None, 1, "<= 1000 ms", rounds=_ROUNDS
     )
 
 
@@ -58,8 +77,23 @@ class _MergeRepository:
         self.merge_with_sot_tui()
 
     def merge_with_sot_tui(self) -> float:
-        began = self._add_commits()
-        command = [COMMAND, "merge", f"@{self._fleet.handles[0]}", "--keep", "--yes"]
+        self._add_commits()
+        return self._time_merge()
+
+    def merge_without_check(self) -> float:
+        self._add_commits()
+        return self._time_merge("--no-check")
+
+    def merge_checked_work(self) -> float:
+        self._add_commits()
+        subprocess.run([sys.executable, "-c", _CHECK_TURN, self._agent, _SLOW_CHECK], env=self._environ, check=True)
+        secs = self._time_merge()
+        self._git(self._main, "config", "sot-tui.check", "true")
+        return secs
+
+    def _time_merge(self, *options: str) -> float:
+        began = time.perf_counter()
+        command = [COMMAND, "merge", f"@{self._fleet.handles[0]}", "--keep", "--yes", *options]
         subprocess.run(command, env=self._environ, check=True, capture_output=True)
         return time.perf_counter() - began
 

@@ -20,6 +20,7 @@ from sot_tui.base import jsonline, paths
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.comm import cursor, inbox, inbox_pages, questions
+from sot_tui.engine.checks.pushes import CheckPushes
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.rows import launch
 from sot_tui.engine.service_supervisor import wait_for_event
@@ -120,6 +121,7 @@ class PushService:
         )
         self._record: PushQueueState | None = None
         self._seen: object = None
+        self._check_pushes = CheckPushes(self.host, self._started)
         self._release_at = 0.0
         self._digest_failures = 0
         self._stopped = False
@@ -149,7 +151,9 @@ class PushService:
         served = delivery.create_push_delivery_setup(
             self._home, self._environ, self._base, self.host, self._send, say=ignore_dry_run_line, warn=log_if_error
         )
-        channel = served.channel._replace(has_buttons=self._is_event_answerable_by_phone)
+        channel = served.channel._replace(
+            has_buttons=self._is_event_answerable_by_phone, is_checked=self._is_turn_checked
+        )
         serving = server.NotifyServer(channel, log_if_error, cancel=served.cancel, drain_secs=DRAIN_SECS)
         work = asyncio.ensure_future(self._server_thread.run(partial(serving.serve, listening.listener)))
         try:
@@ -192,6 +196,9 @@ class PushService:
                 )
             mark_healthy()
             await asyncio.sleep(TAKE_OVER_SECS)
+
+    def _is_turn_checked(self, event: events.NotifyEvent) -> bool:
+        return event.session_id in unhooked_needs.list_checked_sessions(self._fleet())
 
     def _log_status_if_changed(self, message: str) -> None:
         if message != self._last_status:
@@ -344,6 +351,7 @@ class PushService:
         for key, _, title, body in limit_notices.find_unreported_usage_limits(fleet, now, record.needs):
             push = engine_pushes.QueuedPush(key, engine_pushes.NEED, f"{title} · {self.host}", body, now)
             record = engine_pushes.queue_pushes_for_waiting_agents(record, [push], set())
+        record = self._check_pushes.queue(record, fleet, now, read_marks)
         if record != self._record:
             self._save_push_queue_state(record)
         if counted:

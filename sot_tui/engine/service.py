@@ -17,6 +17,7 @@ from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, mail_commands, notifications, on_change, row_commands
 from sot_tui.engine.answers import away, commands as door_commands, services as door_services
 from sot_tui.engine.checks import commands as check_commands
+from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
@@ -257,6 +258,7 @@ class Engine:
         """Record how many dashboards other processes have open. The user is present while any dashboard is open."""
         self.windows = count
         self._stamps.set_dashboard_open(bool(self._window or count))
+        self.core.get(AbsenceTracker).set_dashboard_open(is_open=bool(self._window or count))
         self.core.get(GitStatusService).set_dashboard_open(watched=bool(self._window or count))
 
     async def _wait_to_become_main_engine(self, mark_healthy: Callable[[], None]) -> None:

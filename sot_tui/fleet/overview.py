@@ -1,7 +1,7 @@
 """Builds the overview: the sorted agent list, with each entry's label, state and section. No I/O.
 
-Agents that need the user come first: questions, then crashes, then finished work, each oldest first. The rest is sorted
-by project, so that entries do not move when their summary or age changes.
+Agents that need the user come first: questions, then failures, then finished work, each oldest first. The rest is
+sorted by project, so that entries do not move when their summary or age changes.
 """
 
 from __future__ import annotations
@@ -9,8 +9,10 @@ from __future__ import annotations
 from enum import IntEnum
 from operator import attrgetter
 
+from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
+from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
@@ -160,7 +162,11 @@ def build_agent_list_entry(
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
     # key changes when a session gets an address.
     project = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
-    if why is not None:
+    if why is AttentionReason.DONE and (check := get_current_check(agent, now)):
+        has_failed = check.state in {CheckState.FAILED, CheckState.BASE_FAILS}
+        urgency = _URGENCY[AttentionReason.ERROR if has_failed else why]
+        sort_key = (AgentListSection.NEEDS, urgency, check.merge_order, project, agent.wire_key)
+    elif why is not None:
         sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, project, agent.wire_key)
     elif agent.planned:
         sort_key = (AgentListSection.PLANNED, agent.planned.position, 0.0, project, agent.id)

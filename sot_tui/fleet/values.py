@@ -421,6 +421,13 @@ class EngineRole(Enum):
     """Only reads, and never takes over."""
 
 
+class Absence(NamedTuple):
+    """A time in which the user was away. `since` is 0 if none is known, and `until` while it lasts."""
+
+    since: float = 0.0
+    until: float = 0.0
+
+
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
 
@@ -478,6 +485,7 @@ class Fleet(NamedTuple):
     """By `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""
     reviews: Mapping[str, AgentReview] = MappingProxyType({})
     """The reviews that were requested from agents, by work folder."""
+    absence: Absence = Absence()
 
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""

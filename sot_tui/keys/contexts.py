@@ -31,6 +31,7 @@ class KeyContext(Enum):
     MERGE = "when you merge"
     PICK_TARGET = "while you choose a branch to merge into"
     MERGE_QUEUE = "in the merge queue"
+    CHECK = "at a check's output"
     PULL_REQUEST = "at a pull request"
     PULL_REQUEST_TEXT = "while you edit a pull request's text"
     FEEDBACK = "at a pull request's feedback"
@@ -62,6 +63,7 @@ DIALOGS = frozenset(
         KeyContext.MERGE,
         KeyContext.PICK_TARGET,
         KeyContext.MERGE_QUEUE,
+        KeyContext.CHECK,
         KeyContext.PULL_REQUEST,
         KeyContext.FEEDBACK,
         KeyContext.CLEAR_LOCK,

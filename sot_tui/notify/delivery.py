@@ -50,6 +50,8 @@ class PushDeliveryContext(NamedTuple):
     """Looks up the session label and composes the body. None if this process does neither."""
     has_buttons: Callable[[NotifyEvent], bool] | None = None
     """Returns whether the engine pushes this need itself, with buttons."""
+    is_checked: Callable[[NotifyEvent], bool] | None = None
+    """Returns whether the engine pushes this finished turn itself, with its check."""
 
 
 class NotifyServerDeliverySetup(NamedTuple):
@@ -90,6 +92,8 @@ def push_and_log_event(channel: PushDeliveryContext, frame: NotifyRequestFrame) 
     is_dry = frame.dry_run or channel.send is None
     if not is_dry and event.kind == events.INPUT and channel.has_buttons and channel.has_buttons(event):
         decision = decide.PushDecision(decide.SILENT, "", "the daemon pushes this need with its answers")
+    if not is_dry and decision.urgency == decide.DONE and channel.is_checked and channel.is_checked(event):
+        decision = decide.PushDecision(decide.SILENT, "", "the daemon pushes this turn with its check")
     if decision.outcome != decide.SEND:
         _log_push_decision(channel, event, DecisionLogEntry(decision.outcome, decision.reason, dry_run=is_dry))
         return True

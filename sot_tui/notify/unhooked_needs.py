@@ -13,6 +13,7 @@ from sot_tui.agents.report import ERROR, REPORT, SCREEN, TITLE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.checks.current import is_pushed_with_check
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user
@@ -64,7 +65,7 @@ def build_pushes_for_waiting_agents(
             and (dialogs or need.why is not AttentionReason.BLOCKED or not _is_answerable_from_phone(agent))
             and (need.why is not AttentionReason.BLOCKED or now - started >= DIALOG_DELAY_SECS)
             and now - need.since < MAX_NEED_AGE_SECS
-            and _should_push_without_hook(agent, need, now, hooks_push)
+            and _should_push_without_hook(fleet, agent, need, now, hooks_push)
         ):
             summary = build_display_status(fleet, agent, now).summary or need.why.value
             heading = text.strip_markdown(labels.build_agent_label(fleet, agent, read_marks()).name_and_title)
@@ -119,6 +120,11 @@ def list_sessions_answerable_by_phone(fleet: Fleet) -> list[str]:
     return [session_id for session_id, agent in agents if agent and _is_answerable_from_phone(agent)]
 
 
+def list_checked_sessions(fleet: Fleet) -> list[str]:
+    agents = filter(None, map(get_roster(fleet).find, fleet.checks))
+    return [agent.session.id for agent in agents if agent.session and is_pushed_with_check(fleet, agent)]
+
+
 def _is_answerable_from_phone(agent: AgentView) -> bool:
     return bool(agent.requests) or is_showing_dialog(agent)
 
@@ -142,7 +148,7 @@ def _make_dedup_key_for_open_dialog(key: str) -> str:
 
 
 def _should_push_without_hook(
-    agent: AgentView, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
+    fleet: Fleet, agent: AgentView, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
     evidence, row, since = (
         agent.evidence,
@@ -157,6 +163,9 @@ def _should_push_without_hook(
     has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or agent.entry.state is not None)
     if session.row and agent.is_bare_session:
         return False  # its row is not listed yet, or belongs to another engine
+    ends_turn = need.why is AttentionReason.DONE or agent.status(now).fact == "question"
+    if ends_turn and is_pushed_with_check(fleet, agent):  # its Stop hook is not pushed, and a question has no check
+        return need.why is not AttentionReason.DONE
     if need.why is AttentionReason.DONE:
         if any(since - part.since < COMMAND_SECS for part in evidence.best_status_report.parts):
             return True

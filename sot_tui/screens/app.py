@@ -235,6 +235,8 @@ class SotApp(PatchedApp):
         self._redraws.record_activity()
         if driver := get_terminal_driver(self):
             self.window_state.screen_lag = driver.output.display_lag_seconds(event.time)
+        if isinstance(event, MouseDown | Key):
+            self.window_state.pauses.note_input(self.window_state.local_machine_time())
         if isinstance(event, MouseDown):  # its action can run before the event has bubbled up to the screen
             self.window_state.typed_at = self.window_state.clicked_at = event.time
         elif isinstance(event, Key | Paste):

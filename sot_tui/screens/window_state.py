@@ -22,6 +22,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
 from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.checks.pauses import InputPauses
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.merging.progress_text import format_merge_queue_status
 from sot_tui.screens.messages.drafts import DraftStore
@@ -55,6 +56,7 @@ _SERVICE_ADVICE = {
     "mail": "message counts may be out of date; run sot-tui doctor",
     "home": "run sot-tui doctor",
     "log": "events are shown here but not saved",
+    "checks": "no turn is checked until this is fixed",
     "merges": "queued merges wait until this is fixed",
     "operator": "you cannot send or receive messages for now",
     "socket": "other windows are read-only for now",
@@ -108,6 +110,7 @@ class WindowState(_PerMachineState):
     screen_lag: float = 0.0
     """How many seconds the display was behind at that time, because terminal output was blocked."""
     clicked_at: float | None = None
+    pauses: InputPauses = field(default_factory=InputPauses)
     configured_theme: str = ""
     """The theme named in the settings."""
     marks: UserMarks = field(default_factory=UserMarks)

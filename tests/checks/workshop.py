@@ -48,7 +48,7 @@ class Workshop:
     def __init__(self, project, folder):
         self.project, self.gate, self._log = project, folder / "gate", folder / "runs"
         self._log.touch()
-        self._turn_at = time.time()
+        self._turn_at = 0
         self.command = (
             f"echo $$ $(ps -o nice= -p $$) $(ls) >>{self._log}; echo started; "
             f"while [ -e {self.gate} ]; do sleep 0.05; done; "
@@ -78,6 +78,7 @@ class Workshop:
 
     def report(self, name, state="done"):
         """Record a state as the agent's hooks would."""
-        self._turn_at = max(time.time(), self._turn_at + 1)
+        until(lambda: int(time.time()) > self._turn_at)  # the registry tells turns apart by whole seconds
+        self._turn_at = time.time()
         facts = {"done": True} if state == "done" else {}
         self.project.register_agent(name, state=state, host="box", status_at=format_timestamp(self._turn_at), **facts)

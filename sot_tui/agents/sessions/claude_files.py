@@ -193,7 +193,10 @@ def _parse_session_usage(data: bytes) -> tuple[str, SessionUsage] | None:
     )
     model = get_nested_text(fields, "model", "display_name") or get_nested_text(fields, "model", "id")
     context = compute_capped_percent(get_nested_value(fields, "context_window", "used_percentage"))
-    return (get_nested_text(fields, "session_id"), SessionUsage(model, context, 0.0, windows)) if fields else None
+    cost = get_nested_value(fields, "cost", "total_cost_usd")
+    is_amount = type(cost) in {int, float} and 0 < cost < 1e6
+    usage = SessionUsage(model, context, 0.0, windows, cost=float(cost) if is_amount else None)
+    return (get_nested_text(fields, "session_id"), usage) if fields else None
 
 
 def add_command_awaiting_approval(report: StatusReport, screen: str) -> StatusReport:

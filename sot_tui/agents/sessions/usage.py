@@ -37,6 +37,8 @@ class SessionUsage(NamedTuple):
     """The reset time reported when a usage limit rejected the last turn."""
     continues_at_reset: bool = False
     """The agent has set its own timer, to continue that turn."""
+    cost: float | None = None
+    """What the agent says that the conversation has cost, in dollars."""
 
 
 NO_USAGE = SessionUsage()

@@ -50,6 +50,17 @@ class WorkCheck(NamedTuple):
     """The failure is on its way to the agent."""
     has_tries_left: bool = False
     """The tries have not yet ended with a pass, with their last failure or by the user's wish."""
+    finished_at: float = 0.0
+    """When the turn ended. It stays if the same turn is checked again."""
+    merge_order: float = 0.0
+    """Like `finished_at`, but later than that of the work that it is stacked on."""
+    cost: float | None = None
+    """The most that the agent has reported for its conversation, in dollars."""
+
+    @property
+    def needs_a_look(self) -> bool:
+        is_fine = self.state in {CheckState.PASSED, CheckState.NO_CHANGES} and not self.changed_tests
+        return self.is_final and not is_fine
 
     @property
     def is_final(self) -> bool:

@@ -27,6 +27,7 @@ from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.checks.current import UNFINISHED, has_finished_turn, has_local_work, identify_last_turn
+from sot_tui.fleet.checks.morning import add_merge_order, read_cost
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import Turn
 from sot_tui.fleet.values import State
@@ -43,6 +44,8 @@ GONE_SECS = 60.0
 """How long an agent outside our terminals may be missing from the list before its result is forgotten."""
 REQUEST_SECS = 86400.0
 """How long a request waits for an agent in its folder."""
+_START_SECS = 600.0
+"""For this long, a request that another agent in the folder has taken over also waits for a new one."""
 
 
 class _Place(NamedTuple):
@@ -165,7 +168,7 @@ class CheckService:
         await self._save_and_publish()
 
     async def _save_and_publish(self) -> None:
-        checks = {key: record.check for key, record in self._store.records.items()}
+        checks = add_merge_order({key: record.check for key, record in self._store.records.items()})
         await self._store.save()
         if checks != self._core.fleet.checks:
             self._core.update_fleet(checks=checks)
@@ -201,7 +204,8 @@ class CheckService:
             return False
         record, state = self._get_record(agent, place), agent.status(self._clock.now()).state
         if request and state is not State.SHELL and request.is_for(agent):
-            self._taken.add(request.folder)
+            if (agent.row and not agent.ended) or self._clock.now() - request.at > _START_SECS:
+                self._taken.add(request.folder)
             record = record._replace(is_requested=True)
             if request.tries:
                 check = record.check._replace(tries=request.tries, attempt=1, has_tries_left=request.tries > 1)
@@ -225,17 +229,20 @@ class CheckService:
         if records[agent.id].check.state is CheckState.AFTER_TURN and state not in UNFINISHED:
             if agent.session and agent.session.report.kind == INTERRUPTED:
                 records[agent.id] = tries.end_tries(records[agent.id])  # the user has taken over
-            elif agent.queue.prompts and not agent.queue.paused:
+            elif agent.queue.due_prompts and not agent.queue.paused:
                 return  # the work goes on
             elif agent.id in self._went_idle or has_finished_turn(agent, now):
                 self._restart(agent, CheckState.CHECKING)
         if records[agent.id].check.state is CheckState.CHECKING:
             self._jobs.start(agent)
+        if (record := records[agent.id]).check.is_final and (cost := read_cost(agent)):  # it outlasts the session
+            records[agent.id] = record._replace(check=record.check._replace(cost=cost))
 
     def _restart(self, agent: AgentView, state: CheckState) -> None:
         self._jobs.cancel(agent.id)
         record, now = self._store.records[agent.id].restart(state), self._clock.now()
-        check = record.check._replace(at=now, turn=identify_last_turn(agent, now))
+        turn = identify_last_turn(agent, now)
+        check = record.check._replace(at=now, turn=turn, finished_at=turn or now)
         self._store.records[agent.id] = record._replace(check=check, reruns=0)
 
     async def _replace_lapsed_results(self) -> None:

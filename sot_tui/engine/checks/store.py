@@ -55,10 +55,9 @@ class CheckRecord(NamedTuple):
         return self._replace(check=check._replace(attempt=old.attempt + old.will_retry))
 
     def with_result(self, report: CheckReport) -> CheckRecord:
-        kept = {
-            name: getattr(self.check, name) for name in ("turn", "repository", "attempt", "tries", "has_tries_left")
-        }
-        return self._replace(check=report.check._replace(**kept), details=report.details)
+        names = ("state", "summary", "branch", "base", "commit", "changed_tests")
+        found = {name: getattr(report.check, name) for name in names}
+        return self._replace(check=self.check._replace(**found), details=report.details)
 
 
 class StoredChecks(NamedTuple):

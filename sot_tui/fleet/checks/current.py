@@ -10,6 +10,7 @@ from sot_tui.fleet.values import State
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
 
 UNFINISHED = frozenset({State.WORKING, State.BLOCKED, State.ERROR, State.LIMITED, State.INTERRUPTED})
 
@@ -57,3 +58,8 @@ def has_finished_turn(agent: AgentView, now: float) -> bool:
         return True
     # The transcript lags behind the hooks.
     return is_done and session.turn_started <= (status.since or 0.0) + 1 < now - SETTLE_SECS
+
+
+def is_pushed_with_check(fleet: Fleet, agent: AgentView) -> bool:
+    """Return whether the push for an agent's finished turn is left to the engine, which waits for the check."""
+    return agent.check is not None and all(fault.duty != "checks" for fault in fleet.faults)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.checks.current import get_check_to_show
+from sot_tui.fleet.checks.wording import describe_check
 from sot_tui.fleet.status.display import AgentDisplayStatus, build_display_status
 
 if TYPE_CHECKING:
@@ -54,21 +56,27 @@ def filter_agent_list(fleet: Fleet, entries: Iterable[AgentListEntry], text: str
     return [
         entry
         for entry in entries
-        if not filter_terms or _matches_all_terms(filter_terms, entry, build_display_status(fleet, entry.agent, now))
+        if not filter_terms
+        or _matches_all_terms(filter_terms, entry, build_display_status(fleet, entry.agent, now), now)
     ]
 
 
-def _matches_all_terms(filter_terms: tuple[FilterTerm, ...], entry: AgentListEntry, status: AgentDisplayStatus) -> bool:
-    return all(_matches_term(term, entry, status) is not term.negated for term in filter_terms)
+def _matches_all_terms(
+    filter_terms: tuple[FilterTerm, ...], entry: AgentListEntry, status: AgentDisplayStatus, now: float
+) -> bool:
+    return all(_matches_term(term, entry, status, now) is not term.negated for term in filter_terms)
 
 
-def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayStatus) -> bool:
-    agent = entry.agent
+def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayStatus, now: float) -> bool:
+    agent, check = entry.agent, get_check_to_show(entry.agent, now)
     if term.field == "host":
         return any(name.casefold().startswith(term.text) for name in (agent.host, entry.machine))
     if term.field == "is":
         section = entry.sort_key[0]
-        return section.label.startswith(term.text) or section.name.lower().startswith(term.text)
+        return any(
+            word.startswith(term.text)
+            for word in (section.label, section.name.lower(), check.state.value if check else "")
+        )
     states = (entry.state.value, status.word, entry.state_label.lower())
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)
@@ -78,5 +86,14 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
         entry.label.agent,
         agent.mention if agent.is_registered else "",
     )
-    texts = (*names, *states, status.summary, agent.host, agent.repo, entry.mark.note)
+    texts = (
+        *names,
+        *states,
+        status.summary,
+        agent.host,
+        agent.repo,
+        entry.mark.note,
+        describe_check(check),
+        check.summary if check else "",
+    )
     return any(term.text in text.casefold() for text in texts)

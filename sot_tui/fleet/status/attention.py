@@ -109,7 +109,8 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
         return AttentionItem(agent, AttentionReason.UNDELIVERED, agent.stuck_queue.prompts[0].queued_at)
     if pull and pull.new_feedback and status.state in BETWEEN_TURNS:
         return AttentionItem(agent, AttentionReason.FEEDBACK, pull.feedback_at or None)
-    if state is State.DONE and agent.is_local and agent.has_unseen_result(now):
+    will_retry = agent.check and agent.check.will_retry
+    if state is State.DONE and agent.is_local and agent.has_unseen_result(now) and not will_retry:
         return AttentionItem(agent, AttentionReason.DONE, status.since)
     if agent.mail.unread and status.is_offline:
         return AttentionItem(agent, AttentionReason.DEAF, parse_timestamp(agent.entry.last_seen))

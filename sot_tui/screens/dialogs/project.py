@@ -18,6 +18,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
+from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 
@@ -35,6 +36,7 @@ _FIELDS = {
     "teardown": ("Teardown", "Optional; runs before removal"),
 }
 _EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
+_WHEN = (RadioOption("merge", "before a merge"), RadioOption("turn", "also after each turn"))
 
 
 class _WrappingField(SanitizedTextArea):
@@ -67,6 +69,10 @@ class ProjectDialog(YesNoDialog[bool]):
             )
             for name, value in question.proposed._asdict().items()
         ]
+        self._when = RadioGroup(_WHEN, "turn" if question.checks_turns else "merge", lambda _: None, self._leave_choice)
+
+    def _leave_choice(self) -> None:
+        self.focus_next()
 
     def compose(self) -> ComposeResult:
         title = self.window_state.prefix_title_with_machine(
@@ -80,6 +86,9 @@ class ProjectDialog(YesNoDialog[bool]):
                     yield Horizontal(
                         show.SanitizedTextWidget(show.make_sanitized_content(label), classes="project-label"), field
                     )
+                if self._question.checks_turns is not None:
+                    heading = show.SanitizedTextWidget(show.make_sanitized_content("Checks"), classes="project-label")
+                    yield Horizontal(heading, self._when)
             with Horizontal(id="project-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="project-back")
                 yield ConfirmationButton("Accept", "confirm", id="project-confirm", variant="primary")
@@ -91,10 +100,13 @@ class ProjectDialog(YesNoDialog[bool]):
             field.move_cursor(field.document.end)
 
     def action_up(self) -> None:
-        self.set_focus(self._fields[-1])
+        self.set_focus(self._when if self._when.is_attached and self.focused is not self._when else self._fields[-1])
 
     def action_down(self) -> None:
-        self.set_focus(self._fields[0])
+        if self.focused is self._when:
+            self._leave_choice()
+        else:
+            self.set_focus(self._fields[0])
 
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
@@ -114,7 +126,9 @@ class ProjectDialog(YesNoDialog[bool]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _send_answer(self, answer: ProjectRecipe | None) -> None:
-        outcome = await self.window_state.client.run_command(AnswerProjectQuestion(self._question.folder, answer))
+        check_turns = self._when.selected_key == "turn" if self._when.is_attached else None
+        command = AnswerProjectQuestion(self._question.folder, answer, check_turns)
+        outcome = await self.window_state.client.run_command(command)
         if not outcome.good:
             self._show_error(outcome.sentence)
         elif self.is_active:

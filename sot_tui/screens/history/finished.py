@@ -11,7 +11,9 @@ from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, Tra
 from sot_tui.base import clock, paths
 from sot_tui.engine.client import ListFinishedWork
 from sot_tui.screens import show
+from sot_tui.screens.checks.summary import find_absence
 from sot_tui.screens.conversation.values import Transcript
+from sot_tui.screens.history import absence
 from sot_tui.screens.history.browser import HistoryBrowser
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import FinishedTask, FinishedTaskGroup, FinishedTasksThisWeek
 
 _FILES_CHARS = 20_000
+_WEEK_SECS = 7 * 86400
 
 
 class FinishedWorkScreen(HistoryBrowser):
@@ -32,6 +35,7 @@ class FinishedWorkScreen(HistoryBrowser):
 
     _work: FinishedTasksThisWeek | None = None
     _groups: tuple[FinishedTaskGroup, ...] = ()
+    _absence: absence.AbsenceSection
 
     def action_reload(self) -> None:
         """Reread the conversation logs. Changing only the filter does not reread them."""
@@ -40,10 +44,10 @@ class FinishedWorkScreen(HistoryBrowser):
 
     async def load_results(self) -> None:
         """List the turns that match all search terms."""
+        midnight, monday = clock.get_day_and_week_start_times(time.time())
         if (work := self._work) is None:
-            work = await self.window_state.client.run_command(
-                ListFinishedWork(*clock.get_day_and_week_start_times(time.time()))
-            )
+            since = max(find_absence(self.window_state).since or monday, monday - _WEEK_SECS)
+            work = await self.window_state.client.run_command(ListFinishedWork(midnight, min(since, monday)))
             if work.fault:
                 self.show_failure(work.fault)
                 return
@@ -51,7 +55,11 @@ class FinishedWorkScreen(HistoryBrowser):
             self.window_state.show_error(work.warning)
         filtered = (
             candidate._replace(
-                tasks=tuple(turn for turn in candidate.tasks if self._does_task_match_filter(candidate, turn))
+                tasks=tuple(
+                    turn
+                    for turn in candidate.tasks
+                    if turn.ended >= monday and self._does_task_match_filter(candidate, turn)
+                )
             )
             for candidate in work.groups
         )
@@ -60,12 +68,17 @@ class FinishedWorkScreen(HistoryBrowser):
             hits = {f"{number}/{index}": turn.conversation for index, turn in enumerate(group.tasks)}
             self.hits |= hits
             keys += [str(number), *hits]
-        self.result_list.set_line_keys(keys, "0/0")
+        this_week, turns = len(self.hits), [turn for group in work.groups for turn in group.tasks]
+        self._absence = absence.AbsenceSection(self.window_state, turns, self.search_terms)
+        if tasks := self._absence.tasks:
+            self.hits |= {key: task.turns[0].conversation for key, task in tasks.items() if task.turns}
+            keys = [absence.HEADING, *tasks, *keys]
+        self.result_list.set_line_keys(keys, absence.HEADING if tasks else "0/0")
         today = sum(len(group.tasks) for group in self._groups if group.is_today)
         headless = {turn.conversation.path for group in work.groups for turn in group.tasks if turn.is_headless}
         left_out = f", {work.left_out:,} more not listed" if work.left_out else ""
         self.show_title(
-            f"{today:,} today, {len(self.hits):,} this week{left_out}", 0 if self.shows_headless else len(headless)
+            f"{today:,} today, {this_week:,} this week{left_out}", 0 if self.shows_headless else len(headless)
         )
         if not keys:
             self.show_notice_in_preview("Nothing matches." if work.groups else "Nothing was finished since Monday.")
@@ -91,6 +104,8 @@ class FinishedWorkScreen(HistoryBrowser):
 
     def get_transcript_for_result(self, key: str) -> Transcript:
         """Return a preview of a turn and its changed files or, for a heading, the project's totals."""
+        if key.startswith(absence.HEADING):
+            return self._absence.get_transcript(key)
         group, turn = self._get_group_and_task_for_list_key(key)
         entries = [
             TranscriptEntry(
@@ -115,7 +130,10 @@ class FinishedWorkScreen(HistoryBrowser):
 
     def paint_result(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         """Return the spans of a heading, or of a turn: end time, prompt, duration and git state."""
-        (group, turn), bar = self._get_group_and_task_for_list_key(key), StyledTextSpan("▌" if selected else " ", "bar")
+        bar = StyledTextSpan("▌" if selected else " ", "bar")
+        if key.startswith(absence.HEADING):
+            return bar, *self._absence.paint(key, width)
+        group, turn = self._get_group_and_task_for_list_key(key)
         if turn is None:
             name = show.sanitize(os.path.basename(group.project) or "Folder not known")
             return (

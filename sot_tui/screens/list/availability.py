@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.comm.names import is_valid_handle
+from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
 from sot_tui.fleet.values import EngineRole, State
@@ -175,9 +176,6 @@ class ActionAvailability:
         )
         if name == "answer":
             return self._answerer.explain_why_cannot_answer(line)
-        if name == "feedback":
-            pull = agent.pull_request.pull
-            return "" if pull and pull.is_open else f"{line.name} has no open pull request"
         if name == "queue":
             return "" if agent.queue.prompts else f"No prompts are queued for {line.name}"
         if (name in _NEED_ADDRESS and not agent.is_registered) or (name == "reply" and not can_write_to(line)):
@@ -190,7 +188,7 @@ class ActionAvailability:
             return (
                 f"Press {key_label_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
             )
-        if name in {"shell", "changes", "review"} and not (agent.is_local and (agent.root or agent.row)):
+        if name in {"shell", "changes", "feedback", "review"} and not (agent.is_local and (agent.root or agent.row)):
             return f"{line.name} has no folder on this machine"
         return "That is not a valid address" if name == "copy" and not is_valid_handle(agent.address) else ""
 
@@ -244,7 +242,8 @@ class ActionAvailability:
             case "mark_seen":
                 return not (line and line.state is State.BLOCKED)
             case "feedback":
-                return line is not None and line.why is AttentionReason.FEEDBACK
+                check = line and get_current_check(line.agent, window_state.now())
+                return bool(check and check.needs_a_look) or (line is not None and line.why is AttentionReason.FEEDBACK)
             case "changes" | "merge":
                 fleet = window_state.machine_state_for_entry(line).fleet
                 git = status_text.find_git_status(fleet, line)
@@ -277,6 +276,8 @@ class ActionAvailability:
             return "remove"
         if action.name in {"open", "type"} and self._selection.selected_external_session:
             return "go to pane"
+        if action.name == "feedback" and (line := self._selection.selected_entry):
+            return action.label if line.why is AttentionReason.FEEDBACK else "check"
         if action.name == "switch_view" and self._pane.shows_conversation:
             return "terminal"
         words = self._answerer.free_text_key_hint_label

@@ -11,6 +11,7 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import MailCountStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
+from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.merging import progress_text
 from sot_tui.screens.prompts.wording import format_queued_prompt_count
@@ -68,7 +69,9 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry, list_width: i
     fleet, now = machine.fleet, machine.now()
     answered = machine.get_time_user_answered_agent(line.agent) is not None
     merge = progress_text.format_merge_summary_for_agent_list(fleet, line, now)
-    summary = show.sanitize(merge or wording.format_agent_summary(fleet, line, now, answered=answered))
+    summary = show.sanitize(
+        merge or format_check_summary(line, now) or wording.format_agent_summary(fleet, line, now, answered=answered)
+    )
     git = status_text.find_git_status(fleet, line)
     if git and git.is_merged and not merge and line.state in {State.DONE, State.IDLE, State.ENDED, State.STALE}:
         summary = f"Merged · {summary}" if line.why else f"Merged into {show.sanitize(git.base)}"
@@ -91,6 +94,7 @@ def _format_message_counts_and_age(
     tail = [StyledTextSpan(context, "strong")] if context else []
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
     tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, list_width)
+    tail += [] if badge else format_check_badge(line, now, narrow=narrow)
     tail += status_text.format_review_badge(fleet, line)
     if (queue := line.agent.queue).prompts:
         tail.append(

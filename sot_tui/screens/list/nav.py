@@ -22,6 +22,8 @@ from sot_tui.fleet.values import EngineRole, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, find_action, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
+from sot_tui.screens.checks.line_text import prefers_pull_request
+from sot_tui.screens.checks.summary import format_summary_banner
 from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.answering import QuestionAnswerer
@@ -88,6 +90,7 @@ class AgentListScreen(BaseScreen[None]):
         with Vertical(id="banners"):
             yield show.SanitizedTextWidget(id="stance-banner", classes="banner")
             yield show.SanitizedTextWidget(id="registry-banner", classes="banner")
+            yield show.SanitizedTextWidget(id="summary-banner", classes="banner")
             yield StuckLockBanner(self.window_state)
         yield self.selection.filter
         yield self._cockpit.compose()
@@ -139,6 +142,7 @@ class AgentListScreen(BaseScreen[None]):
         for name, text in (
             ("stance", wording.format_read_only_or_away_banner(fleet)),
             ("registry", wording.format_registry_problem_banner(fleet, now)),
+            ("summary", format_summary_banner(self.window_state, self.app.size.width - 2)),
         ):
             self.get_cached_child(f"{name}-banner", show.SanitizedTextWidget).display = bool(text)
             self.set_widget_text(f"{name}-banner", text)
@@ -601,11 +605,12 @@ class AgentListScreen(BaseScreen[None]):
         open_merge_dialog(self.app, self.window_state, self.selection.marked_or_selected_entries)
 
     def action_feedback(self) -> None:
+        from sot_tui.screens.checks.dialog import CheckDialog
         from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog
 
-        self.app.push_screen(
-            PullRequestFeedbackDialog(self.selection.selected_agent_machine_state, self.selection.identity)
-        )
+        machine, line = self.selection.selected_agent_machine_state, self.selection.get_selected_entry_or_raise()
+        dialog = PullRequestFeedbackDialog if prefers_pull_request(line, machine.now()) else CheckDialog
+        self.app.push_screen(dialog(machine, self.selection.identity))
 
     def action_merge_queue(self) -> None:
         from sot_tui.screens.merging.queue_dialog import MergeQueueDialog

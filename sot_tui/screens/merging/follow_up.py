@@ -33,7 +33,7 @@ def explain_why_fix_cannot_be_requested(machine: WindowState, agent: str, *, has
 
 
 async def send_fix_prompt(
-    machine: WindowState, agent: str, prompt: str, source: str, subject: str = "the task"
+    machine: WindowState, agent: str, prompt: str, source: str, subject: str = "the task", *, from_merge: bool = True
 ) -> CommandOutcome:
     """Send an agent the prompt that asks it to fix its branch. Calls with the same `source` id send it only once."""
     line = machine.find_agent_list_entry(agent)
@@ -46,10 +46,9 @@ async def send_fix_prompt(
     failure = find_unresolved_merge(machine.fleet.merges, line.agent.id)
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissFinishedMerge(failure.id, handed_back=True))
-    message = (
-        f"{describe_successful_send(sent, subject, line.name)}. "
-        f"Press {key_label_for('merge')} again when it has finished"
-    )
+    message = describe_successful_send(sent, subject, line.name)
+    if from_merge:
+        message += f". Press {key_label_for('merge')} again when it has finished"
     return CommandOutcome(good=True, sentence=message)
 
 

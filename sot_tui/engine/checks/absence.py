@@ -1,0 +1,74 @@
+"""Records when the user left and came back (`tui/absence.json`). They are gone in away mode, and with no dashboard."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile
+from sot_tui.engine.checks.store import CheckStore
+from sot_tui.engine.features import add_service
+from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
+from sot_tui.fleet.values import Absence
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import EngineCore
+
+
+def _parse(fields: dict[str, Any]) -> tuple[float, Absence]:
+    return float(fields["left_at"]), Absence(float(fields["since"]), float(fields["until"]))
+
+
+class AbsenceTracker:
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._changed = core, asyncio.Event()
+        self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/absence.json")
+        self._has_dashboard = core.options.has_window
+        self._left_at, self._last = 0.0, Absence()
+
+    def set_dashboard_open(self, *, is_open: bool) -> None:
+        self._has_dashboard = is_open
+        self._changed.set()
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        core = self._core
+        await core.get(CheckStore).load()
+        saved = await core.run_in_thread("desk", partial(self._file.read_or_default, _parse, (0.0, Absence())))
+        (self._left_at, self._last), was_away = saved, core.fleet.away
+        unsubscribe = core.subscribe_to_changes(self._changed.set)
+        try:
+            while True:
+                self._changed.clear()
+                fleet = core.fleet
+                self._update(is_gone=fleet.away or not self._has_dashboard, has_said_so=fleet.away and not was_away)
+                was_away, current = fleet.away, Absence(self._left_at) if self._left_at else self._last
+                if current != fleet.absence and (fleet.checks or fleet.planned):
+                    core.update_fleet(absence=current)
+                if (self._left_at, self._last) != saved and (fleet.checks or fleet.planned or saved[0]):
+                    saved = self._left_at, self._last
+                    with suppress(OSError):  # after a restart, the summary then starts later
+                        fields = {"left_at": self._left_at, **self._last._asdict()}
+                        await core.run_in_thread("desk", partial(self._file.write, fields))
+                mark_healthy()
+                await self._changed.wait()
+        finally:
+            unsubscribe()
+
+    def _update(self, *, is_gone: bool, has_said_so: bool) -> None:
+        now, left_at = self._core.home.clock.now(), self._left_at
+        if is_gone:
+            self._left_at = left_at if left_at and not has_said_so else now
+        elif left_at:
+            # Reopening the dashboard must not replace the night with a minute in which nothing happened.
+            finished = (record.check.finished_at for record in self._core.get(CheckStore).records.values())
+            if now - left_at >= LONG_ABSENCE_SECS or max(finished, default=0.0) >= int(left_at):
+                self._last = Absence(left_at, now)
+            self._left_at = 0.0
+
+
+add_service("absence", lambda core, healthy: core.get(AbsenceTracker).run(healthy))

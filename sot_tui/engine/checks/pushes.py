@@ -1,0 +1,91 @@
+"""Decides when checked work is pushed: each turn once its check is over, or in away mode all in one summary. No I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.fleet import labels
+from sot_tui.fleet.checks import morning
+from sot_tui.fleet.checks.current import get_current_check, is_pushed_with_check
+from sot_tui.fleet.checks.morning import TaskOutcome
+from sot_tui.fleet.checks.wording import describe_check, explain_check
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.attention import get_reason_agent_needs_user
+from sot_tui.notify import engine_pushes, text
+from sot_tui.notify.engine_pushes import FINISHED, QueuedPush
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from sot_tui.fleet.user_marks import UserMarks
+    from sot_tui.fleet.values import Fleet
+    from sot_tui.notify.engine_pushes import PushQueueState
+
+QUIET_SECS = 60.0
+"""How long nothing must have run before the summary is sent. It bridges the gap between two tasks."""
+LONGEST_TURN_SECS, LONGEST_WAIT_SECS = 2 * 3600.0, 8 * 3600.0
+"""The summary waits neither for an older turn, which may hang, nor for a start or a reset that is further off."""
+
+
+class CheckPushes:
+    def __init__(self, host: str, now: float) -> None:
+        self._host, self._busy_at = host, now
+
+    def queue(self, state: PushQueueState, fleet: Fleet, now: float, marks: Callable[[], UserMarks]) -> PushQueueState:
+        """Return the push queue with whatever is due."""
+        for agent in filter(None, map(get_roster(fleet).find, fleet.checks)):
+            check = get_current_check(agent, now)
+            if not (check and check.is_final and is_pushed_with_check(fleet, agent)):
+                continue
+            key = f"{FINISHED}:check:{agent.id}:{check.finished_at:.3f}"
+            is_in_summary = fleet.away and check.finished_at >= int(fleet.absence.since)
+            if is_in_summary:
+                state = _mark_as_pushed(state, [key])
+            elif (
+                key not in state.needs
+                and now - check.finished_at < LONGEST_WAIT_SECS
+                and get_reason_agent_needs_user(fleet, agent, now)
+            ):
+                parts = (describe_check(check).capitalize(), explain_check(check) if describe_check(check) else "")
+                body = ". ".join(filter(None, (*parts, text.strip_markdown(agent.status(now).summary)))) or "Finished"
+                title = text.strip_markdown(labels.build_agent_label(fleet, agent, marks()).name_and_title)
+                state = self._add(state, key, title, body, now)
+        return self._queue_summary(state, fleet, now) if fleet.away and not fleet.absence.until else state
+
+    def _queue_summary(self, state: PushQueueState, fleet: Fleet, now: float) -> PushQueueState:
+        results = morning.list_results(fleet, fleet.absence, now)
+        if any(_goes_on(result, now) for result in results):
+            self._busy_at = now
+            return state
+        finished = [result for result in results if get_current_check(result.agent, now)]
+        keys = [f"{FINISHED}:summary:{result.agent.id}:{result.at:.3f}" for result in finished]
+        new = [key for key in keys if key not in state.needs]
+        if not new or now - max(self._busy_at, *(result.at for result in finished)) < QUIET_SECS:
+            return state
+        failed = [labels.display_name(fleet, item.agent) for item in results if item.outcome is TaskOutcome.FAILED]
+        parts = (", ".join(morning.format_counts(results)), morning.format_total_cost(results))
+        body = ". ".join(filter(None, (*parts, f"Failed: {', '.join(failed)}" if failed else "")))
+        return _mark_as_pushed(self._add(state, new[0], "While you were away", body, now), new)
+
+    def _add(self, state: PushQueueState, key: str, title: str, body: str, now: float) -> PushQueueState:
+        title, body = f"{text.truncate_end(title, 64)} · {self._host}", text.truncate_end(body, text.COMPOSED_BYTES)
+        return engine_pushes.queue_pushes_for_waiting_agents(
+            state, [QueuedPush(key, FINISHED, title, body, now)], set()
+        )
+
+
+def _mark_as_pushed(state: PushQueueState, keys: Iterable[str]) -> PushQueueState:
+    return state._replace(needs=tuple(dict.fromkeys((*state.needs, *keys)))[-engine_pushes.MAX_NEEDS :])
+
+
+def _goes_on(result: morning.TaskResult, now: float) -> bool:
+    """Return whether more results will come without the user. A task that waits for another does not count itself."""
+    agent = result.agent
+    if task := agent.planned:
+        return not task.held_since and 0 < task.when.at - now < LONGEST_WAIT_SECS
+    if result.outcome is TaskOutcome.WORKING:
+        return now - result.at < LONGEST_TURN_SECS
+    status = agent.status(now)
+    return result.outcome is TaskOutcome.CHECKING or (
+        agent.will_continue(now) and status.until - now < LONGEST_WAIT_SECS
+    )

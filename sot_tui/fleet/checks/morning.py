@@ -1,0 +1,135 @@
+"""Sums up what happened to the listed agents and planned tasks while the user was away. No I/O."""
+
+from __future__ import annotations
+
+from collections import Counter
+from enum import Enum
+
+from sot_tui.base.git.check import CheckState
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.wording import explain_check
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.usage import format_local_time
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+
+    from sot_tui.base.git.check import WorkCheck
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Absence, Fleet
+
+LONG_ABSENCE_SECS = 1800.0
+
+
+class TaskOutcome(Enum):
+    """In the order of the summary."""
+
+    PASSED = "passed"
+    FAILED = "failed"
+    ASKS = "asks"
+    STOPPED = "stopped"
+    BASE_FAILS = "on a failing base"
+    UNCHECKED = "not checked"
+    NO_CHANGES = "with nothing to merge"
+    CHECKING = "checking"
+    WORKING = "working"
+    NOT_STARTED = "did not start"
+
+
+_BY_CHECK = {state: TaskOutcome[state.name] for state in CheckState if state.name in TaskOutcome.__members__}
+_BY_STATE = {
+    State.BLOCKED: TaskOutcome.ASKS,
+    State.DONE: TaskOutcome.UNCHECKED,
+    **dict.fromkeys((State.ERROR, State.LIMITED, State.INTERRUPTED), TaskOutcome.STOPPED),
+    **dict.fromkeys((State.WORKING, State.WAITING), TaskOutcome.WORKING),
+}
+
+
+class TaskResult(NamedTuple):
+    agent: AgentView
+    outcome: TaskOutcome
+    at: float
+    detail: str
+
+    @property
+    def cost(self) -> float | None:
+        """What the agent says that its conversation has cost, in dollars."""
+        return read_cost(self.agent)
+
+
+def read_cost(agent: AgentView) -> float | None:
+    reported = (agent.check and agent.check.cost, agent.session and agent.session.usage.cost)
+    return max(filter(None, reported), default=None)
+
+
+def find_result(agent: AgentView, now: float) -> TaskResult | None:
+    if task := agent.planned:
+        return TaskResult(agent, TaskOutcome.NOT_STARTED, task.held_since, task.describe_wait(now))
+    if check := get_current_check(agent, now):
+        outcome = TaskOutcome.WORKING if check.will_retry else _BY_CHECK.get(check.state, TaskOutcome.UNCHECKED)
+        return TaskResult(agent, outcome, check.finished_at, explain_check(check))
+    status, row = agent.status(now), agent.row
+    if status.state is State.DONE and agent.check and not agent.stuck_queue:  # its check is about to begin
+        return TaskResult(agent, TaskOutcome.CHECKING, status.since or 0.0, "")
+    if status.state is State.ENDED and row and (agent.check or row.crashed or row.interrupted):
+        return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, status.summary)
+    if agent.stuck_queue:
+        return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, agent.stuck_queue.paused)
+    if status.state not in _BY_STATE or not agent.is_local:
+        return None
+    return TaskResult(agent, _BY_STATE[status.state], status.since or 0.0, status.summary)
+
+
+def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]:
+    """Return the results of an absence. There are none unless a task was planned or its work was to be checked."""
+    if not absence.since or not (fleet.checks or fleet.planned):
+        return []
+    until, results = absence.until or float("inf"), []
+    for agent in get_roster(fleet).listed:
+        if result := find_result(agent, now):
+            is_ongoing = result.outcome in {TaskOutcome.WORKING, TaskOutcome.NOT_STARTED}
+            at = agent.planned.planned_at if agent.planned else result.at
+            if at <= until and (is_ongoing or at >= int(absence.since)):
+                results.append(result)
+    return results if any(result.agent.check or result.agent.planned for result in results) else []
+
+
+def format_absence(absence: Absence, now: float) -> str:
+    since = format_local_time(absence.since, now)
+    period = f"{since} to {format_local_time(absence.until, now)}" if absence.until else f"since {since}"
+    return f"While you were away, {period}"
+
+
+def format_counts(results: Sequence[TaskResult]) -> list[str]:
+    """Return phrases such as `14 passed` and `1 asks`."""
+    counts, phrases = Counter(result.outcome for result in results), []
+    passes = (result.agent.check for result in results if result.outcome is TaskOutcome.PASSED)
+    flagged = sum(bool(check and check.changed_tests) for check in passes)
+    for outcome in filter(counts.get, TaskOutcome):
+        word = "ask" if outcome is TaskOutcome.ASKS and counts[outcome] > 1 else outcome.value
+        note = f" ({flagged} changed tests)" if flagged and outcome is TaskOutcome.PASSED else ""
+        phrases.append(f"{counts[outcome]} {word}{note}")
+    return phrases
+
+
+def format_total_cost(results: Iterable[TaskResult]) -> str:
+    """Return such as `$4.20`, or `$4.20 for 3 of 5` if some agents report no cost. Empty if none does."""
+    costs = [result.cost for result in results if not result.agent.planned]
+    if not (known := list(filter(None, costs))):
+        return ""
+    return f"${sum(known):,.2f}" + f" for {len(known)} of {len(costs)}" * (len(known) < len(costs))
+
+
+def add_merge_order(checks: Mapping[str, WorkCheck]) -> dict[str, WorkCheck]:
+    """Set each check's `merge_order`: when its turn finished, but after the work that it is stacked on."""
+    by_branch = {(check.repository, check.branch): check for check in checks.values() if check.base}
+
+    def place(check: WorkCheck) -> float:
+        stack = [check]
+        while (below := by_branch.get((check.repository, stack[-1].base))) and below not in stack:
+            stack.append(below)
+        return max(item.finished_at + depth for depth, item in enumerate(stack))
+
+    return {key: check._replace(merge_order=place(check)) for key, check in checks.items()}

@@ -1,0 +1,1 @@
+"""Shows checks: on the lines of the list, with their output, and in the summary of an absence."""

@@ -1,0 +1,134 @@
+"""Shows the output of an agent's check, sends a failure to the agent, and runs the check again."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual import work
+from textual.containers import Vertical
+
+from sot_tui.base.git.check import CheckState
+from sot_tui.engine.client import CheckOutput, ReadCheckOutput, RunCheck, StopTries
+from sot_tui.fleet.checks.current import get_check_to_show
+from sot_tui.fleet.checks.wording import describe_check, explain_check
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.dialogs.project import open_project_dialog
+from sot_tui.screens.merging import follow_up
+from sot_tui.screens.widgets.reader import TextViewer
+from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
+
+if TYPE_CHECKING:
+    from textual.app import ComposeResult
+
+    from sot_tui.base.git.check import WorkCheck
+    from sot_tui.screens.window_state import WindowState
+
+
+class CheckDialog(Dialog[None]):
+    WHERE = KeyContext.CHECK
+    AUTO_FOCUS = "#check-output"
+    OFFERS = True
+
+    def __init__(self, window_state: WindowState, key: str) -> None:
+        super().__init__(window_state)
+        self._key, self._viewer = key, TextViewer(id="check-output")
+        self._output, self._text = CheckOutput(), ""
+        self._output_of: WorkCheck | None = None
+
+    def compose(self) -> ComposeResult:
+        with Vertical(classes="frame"):
+            yield show.SanitizedTextWidget(id="check-title")
+            yield show.SanitizedTextWidget(id="check-facts")
+            yield self._viewer
+            yield StatusMessageLine(self.window_state)
+            yield KeyHintLine(KeyContext.CHECK)
+
+    @property
+    def _check(self) -> WorkCheck | None:
+        line = self.window_state.find_agent_list_entry(self._key)
+        return line and get_check_to_show(line.agent, self.window_state.now())
+
+    def refresh_on_clock_tick(self) -> None:
+        line, check = self.window_state.find_agent_list_entry(self._key), self._check
+        is_outdated = check and (check != self._output_of or check.state is CheckState.CHECKING)
+        if line and is_outdated and not any(worker.group == "check output" for worker in self.workers):
+            self._fetch_output(line.agent.id, check)
+        self._show()
+
+    on_mount = refresh_from_agent_snapshot = refresh_on_clock_tick
+
+    @work(group="check output", exit_on_error=False)
+    async def _fetch_output(self, agent: str, check: WorkCheck | None) -> None:
+        self._output = await self.window_state.client.run_command(ReadCheckOutput(agent))
+        self._output_of = None if self._output.fault else check
+        self._show()
+
+    def _show(self) -> None:
+        if not self._viewer.is_attached:
+            return
+        line, check = self.window_state.find_agent_list_entry(self._key), self._check
+        output = self._output if check == self._output_of or self._output.fault else CheckOutput()
+        state = describe_check(check)
+        if check and check.is_final:
+            state += f" in try {check.attempt} of {check.tries}" * (bool(state) and check.tries > 1)
+        name = show.make_sanitized_content(line.name if line else "It is no longer in the list", "b")
+        self.set_widget_text("check-title", name + show.make_sanitized_content(f"  {state}", "$second"))
+        self.set_widget_text("check-facts", show.make_sanitized_content(_describe_result(check, output)))
+        is_running = check is not None and check.state is CheckState.CHECKING
+        text = "\n".join((*[f"$ {output.command}"] * bool(output.command), *output.lines))
+        if text != self._text and (self._viewer.is_vertical_scroll_end or not is_running):
+            self._text = text
+            self._viewer.show_text(text)
+            self._viewer.scroll_end(animate=False)
+        self.update_key_hint_line()
+
+    def explain_why_action_unavailable(self, name: str) -> str:
+        check = self._check
+        if reason := super().explain_why_action_unavailable(name):
+            return reason
+        if name in {"reply", "reload"} and check and check.will_retry:
+            return "Another try is on its way to the agent"
+        if name == "reply":
+            has_prompt = check == self._output_of and bool(self._output.fix_prompt)
+            return follow_up.explain_why_fix_cannot_be_requested(self.window_state, self._key, has_prompt=has_prompt)
+        return "It has no tries left" if name == "end" and not (check and check.has_tries_left) else ""
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_reply(self) -> None:
+        if check := self._output_of:
+            source, prompt = f"check-{check.commit[:12]}-{check.at:.0f}", self._output.fix_prompt
+            outcome = await follow_up.send_fix_prompt(
+                self.window_state, self._key, prompt, source, "the failure", from_merge=False
+            )
+            if outcome.good and self.is_active:
+                self.dismiss()
+            self.window_state.show_command_result(outcome)
+
+    def action_reload(self) -> None:
+        self._send(RunCheck)
+
+    def action_end(self) -> None:
+        self._send(StopTries)
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _send(self, command: type[RunCheck | StopTries]) -> None:
+        if line := self.window_state.find_agent_list_entry(self._key):
+            self.window_state.show_command_result(await self.window_state.client.run_command(command(line.agent.id)))
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_set_up_project(self) -> None:
+        if line := self.window_state.find_agent_list_entry(self._key):
+            await open_project_dialog(self, self.window_state, line.agent.work_folder)
+
+
+def _describe_result(check: WorkCheck | None, output: CheckOutput) -> str:
+    if check is None:
+        run, project = (key_label_for(name, KeyContext.CHECK) for name in ("reload", "set_up_project"))
+        return (
+            f"Its work is not checked until you merge it. Press {run} to check it now, or {project} to check all turns."
+        )
+    if check.state is CheckState.AFTER_TURN:
+        return "Its work is checked when it has finished a turn."
+    return output.fault or (explain_check(check) if check.changed_tests else output.message)

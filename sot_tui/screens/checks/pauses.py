@@ -1,0 +1,22 @@
+"""Notices that the user left a dashboard open and went away. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
+from sot_tui.fleet.values import Absence
+
+
+class InputPauses:
+    """The last long pause between the user's keys and clicks."""
+
+    def __init__(self) -> None:
+        self._input_at, self._last = 0.0, Absence()
+
+    def note_input(self, now: float) -> None:
+        if (pause := self.find_last(now)) != self._last:
+            self._last = pause._replace(until=now)
+        self._input_at = now
+
+    def find_last(self, now: float) -> Absence:
+        self._input_at = self._input_at or now
+        return Absence(self._input_at) if now - self._input_at >= LONG_ABSENCE_SECS else self._last

@@ -1,0 +1,52 @@
+"""The summary of the user's last absence: which period it covers, and its banner above the list."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+
+from sot_tui.fleet.checks import morning
+from sot_tui.fleet.status.attention import get_reason_agent_needs_user
+from sot_tui.fleet.values import Absence
+from sot_tui.screens import show
+
+if TYPE_CHECKING:
+    from sot_tui.screens.window_state import WindowState
+
+
+def find_absence(machine: WindowState) -> Absence:
+    """Return the last absence by a machine's clock: that which its engine saw, or a later pause in this window."""
+    absence, pause = machine.fleet.absence, machine.local_machine_state.pauses.find_last(machine.local_machine_time())
+    if not pause.since or (absence.since and not absence.until):
+        return absence
+    offset = round(machine.now() - machine.local_machine_time())
+    pause = Absence(pause.since + offset, pause.until and pause.until + offset)
+    if pause.since < absence.until:
+        return absence
+    results = morning.list_results(machine.fleet, pause, machine.now())
+    return pause if any(result.at >= pause.since for result in results) else absence
+
+
+def format_summary_banner(state: WindowState, width: int) -> Content:
+    """Return the counts of all machines. Empty once nothing from that time needs the user."""
+    results: list[morning.TaskResult] = []
+    absences, is_needed = [], False
+    for machine in state.machines.values():
+        fleet, now = machine.fleet, machine.now()
+        if (fleet.checks or fleet.planned) and (
+            found := morning.list_results(fleet, absence := find_absence(machine), now)
+        ):
+            results += found
+            absences.append(absence)
+            recent = (result.agent for result in found if result.at >= int(absence.since))
+            is_needed = is_needed or any(get_reason_agent_needs_user(fleet, agent, now) for agent in recent)
+    if not is_needed:
+        return Content("")
+    lines = [show.make_sanitized_content(f"{morning.format_absence(absences[0], state.now())}:")]
+    for phrase in filter(None, (*morning.format_counts(results), morning.format_total_cost(results))):
+        if lines[-1].cell_length + len(phrase) + 2 <= width:
+            lines[-1] += Content.styled(f"  {phrase}", "b")
+        else:
+            lines.append(Content.styled(phrase, "b"))
+    return Content("\n").join(lines)

@@ -1,0 +1,118 @@
+"""What the user finds on coming back: the lines, their order, the summary and the pushes."""
+
+import re
+
+import pytest
+
+from sot_tui.engine.checks import pushes
+from sot_tui.fleet.values import Absence
+from sot_tui.screens.checks.pauses import InputPauses
+from tests.checks.test_tries import heard, start_task
+from tests.checks.workshop import wait_for_check
+from tests.merging.queue_driver import restart_after_kill
+from tests.support.machine import until
+from tests.system.live.conftest import topic
+
+__all__ = ["heard", "topic"]
+
+
+def test_push_of_a_finished_turn_has_its_check_and_comes_once(shop, machine, topic):
+    shop.add("a", {"broken": "test_tax\n"})
+    shop.add("b", {"b": "x\n"})
+    machine.start()
+    shop.report("a")
+    until(lambda: topic.bodies)
+    machine.stop()
+    machine.start()
+    shop.report("b")
+    until(lambda: topic.bodies[1:])
+    assert topic.bodies == ["Check failed. FAILED test_tax", "Check passed"]
+
+
+@pytest.mark.shorten(pushes, QUIET_SECS=0)
+def test_away_mode_makes_one_push_when_the_last_task_is_checked(shop, machine, topic):
+    for name, file in (("a", "broken"), ("b", "b"), ("c", "c")):
+        shop.add(name, {file: "x\n"})
+        shop.report(name, "working")
+    machine.start()
+    machine.run("away")
+    shop.report("a")
+    shop.report("b")
+    wait_for_check("a", "failed")
+    wait_for_check("b", "passed")
+    restart_after_kill(machine)
+    shop.report("c")
+    until(lambda: topic.bodies)
+
+    machine.run("away", "off")
+    shop.report("b")
+    until(lambda: topic.bodies[1:])
+    assert topic.bodies == ["2 passed, 1 failed. Failed: a", "Check passed"]
+
+
+def test_list_opens_on_the_summary_with_questions_then_failures_then_a_stack_from_its_base(
+    shop, machine, open_dashboard
+):
+    shop.add("lower", {"a": "x\n"})
+    shop.add("upper", {"b": "x\n"}, after="lower")
+    shop.add("wrong", {"broken": "[b]test_tax\n"})
+    shop.add("unsure", {})
+    machine.start()
+    shop.report("upper", "working")
+    wait_for_check("upper", "after_turn")
+    for name, state in (("upper", "passed"), ("lower", "passed"), ("wrong", "failed")):
+        shop.report(name)
+        wait_for_check(name, state)
+    shop.report("unsure", "blocked")
+    restart_after_kill(machine)
+
+    window = open_dashboard(80, 40)
+    window.wait_for_text("2 passed  1 failed  1 asks")
+    window.wait_for_text("FAILED [b]test_tax")
+    order = ["unsure", "wrong", "lower", "upper"]
+    window.until(lambda: sorted(order, key=window.text().find) == order, "the order of the morning")
+    for name in order[1:]:
+        window.press("Space")
+        window.until(lambda name=name: re.search(f"▌.*{name}", window.text()), f"{name} is selected")
+    window.press("W")
+    window.wait_for_text("2 passed, 1 failed, 1 asks")
+    window.press("Escape")
+    window.wait_for_text("check passed")
+    window.type("/is:failed")
+    window.wait_for_text_gone("check passed")
+    window.wait_for_text("check failed")
+
+
+def test_one_key_shows_a_failure_and_another_sends_it_to_the_agent(shop, machine, heard, open_dashboard):
+    wait_for_check(start_task(shop, machine, 0, "echo test_tax >broken", "mv broken mended"), "failed")
+    window = open_dashboard(80, 24)
+    window.wait_for_text("E check")
+    window.press("E")
+    window.wait_for_text("r ask agent")
+    window.wait_for_text("started")
+    window.press("r")
+    window.wait_for_text("check passed")
+    assert "> FAILED test_tax" in heard()[1]
+
+
+@pytest.mark.usefixtures("machine")
+def test_choice_in_the_projects_question_starts_the_checks(shop, open_dashboard):
+    shop.choose(check_turns=False)
+    shop.add("a", {"a": "x\n"})
+    shop.report("a")
+    window = open_dashboard(80, 24)
+    window.wait_for_text("1 done")
+    window.press("=")
+    window.click("also after each turn")
+    window.wait_for_text("● also after each turn")
+    window.click("Accept")
+    window.wait_for_text("check passed")
+
+
+def test_long_pause_at_an_open_dashboard_is_an_absence_until_the_next_key():
+    pauses = InputPauses()
+    pauses.note_input(1000)
+    assert (pauses.find_last(1500), pauses.find_last(9000)) == (Absence(), Absence(1000))
+    pauses.note_input(9000)
+    pauses.note_input(9100)
+    assert pauses.find_last(9200) == Absence(1000, 9000)
