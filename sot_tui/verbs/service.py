@@ -56,7 +56,9 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, "sot-tui service: expected install, uninstall or status")
     home, command = get_current_comm_home(), services.find_sotd_executable()
     if not command:
-        return report_failure("sot-tui service: cannot find `sotd` next to this program or on your PATH")
+        return report_failure(
+            "sot-tui service: cannot find `sotd` next to this program or on your PATH. Install sot-tui again"
+        )
     try:
         service_file = services.build_service_file(os.environ, command)
         if positional[0] == "install":

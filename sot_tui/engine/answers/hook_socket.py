@@ -67,7 +67,9 @@ class HookSocketServer:
         paths.make_folder(home.disk, os.path.dirname(path))
         shared_dir = os.path.dirname(paths.fallback_socket_folder())
         if path.startswith(f"{shared_dir}/") and not endpoints.is_private_dir(home, shared_dir):
-            raise RefusedError(f"{shared_dir} is not private, so no socket is opened there")
+            raise RefusedError(
+                f"{shared_dir} is not private, so no socket is opened there. Make it yours, with mode 700"
+            )
         return listeners.open_control_socket(home, path)
 
     def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

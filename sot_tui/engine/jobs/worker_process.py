@@ -74,7 +74,9 @@ class WorkerLauncher:
     async def _list_occupants(self, _: object) -> list[AgentOrShellInFolder]:
         fleet = self._core.fleet
         if fleet.registry.reading is not RegistryReadStatus.PRESENT:
-            raise RefusedError("The address book could not be read, so it is not known who is working")
+            raise RefusedError(
+                "The address book could not be read, so it is not known who is working. `sot-tui doctor` says why"
+            )
         return occupants.list_agent_folders_and_activity(
             fleet, self._core.home.clock.now(), labels.get_display_names_by_key(fleet)
         )

@@ -122,7 +122,9 @@ class FullScreenQuestionScreen(BaseScreen[str]):
         if answer := self._question.free_text_answer:
             self.dismiss(answer.key)
         else:
-            self.window_state.show_error("This question takes no answer in words")
+            self.window_state.show_error(
+                "This question takes no answer in words. Choose one of its answers, or answer in its terminal"
+            )
 
     def action_open(self) -> None:
         """Submit the checked options, or open the agent's terminal if this dialog cannot answer the question."""

@@ -63,7 +63,7 @@ def run_on_remote_machine(machine: RemoteMachine, args: list[str]) -> int:
             process.kill()
             raise
     if process.returncode == ssh.SSH_FAILED:
-        raise RefusedError(f"the connection to {machine.name} failed")
+        raise RefusedError(f"the connection to {machine.name} failed. `sot-tui doctor` says why")
     if process.returncode == ssh.NOT_FOUND:
         raise RefusedError(f"{machine.name}: {ssh.build_ssh_exit_error(machine, process.returncode, stderr).message}")
     return process.returncode

@@ -78,7 +78,9 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
     try:
         button_target = setting.build_ntfy_topic_for_push_buttons(target)
     except ValueError:
-        raise RefusedError("the push topic's address is not valid") from None
+        raise RefusedError(
+            "the push topic's address is not valid. Press P in the dashboard, or correct STEWARD_NTFY_URL"
+        ) from None
     if not (read := listener.check_topic_is_readable(setting.build_ntfy_topic_for_answers(target))).delivered:
         raise RefusedError(
             f"topics named {switch.ANSWER_TOPIC_PREFIX}* cannot be "

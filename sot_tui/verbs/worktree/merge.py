@@ -394,8 +394,12 @@ def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, 
 def _read_agent_states_or_raise(home: CommHome) -> Fleet:
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
-        raise RefusedError("The address book could not be read, so it is not known who is working")
+        raise RefusedError(
+            "The address book could not be read, so it is not known who is working. `sot-tui doctor` says why"
+        )
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
     if any(error.duty == "rows" for error in fleet.faults):
-        raise RefusedError("The background service does not answer, so it is not known who is working")
+        raise RefusedError(
+            "The background service does not answer, so it is not known who is working. `sot-tui doctor` says why"
+        )
     return fleet

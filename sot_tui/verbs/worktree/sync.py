@@ -117,7 +117,8 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
     overwritten = git.find_path_merge_would_overwrite(tree.path, state.base_ref.removeprefix("refs/heads/"))
     if overwritten:
         return report_failure(
-            f"{_PREFIX} {state.base} would overwrite {overwritten} (not committed); nothing was merged"
+            f"{_PREFIX} {state.base} would overwrite {overwritten} (not committed); nothing was merged. "
+            "Commit or move it first"
         )
     merged = git.run(
         tree.path, "-c", "merge.autoStash=false", "merge", "--no-edit", "--quiet", state.base_ref,

@@ -94,7 +94,9 @@ def plan_pull_request(
     plan = PullRequestPlan(folder, checkout, into, PullRequestStep.OPEN, None, into or checkout.base)
     try:
         if not gh.is_gh_installed():
-            raise RefusedError("A pull request needs GitHub's gh, which is not installed")
+            raise RefusedError(
+                "A pull request needs GitHub's gh, which is not installed. Install it, and run gh auth login"
+            )
         layout = remotes.read_repository_remotes(checkout.top)
         pull, reply = tracker.fetch_pull_request(checkout, layout)
     except SotError:

@@ -69,7 +69,10 @@ class RepositoryRemotes(NamedTuple):
         }
         configured = self.settings.get(f"branch.{branch}.pushremote") or self.settings.get("remote.pushdefault", "")
         if configured and not owner and configured not in usable:
-            raise RefusedError(f"git is set to push {branch} to {configured}, which is not on GitHub")
+            raise RefusedError(
+                f"git is set to push {branch} to {configured}, which is not on GitHub. "
+                f"Name another remote with git config branch.{branch}.pushRemote"
+            )
         tracked = self.settings.get(f"branch.{branch}.remote") if self.upstream_branch_name(branch) == branch else ""
         own_forks = (
             name

@@ -132,7 +132,7 @@ def _run_pull_request_step(context: MergeContext, plan: PullRequestPlan, options
         if plan.step is PullRequestStep.OPEN:
             pull = _open_pull_request(plan, push_plan, options)
     if pull is None:
-        raise RefusedError(f"{plan.checkout.branch} has no pull request")
+        raise RefusedError(f"{plan.checkout.branch} has no pull request. Open one with --pr")
     if plan.step is PullRequestStep.CLEAN_UP:
         return _remove_worktree_if_requested(context, plan, options, f"Pull request #{pull.number} has been merged")
     if plan.step not in PUSHING_STEPS:
