@@ -20,6 +20,7 @@ from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
 from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.conditions import waiting_prompts
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
 from sot_tui.engine.features import SERVICES
 from sot_tui.engine.fleet_events import LogOnlyEvent, ServiceFailed, ServiceRecovered
@@ -79,6 +80,7 @@ FEATURES = (
     pull_request_commands,
     row_commands,
     stay_awake,
+    waiting_prompts,
 )
 """Importing them registers every command's handler and every service."""
 _INHERITED_FIELDS = (

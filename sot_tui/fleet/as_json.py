@@ -11,6 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, usage
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import check_as_json
+from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.status.attention import (
     collect_attention_items,
     compute_dashboard_header_counts,
@@ -99,6 +100,11 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "turn_by": agent.entry.by or None,
         "mail": _serialize_mail(agent.mail),
         "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
+        "waiting_prompts": [
+            {"id": prompt.id, "when": format_condition(prompt.when, now)}
+            for prompt in queue.prompts
+            if prompt.when.kind
+        ],
         "row": agent.workspace_id or (row.id if row else None),
         "run": _serialize_terminal_process(row),
         "session": session and _serialize_session(session),

@@ -33,6 +33,9 @@ class StoredPrompt(NamedTuple):
     first_task: bool = False
     when: StartCondition = NOW
     """What it waits for, behind the prompts that do not. It becomes `NOW` once the condition is met."""
+    obstacle: str = ""
+    needs_user: bool = False
+    """The last `ConditionVerdict` on `when`."""
     continuation: Continuation | None = None
     ignores_limit: bool = False
     """The user wants it sent although the agent is at a usage limit."""
@@ -76,6 +79,9 @@ class StoredPromptQueue(NamedTuple):
             return PromptQueue(prompts, self.paused, self.stuck, line)
         continuation = self.continuation
         paused = "" if continuation and not self.hold else self.paused  # that pause ends without the user
+        if held := next((prompt.obstacle for prompt in self.prompts if prompt.needs_user), ""):
+            return PromptQueue(prompts, paused, held, line, continuation)
+        waiting = waiting or next((prompt.obstacle for prompt in self.prompts[:1]), "")
         return PromptQueue(prompts, paused, waiting, "", continuation)
 
 

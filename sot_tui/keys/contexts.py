@@ -21,6 +21,7 @@ class KeyContext(Enum):
     PROMPT = "while you write a prompt"
     QUEUE = "in an agent's queue"
     EDIT_PROMPT = "while you edit a queued prompt"
+    SEND_WHEN = "while you choose when a prompt is sent"
     PICK_AGENT = "while you choose an agent for a draft"
     MESSAGES = "in messages"
     COMPOSE = "while you write a message"
@@ -71,6 +72,7 @@ DIALOGS = frozenset(
         KeyContext.ANSWER,
         KeyContext.DETAILS,
         KeyContext.RENAME,
+        KeyContext.SEND_WHEN,
         KeyContext.THEME,
         KeyContext.ACCOUNT,
         KeyContext.MACHINES,
@@ -97,6 +99,7 @@ WITH_TEXT_FIELD = TYPING | {
     KeyContext.NEW_AGENT,
     KeyContext.ANSWER,
     KeyContext.RENAME,
+    KeyContext.SEND_WHEN,
     KeyContext.ADD_MACHINE,
     KeyContext.PICK_TARGET,
 }

@@ -78,8 +78,17 @@ _ACTIONS = (
         "continue_agents",
         ("C",),
         "continue",
-        "Continue this interrupted agent, or else all that are interrupted or stopped by a usage limit.",
+        "Continue this stopped agent, or else all that are interrupted or limited, now or at the reset.",
         writes=True,
+    ),
+    UserAction(
+        KeyContext.AGENTS,
+        "interrupt",
+        ("ctrl+x",),
+        "stop turn",
+        "Stop its turn, as Esc does, and pause its queue.",
+        writes=True,
+        gives_way=True,
     ),
     UserAction(KeyContext.AGENTS, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
     UserAction(KeyContext.AGENTS, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
@@ -314,6 +323,9 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
     UserAction(KeyContext.PROMPT, "back", ("escape",), "keep draft", "Close, and keep the draft."),
+    UserAction(
+        KeyContext.PROMPT, "send_when", ("ctrl+t",), "when", "Let it wait for a time or another agent.", gives_way=True
+    ),
     UserAction(KeyContext.PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
     *_list_text_box_actions(KeyContext.PROMPT, *_SUGGESTING, "paste_image"),
     UserAction(KeyContext.QUEUE, "pause", ("z",), "pause", "Pause the queue, or resume it.", writes=True),
@@ -324,6 +336,15 @@ _ACTIONS = (
     UserAction(KeyContext.QUEUE, "move_up", ("K", "shift+up"), "up", "Move it up, to be sent earlier.", writes=True),
     UserAction(
         KeyContext.QUEUE, "move_down", ("J", "shift+down"), "down", "Move it down, to be sent later.", writes=True
+    ),
+    UserAction(
+        KeyContext.QUEUE,
+        "send_when",
+        ("ctrl+t",),
+        "when",
+        "Send it now, or change what it waits for.",
+        writes=True,
+        gives_way=True,
     ),
     UserAction(KeyContext.QUEUE, "copy", ("y",), "", "Copy the prompt."),
     UserAction(KeyContext.QUEUE, "back", ("escape", "q"), "close", "Close the queue."),
@@ -337,6 +358,8 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.EDIT_PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
     *_list_text_box_actions(KeyContext.EDIT_PROMPT, *_SUGGESTING, "paste_image"),
+    UserAction(KeyContext.SEND_WHEN, "accept", ("enter",), "choose", "Use this condition."),
+    UserAction(KeyContext.SEND_WHEN, "back", ("escape",), "cancel", "Leave it as it is."),
     UserAction(KeyContext.PICK_AGENT, "accept", ("enter",), "choose", "Open the draft as a prompt for this agent."),
     UserAction(KeyContext.PICK_AGENT, "back", ("escape",), "cancel", "Leave the draft as it is."),
     UserAction(KeyContext.LOCKS, "clear_lock", ("ctrl+r", "enter"), "clear lock", _RECOVER),

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import os
+import time
 from contextlib import ExitStack
 
 from sot_tui.base import options
-from sot_tui.base.errors import ExitCode, RefusedError
+from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.planned.conditions import StartCondition, format_condition, parse_condition
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
@@ -26,15 +28,19 @@ Examples:
   sot-tui prompt @shop /compact                           slash commands work too
   sot-tui prompt @shop --file plan.md                     read the prompt from a file; - is standard input
   sot-tui prompt @shop --attach shot.png 'see @cart.py'   attach an image, and a file of its project
+  sot-tui prompt @shop --when 'at 02:00' 'run all tests'  let it wait in the queue
+  sot-tui prompt @shop --interrupt 'use the new API'      stop its turn first; older prompts wait for --resume
   sot-tui prompt @shop --resume                           let a paused queue go on
   sot-tui prompt @shop@atlas 'run the tests'              prompt an agent on the machine atlas
 
-Usage: sot-tui prompt @AGENT [--json] [--attach PATH] TEXT...
-       sot-tui prompt @AGENT [--json] [--attach PATH] --file PATH
+Usage: sot-tui prompt @AGENT [--json] [--attach PATH] [--when WHEN | --interrupt] TEXT...
+       sot-tui prompt @AGENT [--json] [--attach PATH] [--when WHEN | --interrupt] --file PATH
+       sot-tui prompt @AGENT --interrupt
        sot-tui prompt @AGENT --resume
 
 AGENT is a name from the dashboard, an address, or a session's ID. Only you can prompt: agents use sot-tui send.
 --attach copies an image or another file of up to 10 MiB, also to another machine. It can be repeated.
+WHEN is one of: in turn, after @NAME, after @NAME is merged, at 02:00, when the limit resets.
 The exit code is 0 if the prompt was delivered or queued, and 1 if it was neither.
 """
 
@@ -50,34 +56,62 @@ def text_after(_argv: list[str]) -> int:
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Run `sot-tui prompt`: send a prompt to an agent, or queue it. Exit codes: 0, 1 (refused), 2 (usage)."""
     args = options.parse_args(argv, USAGE, text_after(argv))
-    text, path, resumes = (
-        " ".join(args.positionals[1:]),
-        args.values_by_option_name.get("--file", ""),
-        args.has_option("--resume"),
-    )
-    if args.error or not args.positionals or [bool(text.strip()), bool(path), resumes].count(True) != 1:
-        return report_usage_error(
-            USAGE, f"sot-tui prompt: {args.error or 'give an agent, and either a text or --file'}"
-        )
-    if resumes and args.has_option(attaching.ATTACH):
-        return report_usage_error(USAGE, "sot-tui prompt: --attach needs a text")
+    try:
+        when = _check_arguments(args)
+    except UsageError as error:
+        return report_usage_error(USAGE, f"sot-tui prompt: {error.message}")
     try:
         with ExitStack() as connections:
             engine, to = _find_recipient(args.positionals[0], on, connections)
-            if resumes:
-                outcome = engine.run_command("pause_queue", to=to, paused=False)
+            if _has_prompt(args):
+                _send_prompt(engine, to, args, when)
+            elif args.has_option("--resume"):
+                print_result(sanitize_line(engine.run_command("pause_queue", to=to, paused=False)["sentence"]))
             else:
-                text = attaching.append_attachments(read_prompt_file(path) if path else text, args)
-                text = text.encode("utf-8", "replace").decode()
-                fields = {"attach": True} if attaching.upload_attachments(engine, text, to=to) else {}
-                outcome = engine.run_command("send_prompt", to=to, text=text, **fields)
+                print_result(sanitize_line(engine.run_command("interrupt_turn", to=to)["sentence"]))
     except RefusedError as refused:
         return report_failure(f"sot-tui prompt: {sanitize_line(refused.message)}")
-    if args.has_option("--json") and not resumes:
-        print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": outcome["sentence"]})
-    else:
-        print_result(sanitize_line(outcome["sentence"]))
     return ExitCode.OK
+
+
+def _has_prompt(args: options.ParsedArgs) -> bool:
+    return bool("".join(args.positionals[1:]).strip() or args.values_by_option_name.get("--file"))
+
+
+def _check_arguments(args: options.ParsedArgs) -> StartCondition:
+    """Return the prompt's start condition. Raises UsageError."""
+    values, interrupts = args.values_by_option_name, args.has_option("--interrupt")
+    text, only_interrupts = "".join(args.positionals[1:]).strip(), interrupts and not _has_prompt(args)
+    actions = (text, values.get("--file"), args.has_option("--resume"), only_interrupts)
+    if args.error or not args.positionals or sum(map(bool, actions)) != 1:
+        raise UsageError(args.error or "give an agent, and either a text or --file")
+    for option in (attaching.ATTACH, "--when"):
+        if args.has_option(option) and not _has_prompt(args):
+            raise UsageError(f"{option} needs a text")
+    if args.has_option("--when") and (interrupts or not values["--when"].strip()):
+        raise UsageError("give either --when or --interrupt" if interrupts else "--when is empty")
+    return parse_condition(values.get("--when", ""), time.time())
+
+
+def _send_prompt(
+    engine: LocalEngineClient | RemoteDaemonSession, to: str, args: options.ParsedArgs, when: StartCondition
+) -> None:
+    path = args.values_by_option_name.get("--file")
+    text = attaching.append_attachments(read_prompt_file(path) if path else " ".join(args.positionals[1:]), args)
+    text = text.encode("utf-8", "replace").decode()
+    fields: dict[str, object] = {"attach": True} if attaching.upload_attachments(engine, text, to=to) else {}
+    if when.kind:
+        fields["when"] = when._asdict()
+    if args.has_option("--interrupt"):
+        stopped = engine.run_command("interrupt_turn", to=to)
+        if not args.has_option("--json"):
+            print_result(sanitize_line(stopped["sentence"]))
+    outcome = engine.run_command("send_prompt", to=to, text=text, **fields)
+    sentence = outcome["sentence"] + (f", to be sent {format_condition(when, time.time())}" if when.kind else "")
+    if args.has_option("--json"):
+        print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": sentence})
+    else:
+        print_result(sanitize_line(sentence))
 
 
 def _find_recipient(

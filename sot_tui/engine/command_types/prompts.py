@@ -8,6 +8,7 @@ from typing import Self
 from sot_tui.base.json_values import OMITTED_IF_EMPTY
 from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PROMPT_CHARS as PROMPT_CHARS  # noqa: PLC0414
 
 _NOT_SENT, NOT_CHANGED = "Not sent: ", "Not changed: "
@@ -51,6 +52,7 @@ class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY
     """
     attach: bool = False
     """Attach the files that the text names, as for a first task. Never set it for text that quotes other people."""
+    when: StartCondition = NOW
 
     def build_refusal(self, reason: str) -> SendPromptResult:
         return self.build_failure(_NOT_SENT + reason)
@@ -71,6 +73,14 @@ class ReorderQueuedPrompt(Command[CommandOutcome], name="move_prompt", access=US
     id: str
     position: int
     """The new index in the queue, starting at 0."""
+
+
+@frozen
+class ReschedulePrompt(Command[CommandOutcome], name="reschedule_prompt", access=USER_ONLY):
+    """Change what a queued prompt waits for. Without `when`, it is sent next, despite a pause or a usage limit."""
+
+    id: str
+    when: StartCondition = NOW
 
 
 @frozen

@@ -1,4 +1,4 @@
-"""Handlers of the commands that send a prompt or change a queue."""
+"""Handlers of the commands that change a queue or stop a turn. `conditions/waiting_prompts.py` takes new prompts."""
 
 from __future__ import annotations
 
@@ -9,21 +9,11 @@ from sot_tui.engine.client import (
     InterruptTurn,
     RemovePrompt,
     ReorderQueuedPrompt,
-    SendPrompt,
-    SendPromptResult,
     SetPromptQueuePaused,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
-from sot_tui.engine.prompts.first_task import FirstTaskSender
 from sot_tui.engine.prompts.interrupting import TurnInterrupter
-
-
-@command_handler(SendPrompt, log=EventTopic.ROW)
-async def _send_prompt(context: CommandContext, command: SendPrompt) -> SendPromptResult:
-    return await (
-        context.get(FirstTaskSender).send_task if command.first_task else context.get(PromptDispatcher).send_prompt
-    )(command)
 
 
 @command_handler(EditPrompt, log=EventTopic.ROW)

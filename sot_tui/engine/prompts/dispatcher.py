@@ -105,8 +105,9 @@ class PromptDispatcher:
             runners, self._runners = self._runners, {}
             await cancel_and_wait(*(runner.task for runner in runners.values() if runner.task))
 
-    async def wait_until_running(self) -> None:
+    async def wait_until_running(self) -> PromptQueueStore:
         await self._running.wait()
+        return self._queues
 
     # -- commands ----------------------------------------------------------------------------------------------------
 
@@ -154,7 +155,7 @@ class PromptDispatcher:
         attach = may_attach and await has_files_to_attach(self._core, Addressee.from_agent(agent), text)
         await self._discard_replaced_agent_queue(key, owner)
         runner, continues = self._get_or_create_queue_runner(key), first or continuation is not None
-        skips_pause = continues or await self._should_skip_pause(agent, runner)
+        skips_pause = continues or (not command.when.kind and await self._should_skip_pause(agent, runner))
         prompt = StoredPrompt(
             command.id or os.urandom(16).hex(),
             text,
@@ -164,6 +165,7 @@ class PromptDispatcher:
             command.first_task,
             continuation=continuation,
             ignores_limit=first,
+            when=command.when,
             attach=attach,
         )
         if wait:

@@ -37,6 +37,7 @@ class PromptQueueStore:
         self._core = core
         self._stored = QueueFileContents({})
         self._changing = asyncio.Lock()
+        self.changed = asyncio.Event()
         self._notes: dict[str, tuple[str, str]] = {}
 
     @property
@@ -98,6 +99,7 @@ class PromptQueueStore:
             except OSError as error:
                 raise RefusedError(f"the queue could not be saved: {error.strerror}") from error
             self._stored = updated
+            self.changed.set()
             self._publish_queues()
 
     async def add_prompt(
@@ -166,6 +168,7 @@ class PromptQueueStore:
         def reschedule(queue: StoredPromptQueue) -> StoredPromptQueue:
             prompts, index, is_now = list(queue.prompts), self._find_unsent_prompt(queue, prompt_id), not when.kind
             prompt = prompts.pop(index)._replace(when=when, skips_pause=is_now, ignores_limit=is_now, continuation=None)
+            prompt = prompt._replace(obstacle="", needs_user=False)
             prompts.insert(sum(bool(queued.attempt) for queued in prompts) if is_now else index, prompt)
             if queue.hold == queue_file.UNDELIVERED and index == 0:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")

@@ -48,7 +48,7 @@ _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
 _FOR_MARKED = frozenset({"reply", "merge", "end"})
 _NEED_ADDRESS = frozenset({"messages", "copy"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "mark_seen"}
-_NEED_AGENT |= {"review", "feedback"}
+_NEED_AGENT |= {"interrupt", "review", "feedback"}
 _NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "snooze", "answer", "details"}
 _NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
 _MOST_USEFUL = {
@@ -151,7 +151,8 @@ class ActionAvailability:
         )
         if name == "continue_agents":
             stopped = self._list_usage_limited_agent_states() or list_local_interrupted_agents(fleet, now)
-            return "" if stopped else "No agent on this machine is interrupted or stopped by a limit"
+            can_retry = line and line.agent.status(now).is_temporary_stop
+            return "" if stopped or can_retry else "No agent on this machine is interrupted or stopped by a limit"
         row = line.agent.row if line else None
         return (
             ""
@@ -252,7 +253,11 @@ class ActionAvailability:
             case "continue_agents" if not (
                 line and wording.was_agent_turn_interrupted(window_state.fleet, line, window_state.now())
             ):
-                return any(limit.until <= window_state.now() for limit in self._list_usage_limited_agent_states())
+                now = window_state.now()
+                can_plan = line and line.agent.status(now).is_temporary_stop and not line.agent.will_continue(now)
+                return bool(can_plan) or any(limit.until <= now for limit in self._list_usage_limited_agent_states())
+            case "interrupt":
+                return line is not None and line.state is State.WORKING and line.agent.accepts_prompts
         return name != "account" or (line is not None and line.state is State.LIMITED)
 
     def list_most_useful_actions(self) -> tuple[str, ...]:

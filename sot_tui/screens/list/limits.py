@@ -1,11 +1,11 @@
-"""Continues agents that a usage limit or an interruption has stopped, or moves them to another account."""
+"""Stops a turn, continues agents that were stopped, or moves them to another account."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, ListFolders
+from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, InterruptTurn, ListFolders
 from sot_tui.fleet import usage
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import (
@@ -24,6 +24,11 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import WindowState
+
+
+async def interrupt_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
+    window_state = screen.window_state.machine_state_for_entry(line)
+    window_state.show_command_result(await window_state.client.run_command(InterruptTurn(line.agent.id)))
 
 
 async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:

@@ -553,6 +553,12 @@ class AgentListScreen(BaseScreen[None]):
 
         await lifecycle.restart_ended_agent(self, self.selection.get_selected_entry_or_raise(), self.terminal_size)
 
+    def action_interrupt(self) -> None:
+        from sot_tui.screens.list import limits
+
+        line = self.selection.get_selected_entry_or_raise()
+        self.start_worker(lambda: limits.interrupt_agent(self, line))
+
     def action_continue_agents(self) -> None:
         from sot_tui.screens.list import limits
 

@@ -32,6 +32,7 @@ from sot_tui.engine.client import (
     SendMessage,
 )
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
+from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 
@@ -102,6 +103,8 @@ class Draft:
     """The name under which the draft is stored."""
     stored_on: str = ""
     """The other machine that holds it, for a prompt that its engine could not deliver."""
+    when: StartCondition = NOW
+    """What a prompt is to wait for. It is not saved with the text."""
 
     @property
     def sending_machine_name(self) -> str:

@@ -13,6 +13,7 @@ from textual import work
 from textual.containers import Vertical
 from textual.content import Content
 
+from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.values import NO_QUEUE, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -91,7 +92,8 @@ class PromptBoxWithQueueSummary(Vertical):
             parts = (
                 show.make_sanitized_content(f"{len(queue.prompts)} queued", "b"),
                 show.make_sanitized_content(
-                    wording.explain_why_prompt_queue_is_waiting(queue), "b" if queue.paused else ""
+                    wording.explain_why_prompt_queue_is_waiting(queue, self._window_state.now()),
+                    "b" if queue.paused else "",
                 ),
                 show.make_sanitized_content(
                     "" if self.draft_being_edited else f"{key_label_for('queue')} opens it", "$second"
@@ -99,8 +101,11 @@ class PromptBoxWithQueueSummary(Vertical):
             )
             self._queue_line.set_content(Content(" · ").join(filter(None, parts)))
         if self._box and self.draft_being_edited:
-            self._box.set_border_title_and_hint(*self._format_title_and_hint(self.draft_being_edited))
             draft = self.draft_being_edited
+            title, hint = self._format_title_and_hint(draft)
+            if draft.when.kind:
+                hint = f"will be sent {format_condition(draft.when, self._window_state.now())}"
+            self._box.set_border_title_and_hint(title, hint)
             warnings = (self._format_setup_warning(draft), self._format_open_question_warning(draft))
             self._box.show_warning("\n".join(filter(None, warnings)))
 
@@ -148,7 +153,10 @@ class PromptBoxWithQueueSummary(Vertical):
             return f"Prompt for {line.name}", "it has ended; run it again first"
         if line.agent.lacks_our_hooks:
             return f"Prompt for {line.name}", "started before setup? Restart it first"
-        is_busy = line.state in {State.WORKING, State.BLOCKED}
+        is_busy = (
+            line.state in {State.WORKING, State.BLOCKED}
+            or line.agent.status(now := self._window_state.now()).until > now
+        )
         return f"Prompt for {line.name}", "will be queued" if is_busy else ""
 
     def _send_prompt(self, draft: Draft) -> None:

@@ -14,6 +14,7 @@ from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.messages import editor
 from sot_tui.screens.messages.compose import AUTOSAVE_SECS
 from sot_tui.screens.prompts.recipients import find_destination
+from sot_tui.screens.prompts.when_dialog import SendWhenDialog
 from sot_tui.screens.text_box.prompt_field import PromptField
 from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.timer import Timer
 
+    from sot_tui.fleet.planned.conditions import StartCondition
     from sot_tui.screens.actions import KeyContext
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.text_box.attaching import Destination
@@ -32,7 +34,7 @@ if TYPE_CHECKING:
 class PromptBox(Vertical):
     """A prompt editor, hidden until `open` is called.
 
-    It calls `submit` with the draft when the user presses Enter, and `closed` when it is hidden.
+    It calls `submit` with the draft when the user presses Enter, and `changed` when it is hidden or rescheduled.
     """
 
     DEFAULT_CSS = """
@@ -47,10 +49,10 @@ class PromptBox(Vertical):
     """
 
     def __init__(
-        self, window_state: WindowState, where: KeyContext, submit: Callable[[Draft], None], closed: Callable[[], None]
+        self, window_state: WindowState, where: KeyContext, submit: Callable[[Draft], None], changed: Callable[[], None]
     ) -> None:
         super().__init__()
-        self._window_state, self._on_submit, self._on_close = window_state, submit, closed
+        self._window_state, self._on_submit, self._on_change = window_state, submit, changed
         self.draft: Draft | None = None
         self.field = PromptField(where, self._list_destinations, id="prompt-text")
         self._note = show.SanitizedTextWidget(id="prompt-note")
@@ -76,7 +78,7 @@ class PromptBox(Vertical):
         if draft := self._hide_and_take_draft():
             save = self._window_state.drafts.delete if draft.is_empty else self._window_state.drafts.save
             self.app.run_worker(save(draft), group="keep", exit_on_error=False)
-            self._on_close()
+            self._on_change()
 
     def set_border_title_and_hint(self, title: str, hint: str = "") -> None:
         """Set the title and the hint on the box's border."""
@@ -115,6 +117,8 @@ class PromptBox(Vertical):
             return
         if action == "open_editor":
             self._edit_in_external_editor()
+        elif action == "send_when":
+            self._ask_when_to_send()
         elif action == "back":
             self.close()
         elif not self.field.text.strip():
@@ -130,14 +134,23 @@ class PromptBox(Vertical):
         if await self.field.confirm_sending() and draft is self.draft:
             self._submit()
 
+    def _ask_when_to_send(self) -> None:
+        def set_condition(when: StartCondition | None) -> None:
+            if draft and when is not None:
+                draft.when = when
+                self._on_change()
+
+        if draft := self.draft:
+            self.app.push_screen(SendWhenDialog(self._window_state, draft.when), set_condition)
+
     def _submit(self) -> None:
         if draft := self._hide_and_take_draft():
             self._on_submit(draft)
-            self._on_close()
+            self._on_change()
 
     def _close_without_saving(self) -> None:
         self._hide_and_take_draft()
-        self._on_close()
+        self._on_change()
 
     def _hide_and_take_draft(self) -> Draft | None:
         draft, self.draft = self.draft, None

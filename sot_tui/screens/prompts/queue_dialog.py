@@ -14,8 +14,10 @@ from sot_tui.engine.client import (
     EditPrompt,
     RemovePrompt,
     ReorderQueuedPrompt,
+    ReschedulePrompt,
     SetPromptQueuePaused,
 )
+from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.values import NO_QUEUE
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -24,6 +26,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.box import PromptBox
 from sot_tui.screens.prompts.recipients import find_destination, find_recipient_entry
+from sot_tui.screens.prompts.when_dialog import SendWhenDialog
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
@@ -37,7 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
-_CHANGES_PROMPT = frozenset({"edit", "move_up", "move_down", "delete"})
+_CHANGES_PROMPT = frozenset({"edit", "move_up", "move_down", "delete", "send_when"})
 
 
 class PromptQueueDialog(Dialog[None]):
@@ -105,7 +108,8 @@ class PromptQueueDialog(Dialog[None]):
         self.set_widget_text(
             "queue-state",
             show.make_sanitized_content(
-                wording.explain_why_prompt_queue_is_waiting(queue) or default_status, "b" if queue.paused else "$second"
+                wording.explain_why_prompt_queue_is_waiting(queue, self.window_state.now()) or default_status,
+                "b" if queue.paused else "$second",
             ),
         )
         self._list.set_line_keys([prompt.id for prompt in queue.prompts])
@@ -130,6 +134,8 @@ class PromptQueueDialog(Dialog[None]):
         for number, prompt in enumerate(self._prompt_queue.prompts, 1):
             if prompt.id == prompt_id:
                 head, tail = f"{number:>2}  ", " sending " if prompt.sending else " "
+                if prompt.when.kind:
+                    tail = f" {show.sanitize(format_condition(prompt.when, self.window_state.now()))[: width // 2]} "
                 text = show.sanitize(" ".join(prompt.text[: 4 * width].split()))
                 return (
                     StyledTextSpan("▌" if selected else " ", "bar"),
@@ -247,6 +253,16 @@ class PromptQueueDialog(Dialog[None]):
         if outcome.good:
             await self.window_state.poll_briefly_until_true(lambda: self._selected_index in {position, None})
         else:
+            self.window_state.show_command_result(outcome)
+
+    def action_send_when(self) -> None:
+        self._reschedule_prompt(self._selected_prompt())
+
+    @work(group="when", exit_on_error=False)
+    async def _reschedule_prompt(self, prompt: QueuedPrompt) -> None:
+        when = await self.push_screen_and_await_result(SendWhenDialog(self.window_state, prompt.when))
+        if when is not None and not (when.kind and when == prompt.when):
+            outcome = await self.window_state.client.run_command(ReschedulePrompt(prompt.id, when))
             self.window_state.show_command_result(outcome)
 
     def action_delete(self) -> None:

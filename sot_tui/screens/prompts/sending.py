@@ -18,6 +18,7 @@ from sot_tui.engine.client import (
     format_command_failure,
 )
 from sot_tui.fleet.machine_keys import split_machine_and_key
+from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.screens import show
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient, recipient_for_agent
 from sot_tui.screens.text_box.attaching import Destination
@@ -37,7 +38,13 @@ async def send_to_agent(window_state: WindowState, line: AgentListEntry, text: s
 
 
 async def send_prompt_or_message(
-    window_state: WindowState, recipient: str, text: str, source: str, *, attach: bool = False
+    window_state: WindowState,
+    recipient: str,
+    text: str,
+    source: str,
+    *,
+    attach: bool = False,
+    when: StartCondition = NOW,
 ) -> SendPromptResult:
     """Send text to one recipient. The outcome has an id only if the text was sent as a prompt.
 
@@ -51,6 +58,8 @@ async def send_prompt_or_message(
         if is_mail_recipient(recipient):
             if attach and syntax.list_attachments(text):
                 return SendPromptResult(good=False, sentence="it takes only messages, which have no attachments")
+            if when.kind:
+                return SendPromptResult(good=False, sentence="it takes only messages, which cannot wait")
             mailed = await state.client.run_command(SendMessage(key, text))
             return SendPromptResult(mailed.good, mailed.sentence, code=mailed.code)
         line = find_recipient_entry(window_state, recipient)
@@ -59,7 +68,7 @@ async def send_prompt_or_message(
         prompt_id = _hash_prompt_into_id(source, recipient, text)
         key = key if state.find_agent_list_entry(key) else line.agent.id
         attach = attach and await Destination(state.client, PromptTarget(key)).upload(text)
-        outcome = await state.client.run_command(SendPrompt(key, text, prompt_id, attach=attach))
+        outcome = await state.client.run_command(SendPrompt(key, text, prompt_id, attach=attach, when=when))
     except SotError as error:
         return SendPromptResult(good=False, sentence=error.message)
     if outcome.good:
@@ -142,7 +151,9 @@ class PromptSender:
         }
         sent = await asyncio.gather(
             *(
-                send_prompt_or_message(window_state, key, draft.text, draft.id_shared_across_dashboards, attach=True)
+                send_prompt_or_message(
+                    window_state, key, draft.text, draft.id_shared_across_dashboards, attach=True, when=draft.when
+                )
                 for key in draft.recipients
             )
         )

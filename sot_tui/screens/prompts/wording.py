@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.fleet.planned.conditions import format_condition
+
 if TYPE_CHECKING:
     from sot_tui.fleet.values import PromptQueue
 
@@ -16,8 +18,10 @@ def format_queued_prompt_count(queue: PromptQueue, *, narrow: bool) -> str:
     return f"{count} queued"
 
 
-def explain_why_prompt_queue_is_waiting(queue: PromptQueue) -> str:
+def explain_why_prompt_queue_is_waiting(queue: PromptQueue, now: float) -> str:
     """Return why a queue's next prompt is not being sent, such as "Paused: …"; empty if there is no special reason."""
     if queue.paused:
         return f"Paused: {queue.paused}"
+    if queue.prompts and not (queue.due_prompts or queue.waiting):
+        return f"Waiting: {format_condition(queue.prompts[0].when, now)}"
     return f"Waiting: {queue.waiting}" if queue.waiting else ""
