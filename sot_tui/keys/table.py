@@ -90,7 +90,18 @@ _ACTIONS = (
         writes=True,
         gives_way=True,
     ),
-    UserAction(KeyContext.AGENTS, "run_again", ("a",), "run again", "Run an ended agent again.", writes=True),
+    UserAction(
+        KeyContext.AGENTS,
+        "run_again",
+        ("a",),
+        "run again",
+        "Run an ended agent again, or a planned task now.",
+        writes=True,
+    ),
+    UserAction(KeyContext.AGENTS, "move_up", ("K",), "up", "Move a planned task up.", writes=True, gives_way=True),
+    UserAction(
+        KeyContext.AGENTS, "move_down", ("J",), "down", "Move a planned task down.", writes=True, gives_way=True
+    ),
     UserAction(KeyContext.AGENTS, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
     UserAction(
         KeyContext.AGENTS, "queue", ("Q",), "queue", "Edit, reorder, remove, pause or resume its queued prompts."

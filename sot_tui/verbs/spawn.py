@@ -54,7 +54,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     args = options.parse_args(argv, USAGE)
     values, error = args.values_by_option_name, args.error
     operands, agent_args = split_agent_arguments(argv, args)
-    fields = {option.removeprefix("--"): value for option, value in values.items() if option != attaching.ATTACH}
+    fields = {option.removeprefix("--"): value for option, value in values.items()}
     fields = {name: value for name, value in fields.items() if name in spawning.SpawnRequest._fields}
     if error or len(operands) > 1:
         return report_usage_error(USAGE, f"comm-spawn.sh: {error or 'one folder only'}")

@@ -37,6 +37,7 @@ class AwaitedWork(NamedTuple):
     base: str = ""
     commit: str = ""
     """Empty unless one commit is known to hold all of the work."""
+    tree: str = ""
     is_pushed: bool = False
     is_merged: bool = False
     is_gone: bool = False
@@ -77,9 +78,11 @@ class AwaitedWorkReader:
         tree = snapshot.work_tree
         if snapshot.files is None:
             raise UnreadableError(", ".join(snapshot.notes))
-        commit = tree.head if snapshot.clean else checked_commit
+        earlier = self._load().get(self._folder, AwaitedWork())
+        commit = tree.head if snapshot.clean else checked_commit or earlier.commit * (earlier.tree == snapshot.tree)
         work = AwaitedWork(
             *(tree.common, tree.branch, tree.base, commit if snapshot.files or snapshot.has_landed else ""),
+            tree=snapshot.tree,
             is_pushed=bool(matching.fingerprint_pushed_state_of_branch(tree)),
             is_merged=snapshot.to_git_status_summary().is_merged,
             seen_at=max(self._since, self._home.clock.now()),

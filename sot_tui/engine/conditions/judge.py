@@ -74,7 +74,7 @@ class ConditionJudge:
         condition = condition._replace(at=now, name=name, folder=task.folder if task else agent.work_folder)
         if readiness.would_wait_for_itself(core.fleet, waiter, condition.folder):
             raise RefusedError(f"waiting for {name} would make a cycle, in which nothing starts")
-        if not (task.has_worktree if task else has_local_work(agent) and await self._has_base_branch(condition)):
+        if not (task.has_worktree if task else has_local_work(agent) and await self._has_base_branch(condition, agent)):
             raise RefusedError(f"{name} has no worktree on this machine, so there is no check or merge to wait for")
         if condition.kind == AFTER and not (task or preview):
             await core.get(CheckStore).request_checks(condition.folder)
@@ -90,8 +90,8 @@ class ConditionJudge:
             return window.resets
         raise RefusedError("no agent of this account has reported when its limit resets; give a time, as in: at 02:00")
 
-    async def _has_base_branch(self, condition: StartCondition) -> bool:
-        predecessor = self._follow(condition, None)
+    async def _has_base_branch(self, condition: StartCondition, agent: AgentView) -> bool:
+        predecessor = self._follow(condition, agent)
         if predecessor.reading:
             await asyncio.shield(predecessor.reading)
         if predecessor.error:

@@ -140,14 +140,17 @@ class ProjectDialog(YesNoDialog[bool]):
 
 
 async def ask_if_due(
-    screen: BaseScreen[Any], machine: WindowState, folder: str, *, for_new_worktree: bool
+    screen: BaseScreen[Any], machine: WindowState, folder: str, *, for_new_worktree: bool, needs_check: bool = False
 ) -> bool | None:
     """Ask a project's question if it is open, and return whether it was answered; else None. Call it in a worker."""
     question = (await machine.client.run_command(ReadProjectQuestion(folder, only_if_due=True))).question
     if question is None or not screen.is_open:  # an older engine, or an error that the next step reports
         return None
     # A merge's plan shows the set-up, so there it needs no approval beforehand.
-    if question.is_new or not question.is_teardown_approved or (for_new_worktree and not question.is_setup_approved):
+    is_approved = (question.is_setup_approved or not for_new_worktree) and (
+        question.is_check_approved or not needs_check
+    )
+    if question.is_new or not (question.is_teardown_approved and is_approved):
         return await screen.push_screen_and_await_result(ProjectDialog(machine, question))
     return None
 

@@ -16,6 +16,7 @@ from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import jumping, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
+from sot_tui.screens.planned import wording as planned
 from sot_tui.screens.prompts.recipients import can_write_to
 
 if TYPE_CHECKING:
@@ -79,8 +80,28 @@ class ActionAvailability:
     ) -> None:
         self._selection, self._pane, self._seen, self._answerer = selection, pane, seen, answerer
 
+    def list_planned_targets(self, name: str) -> list[AgentListEntry]:
+        """Return the planned tasks that an action applies to. Empty if it is about agents."""
+        selection = self._selection
+        if name not in planned.ACTION_LABELS:
+            return []
+        lines = selection.marked_or_selected_entries if name in _FOR_MARKED else [selection.selected_entry]
+        tasks = [line for line in lines if line and line.agent.planned]
+        return tasks if len(tasks) == len(lines) else []
+
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is refused. Empty if it is possible."""
+        selection, line = self._selection, self._selection.selected_entry
+        if self.list_planned_targets(name) and not selection.selected_agent_machine_state.outage:
+            return ""
+        if name in {"move_up", "move_down"}:
+            return "Select a planned task first"
+        is_about_line = name in _NEED_LINE - {"mark"} and not (name in _FOR_MARKED and selection.marked_entries)
+        if line and line.agent.planned and is_about_line and not selection.selected_agent_machine_state.outage:
+            return planned.explain_not_started(line.name)
+        return self._why_unavailable_for_agents(name)
+
+    def _why_unavailable_for_agents(self, name: str) -> str:
         window_state, selection, line = (
             self._selection.selected_agent_machine_state,
             self._selection,
@@ -139,6 +160,8 @@ class ActionAvailability:
             return f"{line.name}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
         if fleet.stance is not EngineRole.HOST:
             return f"{line.name}: {fleet.stance_why}"
+        if agent.planned:
+            return f"{line.name} has not started; remove planned tasks on their own"
         if agent.row or (agent.is_registered and not agent.is_live(machine.now())):
             return ""
         return wording.describe_where_agent_runs(line)
@@ -219,6 +242,8 @@ class ActionAvailability:
         line = self._selection.selected_entry
         window_state = self._selection.selected_agent_machine_state
         match name:
+            case _ if self.list_planned_targets(name):
+                return bool(planned.ACTION_LABELS[name])
             case "open" if self._answerer.has_ticked_options:
                 return False
             case "open" | "type" if outside := self._selection.selected_external_session:
@@ -267,10 +292,14 @@ class ActionAvailability:
             return ("reply", "merge", "end", "wall", "mark")
         if line is None:
             return ()
+        if line.agent.planned:
+            return (*planned.ACTION_LABELS, *EVERYDAY_ACTIONS)
         return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *EVERYDAY_ACTIONS)
 
     def get_key_hint_label(self, action: UserAction) -> str:
         """Return the label of an action's key hint, adapted to its effect on the selected agent."""
+        if self.list_planned_targets(action.name):
+            return planned.ACTION_LABELS[action.name]
         if action.name == "end" and (marked := self._selection.marked_entries):
             return f"end {len(marked)} marked"
         if (

@@ -7,7 +7,7 @@ banner above the last good list, never as an empty list. Other screens are impor
 from __future__ import annotations
 
 import asyncio
-from functools import partial
+from functools import partial, partialmethod
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -416,7 +416,20 @@ class AgentListScreen(BaseScreen[None]):
         """
         if name in {"reply", "wall", "merge", "end", "next_waiting"}:
             self.selection.lines.set_order_frozen_while_marking(hold=False)
-        await super().action_act(name, key)
+        if not self._availability.list_planned_targets(name):
+            await super().action_act(name, key)
+        elif self.check_action_allowed(name):
+            self._act_on_planned_tasks(name)
+
+    def _act_on_planned_tasks(self, name: str) -> None:
+        from sot_tui.screens.planned import task_actions
+
+        lines = self._availability.list_planned_targets(name)
+        self.selection.lines.allow_immediate_reordering()
+        self.run_worker(task_actions.run_action(self, name, lines), group=OPENING, exit_on_error=False)
+
+    action_move_up = partialmethod(_act_on_planned_tasks, "move_up")
+    action_move_down = partialmethod(_act_on_planned_tasks, "move_down")
 
     def action_next_waiting(self) -> None:
         self.go_to(self.selection.step_to_next_waiting_agent(shown_only=True))

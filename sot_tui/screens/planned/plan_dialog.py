@@ -57,7 +57,10 @@ async def _confirm_and_plan(screen: BaseScreen[Any], request: PlanTasks, alterna
     machine, count = screen.window_state, show.pluralize(len(request.tasks), "task")
     check_limits([task.text for task in request.tasks])
     has_worktree = not request.in_place or len(request.tasks) > 1
-    if has_worktree and await ask_if_due(screen, machine, request.root, for_new_worktree=True) is False:
+    if (
+        has_worktree
+        and await ask_if_due(screen, machine, request.root, for_new_worktree=True, needs_check=True) is False
+    ):
         return Unplanned.CANCELLED
     plan = await _send(screen, replace(request, preview=True))
     if not screen.is_open:

@@ -1,0 +1,97 @@
+"""Plans tasks in real repositories, and watches them through the running service."""
+
+import os
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+
+from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy.values import ProjectRecipe
+from tests.checks.test_tries import AGENT
+from tests.support.machine import until
+
+CHECK = "if [ -e broken ]; then echo FAILED $(cat broken); exit 1; fi"
+GATE = "sh ~/gate"
+"""A command that ends once the test writes `~/go`."""
+
+
+def git(folder, *args):
+    return subprocess.run(["git", *args], cwd=folder, check=True, capture_output=True, text=True).stdout
+
+
+class Night:
+    def __init__(self, machine):
+        self.machine = machine
+        machine.write(".gitconfig", "[user]\nname = Test\nemail = test@example.org\n")
+        machine.write("gate", "until [ -e ~/go ]; do sleep 0.1; done")
+        self.project = self.add_project("shop")
+
+    def add_project(self, name):
+        (folder := self.machine.folder / name).mkdir()
+        git(folder, "init", "-qb", "main")
+        (folder / ".gitignore").write_text(".env\ninstalled\n")
+        (folder / ".env").write_text("KEY=1\n")
+        git(folder, "add", ".")
+        git(folder, "commit", "-qm", "Start")
+        recipe = ProjectRecipe(".env", "touch installed", f"test -e .env -a -e installed && {CHECK}")
+        question.save_answer(str(folder), recipe)
+        return folder
+
+    def use_script_as_agent(self):
+        """Install a `claude` that runs each prompt as a shell command."""
+        run = next(line for line in AGENT.splitlines() if "subprocess.run" in line)
+        script = AGENT.replace('    text = ""', '    command, text = text, ""')
+        script = script.replace(run, "    subprocess.run(command, shell=True, capture_output=True)")
+        self.machine.write(".local/bin/claude", f"#!{sys.executable}{script}").chmod(0o755)
+        self.machine.write("heard", "")
+
+    def heard(self):
+        return [line.strip('" ') for line in (self.machine.home / "heard").read_text().splitlines()]
+
+    def allow(self, count):
+        self.machine.write("../config/sot/tui.toml", f"max_working = {count}\n")
+
+    def tree(self, name):
+        return self.machine.folder / "worktrees" / f"shop-wt-{name}"
+
+    def plan_list(self, text, *args, project=None):
+        return self.machine.run("spawn", str(project or self.project), "--tasks", "-", *args, stdin_text=text)
+
+    def plan(self, name, text, kind="turn", after="", at=0, **fields):
+        when = {"kind": kind, "name": after, "at": at}
+        outcome = self.machine.run_engine_command(
+            "plan_tasks", root=str(self.project), tasks=[{"text": text}], worktree=name, when=when, **fields
+        )
+        assert outcome["good"], outcome
+        return outcome["tasks"] and outcome["tasks"][0]["id"]
+
+    def lines(self):
+        listed = self.machine.ask("tui.fleet")
+        return {line["listed_as"]: line for line in (*listed.get("agents", ()), *listed.get("planned", ()))}
+
+    def states(self):
+        """Return what each task waits for, or its check's state, or else its agent's."""
+
+        def describe(line):
+            if "state" not in line:
+                return line["summary"]
+            check = line["check"] and line["check"]["state"]
+            return line["state"] if check in {None, "after_turn"} else check
+
+        return {name.partition("/")[2]: describe(line) for name, line in self.lines().items() if "/" in name}
+
+    def wait_for(self, **states):
+        until(lambda: self.states().items() >= states.items(), self.states)
+
+    def kill_service(self):
+        self.machine.daemon.kill()
+        self.machine.daemon.wait()
+        self.machine.daemon = None
+
+    def cut_power(self):
+        self.kill_service()
+        for number in (signal.SIGSTOP, signal.SIGSTOP, signal.SIGKILL):
+            for pid in self.machine.pids():
+                with suppress(ProcessLookupError):
+                    os.kill(pid, number)

@@ -1,0 +1,169 @@
+"""Planned tasks in a real service, with real git, and a script as the agent."""
+
+import json
+import os
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from sot_tui.base import paths
+from sot_tui.engine.conditions import judge
+from sot_tui.engine.planned import scheduler
+from sot_tui.work import awaited
+from tests.support.machine import until
+from tests.unattended.night import GATE, git
+
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.timeout(300),
+    pytest.mark.shorten(scheduler, WARM_UP_SECS=1),
+    pytest.mark.shorten(judge, SETTLE_SECS=3),
+    pytest.mark.shorten(awaited, FETCH_SECS=1, GONE_SECS=1),
+]
+
+
+def task_file():
+    return Path(paths.tui_state_folder(os.environ), "tasks.json")
+
+
+def test_tasks_start_in_the_order_of_the_list_as_places_become_free(night, machine):
+    night.plan("a", f"{GATE}; touch a")
+    _, third, _ = (night.plan(name, f"touch {name}") for name in "bcd")
+    night.wait_for(a="working", b="in turn, next", c="in turn")
+    assert machine.run_engine_command("change_task", id=third, step=-1, text="touch edited")["good"]
+    machine.run("despawn", "shop/d")
+    night.wait_for(c="in turn, next")
+    assert [task["listed_as"] for task in machine.list_json()["planned"]] == ["shop/c", "shop/b"]
+    assert not night.tree("c").exists()
+    machine.write("go", "")
+    night.wait_for(a="passed", b="passed", c="passed")
+    assert night.heard()[1:] == ["touch edited", "touch b"]
+    assert git(night.project, "rev-list", "--count", "main") == "1\n"
+
+
+def test_follower_is_held_by_a_failure_and_then_stacked_on_uncommitted_work(night, machine):
+    assert "shop/cp-one-two, after shop/touch-broken" in night.plan_list("- touch broken\n  - cp one two\n")
+    night.wait_for(**{"cp-one-two": "after shop/touch-broken, held: shop/touch-broken failed its check"})
+    machine.run("prompt", "@shop/touch-broken", "mv broken one")
+    night.wait_for(**{"cp-one-two": "passed"})
+    assert git(night.tree("cp-one-two"), "status", "-s") == "?? two\n"
+
+
+@pytest.mark.parametrize("place", ["here", "shell", "server", "nowhere"])
+def test_merge_counts_wherever_it_was_made_and_a_discard_needs_the_user(night, machine, place):
+    night.plan("a", "echo work >a")
+    night.wait_for(a="passed")
+    night.plan("b", "cp a b", "merged", "a")
+    tree, server = night.tree("a"), machine.folder / "server"
+    if place == "here":
+        machine.run("merge", "@shop/a", "--yes", "--commit")
+    else:
+        night.kill_service()
+        git(tree, "add", "a")
+        git(tree, "commit", "-qm", "Work")
+        if place == "server":
+            git(machine.folder, "clone", "-q", night.project, server)
+            git(night.project, "remote", "add", "origin", server)
+            git(night.project, "push", "-qu", "origin", "main", "wt/a")
+        if target := {"server": server, "shell": night.project}.get(place):
+            git(target, "merge", "--squash", "wt/a")
+            git(target, "commit", "-qm", "Squashed")
+        if place != "server":
+            git(night.project, "worktree", "remove", "--force", tree)
+            git(night.project, "branch", "-D", "wt/a")
+        machine.start()
+    if place == "nowhere":
+        night.wait_for(b="held: shop/a was removed, and no merge of it was found")
+        assert "held" in [need["kind"] for need in machine.list_json()["needs_you"]]
+    else:
+        night.wait_for(b="passed")
+        assert (night.tree("b") / "b").read_text() == "work\n"
+
+
+def test_time_that_passed_while_nothing_ran_starts_the_task_once(night, machine):
+    for _ in range(2):
+        night.plan("a", "touch a", "at", at=time.time() + 3600, id="the same plan")
+    night.plan("b", "touch b")
+    night.wait_for(b="passed")
+    night.kill_service()
+    stored = json.loads(task_file().read_text())
+    stored["tasks"][0]["task"]["when"]["at"] -= 7200
+    task_file().write_text(json.dumps(stored))
+    machine.start()
+    night.wait_for(a="passed")
+    assert night.heard() == ["touch b", "touch a"]
+
+
+def test_start_that_is_killed_in_git_or_before_it_is_recorded_runs_once(night, machine):
+    hook = night.project / ".git/hooks/post-checkout"
+    hook.write_text(f"#!/bin/sh\ntouch ~/hooked; {GATE}")
+    hook.chmod(0o755)
+    night.plan("a", "touch a")
+    until((machine.home / "hooked").exists)
+    night.cut_power()
+    while_starting = task_file().read_text()
+    hook.unlink()
+    for _ in range(2):
+        task_file().write_text(while_starting)
+        machine.start()
+        until(lambda: not json.loads(task_file().read_text())["tasks"], night.states)
+        night.wait_for(a="passed")
+        night.kill_service()
+    assert night.heard() == ["touch a"]
+
+
+def test_task_that_cannot_start_keeps_its_text_and_can_be_tried_again(night, machine):
+    task = night.plan("a", "touch a", "at", at=time.time() + 3600)
+    night.tree("a").mkdir(parents=True)
+    machine.run_engine_command("change_task", id=task, when={})
+    night.wait_for(a=f"could not start: {night.tree('a')} is in use")
+    night.tree("a").rmdir()
+    machine.run_engine_command("change_task", id=task)
+    night.wait_for(a="passed")
+
+
+def test_bad_plans_are_refused_whole(night, machine):
+    first = night.plan("a", "touch a", "at", at=time.time() + 3600)
+    night.plan("b", "touch b", "after", "a")
+    cycle = machine.run_engine_command("change_task", id=first, when={"kind": "merged", "name": "b"})
+    assert "cycle" in cycle["sentence"]
+    for text, args, environ, code, cause in (
+        ("- x\ny", (), {}, 2, "line 2"),
+        ("- x\n" * 499, (), {}, 1, "at most 500"),
+        ("- x", ("--when", "after nobody"), {}, 1, "no agent is called"),
+        ("- x", ("--tries", "99"), {}, 2, "up to 10"),
+        ("- x", (), {"CLAUDECODE": "1"}, 1, "person"),
+    ):
+        command = [machine.commands / "sot-tui", "spawn", night.project, "--tasks", "-", *args]
+        result = subprocess.run(
+            command, input=text, env=os.environ | environ, capture_output=True, text=True, check=False
+        )
+        assert (result.returncode, cause in result.stderr) == (code, True), result
+    assert list(night.states()) == ["a", "b"]
+
+
+def test_preview_names_what_would_stop_the_night_and_stores_nothing(night, machine):
+    git(night.project, "config", "sot-tui.setup", "something new")
+    git(night.project, "config", "--unset", "sot-tui.check")
+    plan = machine.run_engine_command(
+        "plan_tasks", root=str(night.project), tasks=[{"text": "x"}], mode="plan", preview=True
+    )
+    assert [warning["topic"] for warning in plan["warnings"]] == ["trust", "mode", "set-up", "check", "machine"]
+    assert plan["tasks"][0]["arguments"] == ["--permission-mode", "plan"]
+    assert not task_file().exists()
+
+
+def test_machine_is_kept_awake_while_a_task_waits_and_not_after_a_kill(night, machine, monkeypatch):
+    script = '#!/bin/sh\nshift 3; touch ~/awake-$1; "$@"; rm ~/awake-$1'
+    machine.write("tools/systemd-inhibit", script).chmod(0o755)
+    monkeypatch.setenv("PATH", f"{machine.home}/tools:{os.environ['PATH']}")
+    machine.stop()
+    machine.start()
+    assert "is kept awake" in night.plan_list(
+        "- x", "--when", time.strftime("%H:%M", time.localtime(time.time() + 9000))
+    )
+    until((machine.home / "awake-cat").exists)
+    night.kill_service()
+    until(lambda: not (machine.home / "awake-cat").exists())

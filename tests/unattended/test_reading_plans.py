@@ -1,0 +1,112 @@
+"""Task lists, start conditions and the agents' settings, as people write them."""
+
+import json
+import time
+import tomllib
+
+import pytest
+
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.base.errors import UsageError
+from sot_tui.fleet.planned.conditions import format_condition, parse_condition
+from sot_tui.fleet.planned.task_list import looks_like_task_list, parse_task_list
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "- a\n  - b\n- c",
+        "\ufeff* a\r\n\t+ b\r\n\r\n* c  \r\n",
+        "# Tonight\n\n1. a\n   1) b\n\n---\n## Later\n2. c\n-\n",
+        "Tonight:\n  - [ ] a\n      - [x] old\n          - [ ] b\n  - [X] done\n    - c",
+        " 9. a\n    - b\n10. c",
+        "•\ta\n\xa0\xa0◦\xa0b\n– c",
+    ],
+)
+def test_nested_item_follows_its_parent(text):
+    assert looks_like_task_list(text)
+    assert parse_task_list(text) == [("a", None), ("b", 0), ("c", None)]
+
+
+def test_indented_lines_and_code_belong_to_their_task():
+    text = "- fix it\n  like this\n\n  ```\n  - old\n    # new\n  ```\n- --force $(id) [b]"
+    assert [task.text for task in parse_task_list(text)] == [
+        "fix it\nlike this\n\n```\n- old\n  # new\n```",
+        "--force $(id) [b]",
+    ]
+    assert not looks_like_task_list("Fix the cart, and mind these points:\n- a\n- b")
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("- a\nand more\n- b", "line 2 .* belongs to no task"),
+        ("- a\n-b", "line 2 .* belongs to no task"),
+        ("- a\n - b", "line 2 .* indentation"),
+        ("- a\n    - b\n  - c", "line 3 .* indentation"),
+        ("- rename these:\n  - a", "line 2 .* part of the item above"),
+        ("- a\n  ```\n- b", "line 1 is not closed"),
+        ("- [x] a", "no open task"),
+    ],
+)
+def test_ambiguous_line_is_named(text, error):
+    with pytest.raises(UsageError, match=error):
+        parse_task_list(text)
+
+
+def evening():
+    return time.mktime((2026, 12, 31, 22, 10, 0, 0, 0, -1))
+
+
+@pytest.mark.parametrize(
+    ("typed", "shown"),
+    [
+        ("", "now"),
+        (" In  Turn", "in turn"),
+        ("after @Shop/tax", "after Shop/tax"),
+        ("after tax merged", "after tax is merged"),
+        ("2am", "at 02:00"),
+        ("at 12:30 AM", "at 00:30"),
+        ("2027-01-05 14:00", "at 2027-01-05 14:00"),
+        ("reset", "when the limit resets"),
+    ],
+)
+def test_condition_is_shown_in_words_that_mean_the_same(typed, shown):
+    condition = parse_condition(typed, evening())
+    assert format_condition(condition, evening()) == shown
+    assert parse_condition(shown, evening()) == condition
+    assert not 0 < condition.at < evening()
+
+
+@pytest.mark.parametrize("typed", ["soon", "at 2", "25:00", "13pm", "after @", "2027-02-30 1:00", "2020-01-01 1:00"])
+def test_unclear_condition_is_refused(typed):
+    with pytest.raises(UsageError):
+        parse_condition(typed, evening())
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_passed_on"),
+    [
+        ('projects."/r".trust_level = "trusted"', True),
+        ('projects."/r".trust_level = "untrusted"', False),
+        ('projects."/".trust_level = "trusted"', False),
+        ("""projects."/r".trust_level = "trusted"\nprojects.'/w."x'.trust_level = "untrusted" """, False),
+        ("damaged [", False),
+    ],
+)
+def test_codex_gets_only_the_trust_that_the_user_gave(tmp_path, settings, is_passed_on):
+    (tmp_path / "config.toml").write_text(settings)
+    arguments = get_adapter("codex").pass_on_trust({"CODEX_HOME": str(tmp_path)}, "/r", ['/w."x'])
+    assert [tomllib.loads(text) for text in arguments[1:]] == [
+        {"projects": {'/w."x': {"trust_level": "trusted"}}}
+    ] * is_passed_on
+
+
+def test_permission_mode_comes_from_the_arguments_then_the_settings(tmp_path):
+    environ, claude = {"CLAUDE_CONFIG_DIR": str(tmp_path), "CODEX_HOME": str(tmp_path)}, get_adapter("claude")
+    assert claude.describe_stops(environ, "/r", ()) is None
+    (tmp_path / "settings.json").write_text(json.dumps({"permissions": {"defaultMode": "plan"}}))
+    assert "approve its plan" in claude.describe_stops(environ, "/r", ())
+    assert claude.describe_stops(environ, "/r", ("--permission-mode=auto",)) == ""
+    assert "asks" in get_adapter("codex").describe_stops(environ, "/r", ())
+    assert get_adapter("codex").describe_stops(environ, "/r", ("-c", 'approval_policy="never"')) == ""
