@@ -6,7 +6,7 @@ import re
 import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.prompting.syntax import begins_with_literal_slash
+from sot_tui.agents.prompting.syntax import begins_with_literal_slash, list_mentions
 
 if TYPE_CHECKING:
     from sot_tui.agents.input_boxes import InputBoxStyle
@@ -52,10 +52,9 @@ def split_into_pastes(text: str, style: InputBoxStyle) -> list[str]:
     """
     if not text:
         raise UntypablePrompt("the prompt is empty")
-    text = _escape_start(text, style)
     if re.search(style.needs_space, text) and not list_slash_command_name_and_alias(text, style):
         text += " "
-    return re.findall(style.piece, text)
+    return _split_start(text, style)
 
 
 def plan_pastes(prompt: ExpandedPrompt, style: InputBoxStyle) -> list[PastedPiece]:
@@ -64,16 +63,24 @@ def plan_pastes(prompt: ExpandedPrompt, style: InputBoxStyle) -> list[PastedPiec
     if not later:
         return [PastedPiece(text) for text in split_into_pastes(first.rstrip(), style)]
     later[-1] = later[-1].rstrip() + " "
-    pieces = [PastedPiece(text) for text in re.findall(style.piece, _escape_start(first, style))]
+    pieces = [PastedPiece(text) for text in _split_start(first, style, rest=" ".join(["image", *later]))]
     for image, text in zip(prompt.images, later, strict=True):
         pieces.append(PastedPiece(shlex.quote(image), is_image=True))
         pieces += map(PastedPiece, re.findall(style.piece, text.removeprefix(" ")))  # the agent adds that space
     return pieces
 
 
-def _escape_start(text: str, style: InputBoxStyle) -> str:
+def _split_start(text: str, style: InputBoxStyle, rest: str = "") -> list[str]:
+    """Split the text with which a prompt begins. Its escape is pasted alone, or a long paste's label would hide it."""
+    return [*filter(None, [_choose_escape(f"{text} {rest}", style)]), *re.findall(style.piece, text)]
+
+
+def _choose_escape(text: str, style: InputBoxStyle) -> str:
+    if begins_with_literal_slash(text):
+        # Claude Code expands no mention after a leading slash. A single word, such as `/dev`, may be a skill.
+        return " " if list_mentions(text) and not re.match(r"/\w+\s", text) else style.before_slash
     if not text.lstrip().startswith("!"):
-        return style.before_slash + text if begins_with_literal_slash(text) else text
+        return ""
     if style.before_bang is None:
         raise UntypablePrompt("it would run a text that starts with ! as a shell command")
-    return style.before_bang + text
+    return style.before_bang

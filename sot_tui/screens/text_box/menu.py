@@ -72,8 +72,8 @@ class CompletionMenu(show.SanitizedTextWidget):
         if below > min(line, _ROWS + _BORDER):
             top = line + 1
         else:
-            title_lines = int(line == field.region.y + 1)  # keep the box's title in view
-            top = max(0, line - title_lines - height)
+            covers_no_text = field.region.y >= height and line - field.region.y <= _ROWS
+            top = max(0, (field.region.y if covers_no_text else line) - height)
         self.absolute_offset = Offset(field.region.x, top)
         self.refresh(layout=True)
 

@@ -74,6 +74,8 @@ class Comparison:
         typed = self.read_turn(count + 1)
         assert sum(part.startswith("image ") for part in sent) >= len(images)
         assert any("TIDY RULES" in part for part in sent) == ("tidy" in text)
+        if sent != typed and [part for part in sent if not re.fullmatch("</?image.*>", part)] == typed:
+            return "framed"
         assert [part.removeprefix("\u2060") for part in sent] == typed
         return "same" if sent == typed else "joiner"
 
@@ -160,13 +162,13 @@ def test_twelve_prompts_arrive_as_if_typed_or_the_user_is_told(machine, set_up, 
 
 @pytest.mark.quick
 @pytest.mark.parametrize("agent", ["claude", "codex"])
-def test_task_with_a_mention_and_an_image_arrives_whole(machine, set_up, agent):
-    api, text = set_up(agent), "compare with @sent/notes.txt in"
+def test_task_with_a_leading_path_a_mention_and_an_image_arrives_whole(machine, set_up, agent):
+    api, text = set_up(agent), "/etc/hosts differs from @sent/notes.txt in"
     write_project(machine.project)
     machine.start()
     machine.run("spawn", "--agent", agent, "--task", text, "--attach", str(write_png(machine.folder / "my shot.png")))
     request = until(lambda: [str(body) for body in list(api.requests) if body.get("tools")], machine.list_json)[0]
-    assert f"'{text} [Image #1]" in request
+    assert f"{text} [Image #1]" in request
     assert ("iVBORw0KGgo" in request, "PELICAN" in request) == (True, agent == "claude")
     target = {"to": "Api-box"}
     offered = machine.run_engine_command("complete_word", target=target, word="/tid")["items"][0]
