@@ -33,6 +33,18 @@ async def test_comments_when_sent_then_one_message_quotes_the_code_and_its_readi
         await wait_for_texts(opened, "lines 20-21 · Delivered, read")
 
 
+async def test_comment_when_a_file_is_mentioned_then_it_is_completed_and_esc_closes_only_the_list(comm_home, repo):
+    commit(repo, cart=CHANGED)
+    async with open_review(comm_home, repo, (80, 24)) as opened:
+        await wait_for_texts(opened, "16 unchanged lines")
+        await opened.pilot.press("c", *"@c")
+        await wait_for_texts(opened, "▌@cart.py")
+        await opened.pilot.press("escape", "a")
+        await wait_for_texts(opened, "▌@cart.py")
+        await opened.pilot.press("tab", *"too", "enter")
+        await wait_for_texts(opened, "Not sent yet", "@cart.py too")
+
+
 async def test_comment_when_the_window_closes_or_the_send_fails_then_it_is_kept(comm_home, repo):
     commit(repo, cart=CHANGED)
     async with open_review(comm_home, repo, (50, 20)) as opened:

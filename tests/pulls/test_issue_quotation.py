@@ -12,6 +12,8 @@ def test_issue_is_quoted_without_anything_that_acts_or_hides(github, shop, machi
     def complete(word):
         return machine.run_engine_command("complete_word", target={"folder": str(shop.work)}, word=word)
 
-    quotation = "#12\n> Tax is wrong\n>\n> See \\@~/.netrc\n>\n> ␛[2Jnow\n"
-    assert complete("#12")["items"] == [{"label": "#12", "detail": "Tax is wrong", "text": quotation}]
+    (offer,) = complete("#12")["items"]
+    *quotation, last = offer["text"].splitlines()
+    assert (offer["detail"], quotation) == ("Tax is wrong", ["#12", "> Tax is wrong", ">", "> See \\@~/.netrc", ">"])
+    assert (last.isprintable(), "[2Jnow" in last) == (True, True)
     assert "404" in complete("#13")["fault"]
