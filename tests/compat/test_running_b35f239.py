@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import time
+from contextlib import closing
 from pathlib import Path
 from uuid import uuid4
 
@@ -12,6 +13,7 @@ import pytest
 
 from tests.answers.scripted_claude import ScriptedClaude, wait_for_file_text
 from tests.compat.release_b35f239 import unpack
+from tests.prompts.conftest import PluginSession
 from tests.support.machine import AgentInRow, until
 
 pytestmark = pytest.mark.e2e
@@ -56,6 +58,19 @@ def test_plugin_when_the_release_installed_it_then_it_takes_prompts(machine, old
             assert wait_for_file_text(log) == "prompted: one\nprompted: two\n"
         finally:
             claude.kill()
+
+
+def test_waiting_prompt_when_the_release_runs_again_then_it_is_paused_and_a_new_one_is_refused(machine, old_commands):
+    machine.start()
+    with closing(PluginSession(machine)) as session:
+        fields = {"to": session.line, "text": "later", "when": {"kind": "at", "at": time.time() + 3600}}
+        assert machine.run_engine_command("send_prompt", **fields)["good"]
+        machine.stop()
+        machine.commands = old_commands
+        machine.start()
+        assert "a newer sot-tui" in session.wait_until_paused()
+        assert "unknown field 'when'" in str(machine.ask("tui.do", command="send_prompt", fields=fields))
+        assert (session.queue()["count"], session.has_received_nothing()) == (1, True)
 
 
 def test_hook_server_when_asked_as_by_the_released_plugin_then_it_answers_in_its_format(machine):

@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 import zipfile
 from io import BytesIO
 from pathlib import Path
@@ -115,6 +116,15 @@ def test_answer_when_the_ssh_session_there_runs_below_an_agent_then_that_machine
     atlas.set_login(CLAUDECODE="1")
     assert "only a person" in laptop("answer", need["id"], "1", code=1).stderr
     assert not hook.has_finished()
+
+
+@pytest.mark.usefixtures("claude")
+def test_prompt_when_it_has_a_condition_then_it_waits_on_that_machine(atlas, laptop):
+    until(lambda: atlas.ask("tui.fleet")["sessions"])
+    when = time.strftime("at %H:%M", time.localtime(time.time() + 7200))
+    assert when in laptop("prompt", "api@atlas", "--when", when, "hello").stdout
+    (line,) = json.loads(laptop("list", "--json").stdout)["sessions"]
+    assert len(line["waiting_prompts"]) == 1
 
 
 def test_listings_when_a_machine_is_down_then_they_say_so_and_never_report_calm(atlas, laptop):

@@ -108,7 +108,8 @@ class AutoContinuer:
         status = agent.status(now)
         # A turn can fail again so quickly that the state is never seen to change.
         changed_at = max(status.since or 0.0, agent.evidence.session.turn_started)
-        if agent.queue.continuation or agent.stuck_queue or changed_at <= record.handled_at:
+        is_unreachable = agent.stuck_queue and agent.queue.due_prompts
+        if agent.queue.continuation or is_unreachable or changed_at <= record.handled_at:
             return
         if status.state is State.DONE or agent.evidence.session.finished > record.handled_at:
             if record.handled_at:

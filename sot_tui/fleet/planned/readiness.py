@@ -57,7 +57,7 @@ def has_unattended_work(fleet: Fleet, now: float, *, counts_running: bool) -> bo
     """Return whether a task or prompt can start without the user or, with `counts_running`, work goes on."""
     waits = [task.when for task in fleet.planned.values() if not task.held_since]
     waits += [prompt.when for queue in fleet.queues.values() for prompt in queue.prompts if prompt.when.kind]
-    if any(not when.folder for when in waits):
+    if any(not when.folder for when in waits) or any(queue.continuation for queue in fleet.queues.values()):
         return True
     agents = get_roster(fleet) if waits or counts_running else ()
     return any(

@@ -1,6 +1,9 @@
 """Real agents that meet a limit or an outage, or are interrupted, while prompts are queued for them."""
 
+import os
+import signal
 import time
+from contextlib import suppress
 
 import pytest
 
@@ -46,6 +49,25 @@ def test_limit_with_three_prompts_queued_and_a_killed_service_then_all_arrive_on
     told, *rest = one.api.prompts()
     assert "limit has reset" in told if agent == "claude" and not settings else told == "continue"
     assert (rest, one.api.prompts("limit")) == ([*QUEUED, "fourth"], ["the task"])
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex"])
+def test_reboot_during_a_limit_loses_neither_the_continue_nor_a_waiting_prompt(machine, subscribe, agent):
+    machine.write("../config/sot/tui.toml", "auto_continue = true")
+    one = PromptedAgent(machine, subscribe, agent, "row")
+    begin_turn(one, "first")
+    one.api.plan.used, one.api.plan.resets = 100, int(time.time()) + 40
+    one.api.replies_allowed.set()
+    one.terminal.wait_for_state("limited", "then continues", needs_you=None)
+    one.prompt("--when", "when the limit resets", "second")
+    for pid in (machine.daemon.pid, *set(machine.pids()) - {os.getpid()}):
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+    one.kill_engine()
+    until(lambda: not one.api.plan.is_exhausted())
+    one.wait_for_prompt("second")
+    one.wait_until_idle()
+    assert (one.api.prompts(), one.api.prompts("limit")) == (["continue", "first", "second"], ["the task"])
 
 
 @pytest.mark.parametrize(("agent", "outage"), [("codex", OVERLOADED), ("codex", CUT), ("claude", OVERLOADED)])
