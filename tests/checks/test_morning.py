@@ -96,9 +96,9 @@ def test_one_key_shows_a_failure_and_another_sends_it_to_the_agent(shop, machine
 
 
 @pytest.mark.usefixtures("machine")
-def test_choice_in_the_projects_question_starts_the_checks(shop, open_dashboard):
+def test_choice_in_the_projects_question_starts_the_checks_and_a_merge_offers_what_passed(shop, open_dashboard):
     shop.choose(check_turns=False)
-    shop.add("a", {"a": "x\n"})
+    shop.project.save(shop.add("a", {"loose": "x\n"}), {"committed": "x\n"})
     shop.report("a")
     window = open_dashboard(80, 24)
     window.wait_for_text("1 done")
@@ -107,6 +107,8 @@ def test_choice_in_the_projects_question_starts_the_checks(shop, open_dashboard)
     window.wait_for_text("● also after each turn")
     window.click("Accept")
     window.wait_for_text("check passed")
+    window.press("M")
+    window.wait_for_text("● commit first")
 
 
 def test_long_pause_at_an_open_dashboard_is_an_absence_until_the_next_key():

@@ -10,6 +10,7 @@ from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log, on_change, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests
+from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, hub, replay, server
@@ -34,6 +35,8 @@ from sot_tui.wake import passthrough
 from sot_tui.wire import client as socket_client
 from sot_tui.wire.machines import stored, untrusted
 from sot_tui.work import changes, diff, project
+from sot_tui.work.checks import changed_tests
+from sot_tui.work.merge import passed_trees
 from sot_tui.work.pulls import feedback, query
 from sot_tui.work.working_copy import teardown
 
@@ -80,7 +83,10 @@ LIMITS = {
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
-    "Output of a merge in the dashboard": [project.KEPT_OUTPUT_LINES, project.KEPT_OUTPUT_BYTES],
+    "Checks at a time": [check_jobs.MAX_RUNNING],
+    "Days for which a pass is reused": [passed_trees.KEEP_DAYS],
+    "Changed tests that a check names": [changed_tests.MAX_NAMES],
+    "Output of a merge or check in the dashboard": [project.KEPT_OUTPUT_LINES, project.KEPT_OUTPUT_BYTES],
     "Teardown of a worktree": [teardown.TIMEOUT_S],
     "Finished merges in the queue": [merge_queue.MAX_FINISHED_MERGES],
     "Builds of a queued merge whose target keeps moving": [execution.MAX_ATTEMPTS],

@@ -106,6 +106,7 @@ class MergePreview:
     """The same, if the uncommitted work of every agent in the queue is committed first."""
     has_edits_since_failed_check: bool = False
     """The last check or set-up failed on this commit, and the uncommitted files have changed since."""
+    passed_with_uncommitted_files: bool = False
     ignored_files: tuple[str, ...] = ()
     """The ignored files that keep the worktree unless the user agrees to delete them."""
     files: tuple[UncommittedFile, ...] = ()

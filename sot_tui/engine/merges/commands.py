@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine import event_log
+from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import (
     CancelMerges,
     CommandOutcome,
@@ -61,10 +62,21 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         files=command.files,
     )
     annotated = [
-        replace(preview, has_edits_since_failed_check=await _has_edits_since_failed_check(context, preview))
+        replace(
+            preview,
+            has_edits_since_failed_check=await _has_edits_since_failed_check(context, preview),
+            passed_with_uncommitted_files=_has_passed_with_uncommitted_files(context, preview),
+        )
         for preview in previews
     ]
     return MergePreviews(tuple(annotated))
+
+
+def _has_passed_with_uncommitted_files(context: CommandContext, preview: MergePreview) -> bool:
+    agent, shown = get_roster(context.core.fleet).find(preview.agent), preview.shown
+    record = context.get(CheckStore).records.get(agent.id) if agent else None
+    # While it is checked again on a newer base, the details are still those of the pass.
+    return bool(record and shown and record.details.has_passed and record.details.inputs.files == shown.uncommitted)
 
 
 async def _has_edits_since_failed_check(context: CommandContext, preview: MergePreview) -> bool:

@@ -87,7 +87,9 @@ class ProjectDialog(YesNoDialog[bool]):
                         show.SanitizedTextWidget(show.make_sanitized_content(label), classes="project-label"), field
                     )
                 if self._question.checks_turns is not None:
-                    heading = show.SanitizedTextWidget(show.make_sanitized_content("Checks"), classes="project-label")
+                    heading = show.SanitizedTextWidget(
+                        show.make_sanitized_content("Run check"), classes="project-label"
+                    )
                     yield Horizontal(heading, self._when)
             with Horizontal(id="project-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="project-back")

@@ -63,8 +63,10 @@ class MergeProposal:
                 self.method = MERGE
             # Uncommitted files may be the user's own, or scratch files, so they are left out unless the merge is
             # pointless without them: an agent has nothing else, or has edited files since this commit failed the check.
+            # Work that passed its check with them is merged as it passed.
             self.commits_leftovers = not self.has_commits or any(
                 merge.preview.has_edits_since_failed_check
+                or merge.preview.passed_with_uncommitted_files
                 or (merge.shown.uncommitted and not merge.description.has_commits)
                 for merge in self.planned_merges
             )

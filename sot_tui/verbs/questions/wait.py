@@ -42,6 +42,7 @@ Examples:
 Usage: sot-tui wait @AGENT [--done | --check | --reply ID] [--timeout SECS] [--json]
 
 The defaults are --done and 600 seconds; --timeout 0 checks once. Waiting disturbs nobody and marks no message as read.
+--check also waits for the tries, and fails unless the work passed or there is none.
 Exit codes: 0 answered or done; 1 ended, failed or unanswered; 4 blocked (it prints what the agent asks); 124 timed out.
 """
 

@@ -136,7 +136,9 @@ class TurnCheck:
         summary = "" if state is CheckState.PASSED else sanitize_line(summary or message, _SUMMARY_CHARS)
         return CheckReport(
             self._check._replace(state=state, summary=summary),
-            self._details._replace(message=message, fix_prompt=prompt, output=self._read_output()),
+            self._details._replace(
+                message=message, fix_prompt=prompt, output=self._read_output(), has_passed=state is CheckState.PASSED
+            ),
         )
 
     def _read_output(self) -> tuple[str, ...]:

@@ -34,6 +34,7 @@ class CheckDetails(NamedTuple):
     """The first merged tree that failed since the last pass, and in `failed_base` what it was merged with."""
     failed_base: str = ""
     changed_tests: tuple[str, ...] = ()
+    has_passed: bool = False
 
 
 class CheckReport(NamedTuple):

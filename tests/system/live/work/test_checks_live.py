@@ -4,9 +4,11 @@ import os
 import signal
 import subprocess
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
+from sot_tui.base import paths
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.checks.workshop import request_tries, wait_for_check
@@ -14,6 +16,11 @@ from tests.support.machine import until
 from tests.system.live.prompted_agent import PromptedAgent
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
+
+
+def make_first_commit(machine):
+    identity = ("-c", "user.name=Ann", "-c", "user.email=ann@example.com")
+    subprocess.run(["git", *identity, "commit", "-qm", "Start", "--allow-empty"], cwd=machine.project, check=True)
 
 
 def reboot(machine):
@@ -29,8 +36,7 @@ def reboot(machine):
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_failure_goes_back_once_across_a_reboot_and_a_killed_service(machine, set_up, agent, tmp_path):
-    identity = ("-c", "user.name=Ann", "-c", "user.email=ann@example.com")
-    subprocess.run(["git", *identity, "commit", "-qm", "Start", "--allow-empty"], cwd=machine.project, check=True)
+    make_first_commit(machine)
     gate, work = tmp_path / "gate", machine.project / "work"
     check = f"until [ -e {gate} ]; do sleep 0.05; done; ! grep -s FAILED work"
     question.save_answer(str(machine.project), ProjectRecipe(check=check))
@@ -55,3 +61,15 @@ def test_failure_goes_back_once_across_a_reboot_and_a_killed_service(machine, se
     reboot(machine)
     until(lambda: (line := one.line()) and line["check"] and line["check"]["commit"] == passed.commit, one.describe)
     assert ["> FAILED test_tax" in text for text in one.texts()] == [False, True]
+
+
+def test_turn_in_another_terminal_is_pushed_with_its_check_and_not_by_its_hook(machine, topic, session):
+    make_first_commit(machine)
+    question.save_answer(str(machine.project), ProjectRecipe(check="! cat work"), check_turns=True)
+    agent = session("claude")
+    (machine.project / "work").write_text("FAILED test_tax\n")
+    agent.submit_prompt("round the tax")
+
+    log = Path(paths.events_log_path(os.environ))
+    until(lambda: topic.bodies and "with its check" in log.read_text(), log.read_text)
+    assert topic.bodies == ["Check failed. FAILED test_tax. Hello from the stand-in."]
