@@ -7,6 +7,7 @@ from sot_tui.agents import arguments
 from sot_tui.agents.doors import file_edits, request_form
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
+from sot_tui.base.git.check import MAX_TRIES
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log, on_change, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests
@@ -83,6 +84,7 @@ LIMITS = {
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
+    "Tries of a task": [MAX_TRIES],
     "Checks at a time": [check_jobs.MAX_RUNNING],
     "Days for which a pass is reused": [passed_trees.KEEP_DAYS],
     "Changed tests that a check names": [changed_tests.MAX_NAMES],

@@ -19,8 +19,6 @@ from sot_tui.engine.checks.jobs import CheckJobs
 from sot_tui.engine.checks.lapses import LapseDetector
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
 from sot_tui.engine.features import add_service
-from sot_tui.engine.git.commands import ProjectListeners
-from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import SHARED_TICK_SECS, wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -74,9 +72,12 @@ class CheckService:
         self._went_idle: set[str] = set()
         """Agents without a transcript whose turn has just ended. Their state may not show that they had one."""
         self._round = asyncio.Lock()
-        core.get(ProjectListeners).append(self._note_project_change)
 
-    def _note_project_change(self) -> None:
+    def note_possible_edits(self, folder: str) -> None:
+        if self._store.records:
+            self._stirred_folders.add(folder)
+
+    def note_project_change(self) -> None:
         self._places = {}
         self._store.changed.set()
 
@@ -115,7 +116,6 @@ class CheckService:
         await core.get(TerminalServices).checked.wait()
         if store.records or store.requests:
             await core.get(create_session_watcher).rescan_and_wait()
-        unsubscribe = core.get(GitStatusService).subscribe_to_snapshots(lambda path, _: self._stirred_folders.add(path))
         listener = asyncio.create_task(self._listen_to_turns())
         try:
             while True:
@@ -128,7 +128,6 @@ class CheckService:
                 else:
                     await store.changed.wait()
         finally:
-            unsubscribe()
             listener.cancel()
             await self._jobs.close()
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 from functools import partial
 
 from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import (
     AnswerProjectQuestion,
     CancelReview,
@@ -32,13 +32,6 @@ from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.work.working_copy import question
-
-
-class ProjectListeners(list[Callable[[], None]]):
-    """What to call after the user has saved a project's settings."""
-
-    def __init__(self, _: object) -> None:
-        super().__init__()
 
 
 @command_handler(RefreshGitStatus, rescan=False)
@@ -121,7 +114,6 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
         )
     except (SotError, OSError) as error:
         return command.build_failure(describe_error(error))
-    for listener in context.get(ProjectListeners):
-        listener()
+    context.get(CheckService).note_project_change()
     done = f"{'Saved' if command.answer else 'Did not change'} the settings of {os.path.basename(command.folder)}"
     return CommandOutcome(good=True, sentence="; ".join((done, *warnings[:1])))

@@ -11,6 +11,7 @@ from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
+from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
 from sot_tui.engine.home.home_scan import MessageFolderScanner
@@ -193,6 +194,7 @@ class GitStatusService:
         if folder not in self._folders or (previous and snapshot.at < previous.at <= self._core.home.clock.now()):
             return
         self.snapshots[folder] = snapshot
+        self._core.get(CheckService).note_possible_edits(folder)
         self._request_conflict_forecast(snapshot if snapshot.work_tree.common else previous or snapshot)
         self._unpublished.add(folder)
         if folder == self.selected or len(self._pending_folders) < _MANY_FOLDERS:
