@@ -15,6 +15,7 @@ from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, hub, replay, server
+from sot_tui.engine.limits import auto_continue
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import search
 from sot_tui.engine.merges import execution, queue as merge_queue
@@ -45,6 +46,7 @@ PAGE = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20}
 LIMITS = {
     "Prompt": [prompt_commands.PROMPT_CHARS],
+    "Retries after an overload or a lost connection": [auto_continue.MAX_RETRIES, auto_continue.FIRST_RETRY_SECS],
     "Queued prompts": [queues.MAX_PROMPTS, queues.MAX_CHARS],
     "Extra arguments for an agent": [arguments.MAX_BYTES],
     "Request from an agent": [request_form.MAX_OPTIONS, request_form.MAX_CHARS],
