@@ -85,7 +85,11 @@ class ActionAvailability:
         selection = self._selection
         if name not in planned.ACTION_LABELS:
             return []
-        lines = selection.marked_or_selected_entries if name in _FOR_MARKED else [selection.selected_entry]
+        lines = (
+            selection.marked_or_selected_entries
+            if name in _FOR_MARKED and selection.marked_entries
+            else [selection.selected_entry]
+        )
         tasks = [line for line in lines if line and line.agent.planned]
         return tasks if len(tasks) == len(lines) else []
 
