@@ -22,6 +22,7 @@ TABLE = AgentDefinition(
     folder_variable="CLAUDE_CONFIG_DIR",
     conversation="projects/*/{id}.jsonl",
     app="claude-code",
+    allow_reading=("--allowedTools", "Read(/{folder}/**)"),
     reports_done=True,
     format_1_prompt="/sot-session-start",
     turn_over=r"^\d+ .* still running$",

@@ -161,6 +161,8 @@ class AgentDefinition(NamedTuple):
     """The key under which the transcript records the permission mode."""
     allow_unchecked: str = ""
     """The option that makes the least strict mode available without entering it."""
+    allow_reading: Argv = ()
+    """Arguments that let it read the files in `{folder}` without asking, if it would ask."""
     farewell: str = ""
     """For agents that never report their conversation: a pattern that captures the id printed on exit."""
     private_server: str = ""

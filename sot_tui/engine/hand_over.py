@@ -18,6 +18,7 @@ from sot_tui.engine.rows.row import TerminalPhase
 from sot_tui.engine.upgrade import restart
 from sot_tui.fleet.merges import count_pending_merges
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.reviews import RUNNING
 from sot_tui.setup import services
 from sot_tui.wire import daemon_lock, endpoints
 
@@ -68,6 +69,8 @@ def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
     return (
         fleet.away
         or bool(fleet.planned)
+        or bool(fleet.hand_overs)
+        or any(review.state == RUNNING for review in fleet.reviews.values())
         or count_agents_needing_daemon(fleet, now) > 0
         or count_pending_merges(fleet.merges) > 0
     )

@@ -20,6 +20,7 @@ from sot_tui.fleet.status.attention import (
     sort_agents,
 )
 from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.status.reviews import review_as_json
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import MailCountStatus, RegistryLockPhase
 
@@ -110,6 +111,7 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "session": session and _serialize_session(session),
         "usage": session and usage.serialize_usage(session.usage, now),
         "check": check_as_json(get_check_to_show(agent, now)),
+        "review": review_as_json(fleet.reviews.get(agent.work_folder)) if fleet.reviews and agent.is_local else None,
         "limited_until": _format_timestamp(verdict.until or None),
         "repo": agent.repo or None,
         "root": agent.root or None,

@@ -23,6 +23,7 @@ from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet import from_registry, session_matching, snoozes, unopened_mail, wake_reasons
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.reviews import read_reviews
 from sot_tui.fleet.values import (
     STUCK_LOCK_SECS,
     Fleet,
@@ -177,7 +178,12 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
         checks, check_error = {}, error.message
     if checks and endpoints.find_running_engine(home, environ):  # only an engine notices that a result has lapsed
         scanned = scanned._replace(checks=checks)
+    try:
+        scanned, review_error = scanned._replace(reviews=read_reviews(home, environ)), ""
+    except UnreadableError as error:
+        review_error = error.message
     errors = {
+        "reviewers": review_error,
         "checks": check_error,
         "planned tasks": task_error,
         "prompts": queue_error,

@@ -483,6 +483,8 @@ class Fleet(NamedTuple):
     """The tasks that wait to start, by id."""
     checks: Mapping[str, WorkCheck] = MappingProxyType({})
     """By `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""
+    hand_overs: Mapping[str, str] = MappingProxyType({})
+    """The successor's key for each terminal whose agent is being replaced."""
     reviews: Mapping[str, AgentReview] = MappingProxyType({})
     """The reviews that were requested from agents, by work folder."""
     absence: Absence = Absence()

@@ -46,7 +46,8 @@ class KeyContext(Enum):
     DETAILS = "in the details"
     RENAME = "while you edit a name or note"
     THEME = "while you choose a theme"
-    ACCOUNT = "while you choose an account"
+    ACCOUNT = "while you choose an account or a successor"
+    HAND_OVER = "when you hand work over"
     MACHINES = "in the list of machines"
     ADD_MACHINE = "while you name a machine to add"
     HELP = "in the help"
@@ -75,6 +76,7 @@ DIALOGS = frozenset(
         KeyContext.SEND_WHEN,
         KeyContext.THEME,
         KeyContext.ACCOUNT,
+        KeyContext.HAND_OVER,
         KeyContext.MACHINES,
         KeyContext.ADD_MACHINE,
         KeyContext.QUEUE,
@@ -95,6 +97,7 @@ TYPING = frozenset(
 )
 """Contexts in which a text field has focus: keys insert text, except those that end the input."""
 WITH_TEXT_FIELD = TYPING | {
+    KeyContext.HAND_OVER,
     KeyContext.COMPOSE,
     KeyContext.NEW_AGENT,
     KeyContext.ANSWER,

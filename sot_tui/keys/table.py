@@ -102,7 +102,14 @@ _ACTIONS = (
     UserAction(
         KeyContext.AGENTS, "move_down", ("J",), "down", "Move a planned task down.", writes=True, gives_way=True
     ),
-    UserAction(KeyContext.AGENTS, "account", ("U",), "account", "Move it to another account. Asks first.", writes=True),
+    UserAction(
+        KeyContext.AGENTS,
+        "account",
+        ("U",),
+        "hand over",
+        "Hand its work to another account, agent or conversation. Asks first.",
+        writes=True,
+    ),
     UserAction(
         KeyContext.AGENTS, "queue", ("Q",), "queue", "Edit, reorder, remove, pause or resume its queued prompts."
     ),
@@ -416,8 +423,26 @@ _ACTIONS = (
     UserAction(KeyContext.MACHINES, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.ADD_MACHINE, "accept", ("enter",), "add", "Connect to it, and add it."),
     UserAction(KeyContext.ADD_MACHINE, "back", ("escape",), "cancel", "Add nothing."),
-    UserAction(KeyContext.ACCOUNT, "accept", ("enter",), "choose", "Choose this account."),
-    UserAction(KeyContext.ACCOUNT, "back", ("escape",), "cancel", "Keep the account it has."),
+    UserAction(KeyContext.ACCOUNT, "accept", ("enter",), "choose", "Choose this account or agent."),
+    UserAction(KeyContext.ACCOUNT, "back", ("escape",), "cancel", "Close; nothing changes."),
+    UserAction(
+        KeyContext.HAND_OVER,
+        "send",
+        ("ctrl+s",),
+        "hand over",
+        "End the agent, and start its successor.",
+        writes=True,
+        gives_way=True,
+    ),
+    UserAction(
+        KeyContext.HAND_OVER,
+        "back",
+        ("escape",),
+        "cancel",
+        "Close; an edited prompt is kept as a draft.",
+        gives_way=True,
+    ),
+    UserAction(KeyContext.HAND_OVER, "open_editor", ("ctrl+o",), "editor", _EDITOR, gives_way=True),
     UserAction(KeyContext.REMOTE_TERMINAL, "messages", ("m",), "messages", "Read this agent's messages."),
     UserAction(KeyContext.REMOTE_TERMINAL, "back", ("escape",), "back", "Go back."),
     UserAction(KeyContext.EVENTS, "filter", ("slash",), "filter", "Filter the log: any text, kind:mail, !not."),

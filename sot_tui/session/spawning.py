@@ -385,11 +385,16 @@ def _build_create_terminal_request(plan: SpawnPlan, request: SpawnRequest) -> di
 
 
 def _format_duplicate_terminal_error(project: Project, row: DaemonTerminalInfo) -> str:
-    handle_suffix = f", @{row.handle}" if row.handle else ""
+    return f"sot-tui spawn: {explain_occupied_folder(project.root, row.label, row.id, row.handle)}"
+
+
+def explain_occupied_folder(root: str, label: str, row: str, handle: str) -> str:
+    handle_suffix = f", @{handle}" if handle else ""
     return (
-        f"comm-spawn.sh: REFUSING: {project.root} already has the workspace '{row.label}' "
-        f"(terminal {row.id}{handle_suffix}); a second session on one "
-        "repository works in a worktree: comm-worktree-new.sh"
+        f"{root} already has the agent '{label}' (terminal {row}{handle_suffix}). "
+        "For a second agent: sot-tui worktree-new NAME. "
+        f"For a second opinion: sot-tui review @{handle or row}. "
+        "To hand the work over: U in the dashboard"
     )
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, ListFolders
+from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents, HandOverWork, ListFolders
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.limits.test_limit_rules import HIT, fleet_of
@@ -21,3 +21,28 @@ async def test_key_when_read_only_then_it_says_so_and_asks_nothing(key):
         await opened.until(lambda: "Only looking" in opened.screen_text())
         assert app.screen is opened.nav
         assert not any(isinstance(one, ChangeAccount | ContinueStoppedAgents | ListFolders) for one in client.commands)
+
+
+async def test_hand_over_when_cancelled_or_refused_then_the_edited_prompt_is_kept():
+    client = FakeClient(
+        fleet()._replace(agents={}, mail={}, rows={"r0": fleet_of(HIT).rows["r0"]._replace(is_agent=True)})
+    )
+    client.answers[HandOverWork] = CommandOutcome(good=False, sentence="The disk is full")
+    app = SotApp(client)
+    async with app.run_test(size=(50, 20)) as pilot:
+        opened = OpenDashboard(None, client, app, pilot)
+
+        async def press_at(text, *keys):
+            await opened.until(lambda: text in opened.screen_text(), text)
+            await pilot.press(*keys)
+
+        for typed, key in (("a", "escape"), ("b", "ctrl+s")):
+            await opened.until(lambda: app.screen is opened.nav)
+            await press_at("r0", "U")
+            await press_at("a fresh conversation", "down", "enter")
+            await press_at("To OpenAI", typed, key)
+            await opened.until(lambda: client.drafts)
+        await press_at("The disk is full")
+        (command,) = (command for command in client.commands if isinstance(command, HandOverWork))
+        assert (command.agent, command.prompt) == ("codex", "Take over. Read /notes.mdab")
+        assert [draft.text for draft in client.drafts.values()] == [command.prompt]

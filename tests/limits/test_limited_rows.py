@@ -116,7 +116,7 @@ def test_move_all_when_one_went_on_while_the_person_was_asked_then_it_is_not_sto
     terminal = open_dashboard(120, 40)
     until(lambda: terminal.text().count("Limited") >= 3, terminal.text)
     terminal.press("U")
-    terminal.wait_for_text("Account for")
+    terminal.wait_for_text("Account work")
     terminal.press("Enter")
     terminal.wait_for_text("Move all 3")
     busy.type("continue\r")

@@ -144,6 +144,9 @@ def test_listings_when_a_machine_is_down_then_they_say_so_and_never_report_calm(
 def test_spawn_on_a_machine_then_that_machine_judges_the_folder(atlas, laptop):
     assert "atlas: " in laptop("spawn", "atlas:missing", "--agent", "none", code=1).stderr
     assert "On atlas: started" in laptop("spawn", "atlas:api", "--agent", "none").stdout
+    refusal = laptop("spawn", "atlas:api", "--agent", "none", code=1).stderr
+    name = refusal.partition("sot-tui review ")[2].partition(". ")[0]
+    assert "No review is running" in laptop("review", f"{name}@atlas", "--cancel", code=1).stderr
     (atlas.home / "web").mkdir()
     laptop("--on", "atlas", "spawn", f"{os.environ['HOME']}/web", "--agent", "none")  # as the shell expands ~/web
     (atlas.home / "docs").mkdir()

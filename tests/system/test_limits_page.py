@@ -15,7 +15,8 @@ from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
 from sot_tui.engine.control import connection, hub, replay, server
-from sot_tui.engine.limits import auto_continue
+from sot_tui.engine.git import reviewers
+from sot_tui.engine.limits import auto_continue, hand_over_notes, successors
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import search
 from sot_tui.engine.merges import execution, queue as merge_queue
@@ -40,6 +41,7 @@ from sot_tui.work import changes, diff, project
 from sot_tui.work.checks import changed_tests
 from sot_tui.work.merge import passed_trees
 from sot_tui.work.pulls import feedback, query
+from sot_tui.work.review import findings, reviewer_run
 from sot_tui.work.working_copy import teardown
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"
@@ -85,6 +87,12 @@ LIMITS = {
     "Uncommitted changes": [changes.MAX_TOTAL_BYTES, changes.MAX_FILES],
     "Diff": [diff.MAX_LINES, diff.MAX_PATCH_CHARS],
     "Files shown of such a diff": [diff._MAX_PATHSPECS],
+    "Prompt of a reviewer": [findings.MAX_PROMPT_DIFF_CHARS, reviewers.MAX_TASK_CHARS],
+    "Findings of a review": [findings.MAX_FINDINGS, findings.MAX_FINDING_CHARS],
+    "Run of a reviewer": [reviewer_run.TIMEOUT_SECS, reviewer_run.MAX_OUTPUT_BYTES],
+    "Reviews at once": [reviewers.MAX_RUNNING],
+    "Notes for a successor": [hand_over_notes.MAX_CONVERSATION_CHARS, hand_over_notes.MAX_FILES],
+    "Start of a successor": [successors.START_SECS],
     "Line in a diff": [diff_view._MAX_LINE_CHARS],
     "Tries of a task": [MAX_TRIES],
     "Checks at a time": [check_jobs.MAX_RUNNING],

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome
+from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
@@ -40,3 +40,34 @@ class ChangeAccount(
 
     row: str
     account: str
+
+
+@frozen
+class HandOverPlan(ResultWithErrorField):
+    successors: tuple[str, ...] = ()
+    """The keys of the agents that can take over."""
+    prompt: str = ""
+    notes: str = ""
+    """The path of the file that the prompt points to. It is written by `HandOverWork`."""
+    fault: str = ""
+
+
+@frozen
+class PlanHandOver(UsesCallerEnvironment, Command[HandOverPlan], name="plan_hand_over", access=READS):
+    """Return the agents that can take over a terminal's work, and a first prompt for them."""
+
+    row: str
+
+
+@frozen
+class HandOverWork(
+    UsesCallerEnvironment, Command[CommandOutcome], name="hand_over", access=USER_ONLY, if_refused="nothing was changed"
+):
+    """Begin to replace a terminal's agent with another, or with a fresh conversation. The event log has the result."""
+
+    row: str
+    agent: str
+    prompt: str = ""
+    """Empty for the plan's."""
+    notes: str = ""
+    """The plan's. If given, the command is refused once the agent has been restarted."""

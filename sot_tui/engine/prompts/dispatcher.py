@@ -32,6 +32,7 @@ from sot_tui.engine.prompts.routes import PromptRouter
 from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, PromptQueueWorker
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.hand_over_journal import HandOverJournal
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import labels
@@ -78,6 +79,7 @@ class PromptDispatcher:
         self._core, self._clock, self._work = core, core.home.clock, core.pool.run
         self._sessions, self._drafts = core.get(create_session_watcher), core.get(open_window_store)
         self._terminals = core.get(TerminalServices)
+        self._hand_overs = core.get(HandOverJournal)
         self._queues = PromptQueueStore(core)
         self._changed, self._running = asyncio.Event(), asyncio.Event()
         self.plugins = ClaudePluginConnections(self._changed.set)
@@ -89,6 +91,7 @@ class PromptDispatcher:
         """Deliver queued prompts until cancelled."""
         rows = await self._terminals.wait_for_rows()
         await self._queues.load()
+        await self._hand_overs.load()
         self._rows, self._routes = rows, PromptRouter(self._core, rows, self._sessions, self.plugins, self._work)
         stop_listening = self._core.subscribe_to_changes(self._changed.set)
         try:
@@ -310,7 +313,9 @@ class PromptDispatcher:
             runner.wake.clear()
             stepped, runner.stepped, pause = runner.stepped, asyncio.Event(), RETRY_SECS
             try:
-                if runner.agent and self._rows.has_finished_startup_checks:
+                if self._hand_overs.holds_back(parse_terminal_id(key), self._queues.queues[key].prompts[0]):
+                    self._queues.set_waiting_reason(key, "it is being handed over", "")
+                elif runner.agent and self._rows.has_finished_startup_checks:
                     last_seen = self._clock.monotonic()
                     await self._discard_replaced_agent_queue(key, await self._read_agent_instance_id(runner.agent))
                     pause = await runner.worker.deliver_next_prompt_if_ready(runner.agent)

@@ -313,7 +313,7 @@ def _prepare_checkout(row: Row, environ: Mapping[str, str], *, resumes: bool) ->
     with suppress(SotError):  # where git fails, the user needs a terminal all the more
         if copy := find_working_copy(row.cwd):
             return copy.build_environment(environ), () if row.beside else setup_command.build_command_prefix(row.root)
-        if row.agent != catalog.SHELL.key and not (resumes or row.past):
+        if row.agent != catalog.SHELL.key and not (resumes or row.past or row.run):  # a successor inherits the work
             earlier_changes.record_earlier_changes(row.root)
     return None, ()
 

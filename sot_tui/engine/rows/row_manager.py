@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
+from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.comm import names, registry
 from sot_tui.engine.command_types.rows import ResumeCommandLine
 from sot_tui.engine.rows import capsule_start, environment_origin, launch, row_handles, start_checks
@@ -281,7 +282,7 @@ class RowManager(CapsuleManager):
         await self._close_side_shells(row.id)
         return TerminalRemoved(row)
 
-    async def stop_agent(self, key: str, reason: str) -> Row | TerminalRequestRefused:
+    async def stop_agent(self, key: str, reason: str, *, keeps_shells: bool = False) -> Row | TerminalRequestRefused:
         """Stop an agent but keep its terminal (row) in the list."""
         if (managed := self._find_managed_terminal(key)) is None:
             return _build_unknown_terminal_refusal(key)
@@ -291,7 +292,8 @@ class RowManager(CapsuleManager):
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
                 )
-        await self._close_side_shells(managed.row.id)
+        if not keeps_shells:
+            await self._close_side_shells(managed.row.id)
         return managed.row
 
     async def _close_side_shells(self, beside: str) -> None:
@@ -343,6 +345,26 @@ class RowManager(CapsuleManager):
                     "persist_failed", f"{managed.row.label} keeps its account: {error.strerror or error}"
                 )
             return await self._start_capsule(managed, resumes=True) or refused
+
+    async def replace_agent(
+        self, key: str, changes: Mapping[str, Any], caller_pid: int, *, resumes: bool
+    ) -> TerminalRequestRefused | None:
+        """Stop what runs in a terminal, save other launch settings, and start the agent that they name."""
+        if (managed := self._find_managed_terminal(key)) is None:
+            return _build_unknown_terminal_refusal(key)
+        async with managed.lock:
+            if managed.row.id not in self._rows:
+                return _build_unknown_terminal_refusal(key)
+            if stop_error := await self._stop_agent_and_verify_exit(managed, "handed over"):
+                return TerminalRequestRefused("capsule_end_not_reached", stop_error)
+            try:
+                await self._save_terminal_changes(managed, **changes)
+            except OSError as error:
+                return TerminalRequestRefused("persist_failed", f"the terminal could not be saved: {error.strerror}")
+            notify_test_of_race_point("row.replaced")
+            managed.crashes.clear()
+            managed.environ = await self._resolve_agent_environment(caller_pid)
+            return await self._start_capsule(managed, resumes=resumes)
 
     async def change_launch_settings(self, key: str, **changes: Any) -> TerminalRequestRefused | None:
         """Change and save the settings that an agent uses at its next start."""

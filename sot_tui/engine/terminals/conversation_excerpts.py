@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.transcripts.reading import logs
+from sot_tui.agents.transcripts.reading.entries import PROMPT, TranscriptEntry
 from sot_tui.agents.transcripts.reading.excerpt import ConversationExcerpt, read_excerpt
 from sot_tui.base import paths
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Mapping
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
+
+TASK_FILE = "task.txt"
+
+
+def hand_over_folder(environ: Mapping[str, str], row: str) -> str:
+    return f"{paths.row_folder(environ, row)}/hand-over"
 
 
 def read_agent_conversation(
@@ -24,9 +32,15 @@ def read_agent_conversation(
     if not (path and logs.has_transcript_reader(kind)):
         return ConversationExcerpt()
     try:
-        return read_excerpt(logs.open_transcript(kind, path, conversation), kinds, max_chars)
+        excerpt = read_excerpt(logs.open_transcript(kind, path, conversation), kinds, max_chars)
     except FileNotFoundError:  # an agent creates its log at the first prompt
         return ConversationExcerpt()
+    if agent.row and (folder := hand_over_folder(core.environ, agent.row.id)) in excerpt.first_prompt:
+        # A successor's first prompt only points to the task.
+        with suppress(FileNotFoundError), open(f"{folder}/{TASK_FILE}", encoding="utf-8", errors="replace") as task:
+            newest = (TranscriptEntry(PROMPT, excerpt.first_prompt), *excerpt.newest)
+            return excerpt._replace(first_prompt=task.read(max_chars), newest=newest)
+    return excerpt
 
 
 def _find_transcript(core: EngineCore, agent: AgentView) -> tuple[str, str, str]:

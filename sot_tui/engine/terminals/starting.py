@@ -44,6 +44,12 @@ async def start_terminal(
         if not tries or not isinstance(row, TerminalRequestRefused) or row.code != "handle_in_use":
             break
     if isinstance(row, TerminalRequestRefused):
+        occupant = next((old for old in rows.list_rows() if old.root == plan.project.root and not old.beside), None)
+        if occupant and row.code in {"duplicate_root", "label_in_use"}:
+            handle = rows.get_mail_address(occupant)
+            row = replace(
+                row, sentence=spawning.explain_occupied_folder(occupant.root, occupant.label, occupant.id, handle)
+            )
         return build_refusal_result(row)
     log_warnings(core, await core.pool.run(partial(spawning.preregister_agent_address, home, plan, row.id, row.agent)))
     if not (command.past or planned_env):

@@ -70,6 +70,17 @@ def _count_findings(count: int) -> str:
     return f"{count or 'no'} finding{'s' * (count != 1)}"
 
 
+def review_as_json(review: AgentReview | None) -> dict[str, object] | None:
+    if review is None:
+        return None
+    return {
+        "state": review.state or "cancelled",
+        "reviewer": review.reviewer or None,
+        "open_findings": review.open_findings,
+        "error": review.error or None,
+    }
+
+
 def reviews_file_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/reviewers.json"
 

@@ -280,5 +280,8 @@ def explain_start_failure(
         )
     if result.code in FOLDER_IN_USE_CODES and occupant:
         field, other = ("where", "a new worktree") if in_git else ("folder", "another folder")
-        message = f"This folder is in use by {occupant}. Start in {other}, or remove {occupant} from the list first (x)"
+        review, hand_over, end = map(key_label_for, ("review", "account", "end"))
+        message = (
+            f"In use by {occupant}. Start in {other}, or in the list: {review} review, {hand_over} hand over, {end} end"
+        )
     return FormError(field, message)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
@@ -181,11 +180,7 @@ class ActionAvailability:
             can_retry = line and line.agent.status(now).is_temporary_stop
             return "" if stopped or can_retry else "No agent on this machine is interrupted or stopped by a limit"
         row = line.agent.row if line else None
-        return (
-            ""
-            if row and catalog.get_agent_definition(row.agent).accounts
-            else "Select a Claude Code that was started here"
-        )
+        return "" if row and row.is_agent else "Select an agent that was started here"
 
     def _list_usage_limited_agent_states(self) -> list[DerivedAgentState]:
         """Return the state of each agent on the selected machine that a usage limit has stopped."""

@@ -95,6 +95,8 @@ def _format_message_counts_and_age(
     badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
     tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line, list_width)
     tail += [] if badge else format_check_badge(line, now, narrow=narrow)
+    if fleet.hand_overs and line.agent.workspace_id in fleet.hand_overs:
+        tail.append(StyledTextSpan(" handing over", "second"))
     tail += status_text.format_review_badge(fleet, line)
     if (queue := line.agent.queue).prompts:
         tail.append(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, InterruptTurn, ListFolders
+from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, InterruptTurn, ListFolders, PlanHandOver
 from sot_tui.fleet import usage
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import (
@@ -15,8 +15,9 @@ from sot_tui.fleet.status.stopped_agents import (
 )
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.dialogs.account import AccountPicker
+from sot_tui.screens.dialogs.account import SUCCESSOR, AccountPicker
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.dialogs.hand_over import HandOverDialog
 from sot_tui.screens.list import wording
 
 if TYPE_CHECKING:
@@ -93,22 +94,29 @@ async def _continue_before_reset(
 
 
 async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:
-    """Move an agent to another account, alone or with all agents stopped by the same usage limit."""
-    accounts = (await screen.window_state.machine_state_for_entry(line).client.run_command(ListFolders(""))).accounts
-    if len(accounts) > 1:  # use a second worker, because keys wait for this one and a move is slow
-        screen.start_worker(lambda: _pick_account_and_move_agents(screen, line, identity, accounts))
+    """Offer other accounts, other agents and a fresh conversation for an agent's work."""
+    machine = screen.window_state.machine_state_for_entry(line)
+    plan = await machine.client.run_command(PlanHandOver(line.agent.row.id if line.agent.row else ""))
+    has_accounts = catalog.get_agent_definition(line.agent.kind).accounts
+    listed = (await machine.client.run_command(ListFolders(""))).accounts if has_accounts else ()
+    accounts = listed if len(listed) > 1 and line.agent.workspace_id not in machine.fleet.hand_overs else ()
+
+    async def choose() -> None:
+        choice = await screen.push_screen_and_await_result(AccountPicker(machine, line, accounts, plan.successors))
+        if choice.startswith(SUCCESSOR):
+            screen.app.push_screen(HandOverDialog(machine, line, plan, choice.removeprefix(SUCCESSOR)))
+        elif choice:
+            await _move_agents_to_account(screen, line, identity, choice)
+
+    if accounts or plan.successors:  # use a second worker, because keys wait for this one and a move is slow
+        screen.start_worker(choose)
     else:
-        screen.window_state.show_error(
-            f"No other account. Add one: CLAUDE_CONFIG_DIR={catalog.DEFAULT.accounts}/NAME claude"
-        )
+        machine.show_error(plan.fault or "No agent is installed that could take over")
 
 
-async def _pick_account_and_move_agents(
-    screen: BaseScreen[None], line: AgentListEntry, identity: str, accounts: tuple[str, ...]
-) -> None:
+async def _move_agents_to_account(screen: BaseScreen[None], line: AgentListEntry, identity: str, account: str) -> None:
+    """Move an agent to another account, alone or with all agents stopped by the same usage limit."""
     window_state = screen.window_state.machine_state_for_entry(line)
-    if not (account := await screen.push_screen_and_await_result(AccountPicker(window_state, line, accounts))):
-        return
     line = window_state.find_agent_list_entry(identity) or line  # a session may have joined in its terminal meanwhile
     agents = (line.agent, *list_agents_at_same_usage_limit(window_state.fleet, line.agent, window_state.now()))
     rows = [agent.row.id for agent in agents if agent.row]

@@ -50,7 +50,7 @@ def test_spawn_when_the_folders_agent_has_ended_then_a_new_row_gets_its_handle_a
     old = newest_row(machine)
     old.wait_for_text("started with: --model opus hello --session-id")
     shell = machine.run_engine_command("open_shell", beside=old.id)["row"]
-    assert "already has the workspace" in run(machine, "spawn").stderr
+    assert "already has the agent" in run(machine, "spawn").stderr
     exit_agent(old)
     assert run(machine, "spawn", "--account", "nobody").returncode == 1
     assert old.line(), "a refused start removes nothing"

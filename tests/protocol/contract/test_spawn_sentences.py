@@ -214,9 +214,9 @@ def test_spawn_when_the_root_has_a_workspace_then_refused(
     other.symlink_to(docs)
     daemon.has(other if link else docs, label="Docs", agent_handle="Docs-Box-A")
     assert spawn(session, docs) == TerminalCommandFailure(
-        f"comm-spawn.sh: REFUSING: {docs} already has the workspace 'Docs' "
-        "(terminal ws-a-1, @Docs-Box-A); a second session "
-        "on one repository works in a worktree: comm-worktree-new.sh"
+        f"sot-tui spawn: {docs} already has the agent 'Docs' (terminal ws-a-1, @Docs-Box-A). "
+        "For a second agent: sot-tui worktree-new NAME. For a second opinion: sot-tui review @Docs-Box-A. "
+        "To hand the work over: U in the dashboard"
     )
     assert not daemon.asks("workspace.create")
 

@@ -31,6 +31,7 @@ from sot_tui.engine.client import (
     EventTopic,
     FolderSuggestions,
     GetResumeCommand,
+    HandOverPlan,
     InboxMessage,
     InspectAllLocks,
     InspectRegistryLock,
@@ -43,6 +44,7 @@ from sot_tui.engine.client import (
     MessageKind,
     MessagePage,
     PlanDiscard,
+    PlanHandOver,
     ProjectQuestionResult,
     ReadDialogInEnlargedTerminal,
     ReadEventLog,
@@ -330,6 +332,7 @@ class FakeClient:
             SearchMail: MailSearchResult(tuple(reversed(sample_messages()))),
             ListBranches: BranchSuggestions("main", ("v2", "main", "origin/main", "origin/v2")),
             ListFolders: FolderSuggestions(RECENT_FOLDERS, RECENT_FOLDERS, ("default", "work")),
+            PlanHandOver: HandOverPlan(("claude", "codex"), "Take over. Read /notes.md", "/notes.md"),
             ReadTerminalDialog: DIALOG,
             ReadDialogInEnlargedTerminal: DIALOG,
             GetResumeCommand: ResumeCommandLine(

@@ -17,6 +17,7 @@ from sot_tui.screens.changes.screen import ChangesScreen
 from sot_tui.screens.dialogs.account import AccountPicker
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.details import AgentDetailsDialog
+from sot_tui.screens.dialogs.hand_over import HandOverDialog
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog
@@ -58,6 +59,7 @@ SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
     KeyContext.DETAILS: AgentDetailsDialog,
     KeyContext.RENAME: NameAndNoteDialog,
     KeyContext.ACCOUNT: AccountPicker,
+    KeyContext.HAND_OVER: HandOverDialog,
     KeyContext.QUEUE: PromptQueueDialog,
     KeyContext.PICK_AGENT: AgentPicker,
     KeyContext.THEME: ThemePicker,

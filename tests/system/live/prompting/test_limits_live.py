@@ -82,7 +82,11 @@ def test_claude_when_moved_to_another_account_then_it_goes_on_in_its_conversatio
     until(lambda: used(one) == [100, 20], one.line)
     talk, api.plan.used = one.line()["session"]["session_id"], 5
     terminal = open_dashboard(120, 40)
-    for words, keys in (("U account", ["U"]), ("default (now)", ["Enter"]), ("Move Api to work?", ["Right", "Enter"])):
+    for words, keys in (
+        ("U hand over", ["U"]),
+        ("default (now)", ["Enter"]),
+        ("Move Api to work?", ["Right", "Enter"]),
+    ):
         terminal.wait_for_text(words)
         terminal.press(*keys)
     one.wait_for_text("❯ continue")

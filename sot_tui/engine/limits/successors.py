@@ -1,0 +1,309 @@
+"""Hands an agent's work over to a successor in the same terminal, which so keeps its line, address and queue.
+
+The first agent has exited before the successor starts. The hand-over is complete once the successor has taken its first
+prompt; if it ends before that, the first agent resumes. A restarted engine goes on from the journal's step.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import arguments, catalog, conversations, custom_agents
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.race_points import notify_test_of_race_point
+from sot_tui.engine.client import UNSENT_PROMPT, EventTopic, HandOverPlan, SavedDraft
+from sot_tui.engine.features import add_service
+from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.limits import hand_over_notes
+from sot_tui.engine.prompts import pausing
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
+from sot_tui.engine.rows import environment_origin, launch, run_folder
+from sot_tui.engine.rows.resume import resuming
+from sot_tui.engine.rows.row import FINAL_PHASES, TerminalRequestRefused
+from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.conversation_excerpts import hand_over_folder
+from sot_tui.engine.terminals.hand_over_journal import (
+    PROMPTING,
+    RETURNING,
+    STARTING,
+    STOPPING,
+    AgentLaunch,
+    HandOver,
+    HandOverJournal,
+)
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.window_state_store import open_window_store
+from sot_tui.fleet import labels
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.queue_file import AGENT_ENDED, StoredPrompt, StoredPromptQueue
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.engine.client import HandOverWork
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.rows.row import Row
+    from sot_tui.fleet.agent_view import AgentView
+
+START_SECS = 120.0
+"""How long a successor may show no sign of life. Time at a dialog does not count."""
+_POLL_SECS = 0.2
+
+
+class TerminalGoneError(RefusedError):
+    """The user has removed the terminal."""
+
+
+class HandOverService:
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._in_thread, self._journal = core, core.pool.run, core.get(HandOverJournal)
+        self._terminals, self._prompts = core.get(TerminalServices), core.get(PromptDispatcher)
+        self._requested, self._request_lock = asyncio.Event(), asyncio.Lock()
+        self._callers: dict[str, int] = {}
+        """The pid of the dashboard whose environment the successor gets, by terminal."""
+
+    # -- commands, which raise RefusedError ----------------------------------------------------------------------------
+
+    async def plan(self, row_id: str, caller_pid: int) -> HandOverPlan:
+        await self._journal.load()
+        row, agent = self._find(row_id)
+        if row.agent == catalog.SHELL.key:
+            raise RefusedError("Only an agent that was started here can hand over")
+        if row.id in self._journal.by_row:
+            raise RefusedError(f"{self._name(row.id)} is already being handed over")
+        if os.path.realpath(agent.work_folder) != os.path.realpath(row.root):  # noqa: ASYNC240  (two local paths)
+            raise RefusedError(f"It has moved to {agent.work_folder}. End it, and start another agent there")
+        successors = await self._in_thread(partial(self._list_successors, caller_pid))
+        notes = f"{hand_over_folder(self._core.environ, row.id)}/{row.run[-6:] or 'notes'}.md"
+        return HandOverPlan(successors, hand_over_notes.build_first_prompt(notes), notes)
+
+    async def request(self, command: HandOverWork) -> str:
+        """Begin a hand-over, and return a sentence that says so."""
+        async with self._request_lock:
+            plan = await self.plan(command.row, command.asker)
+            if command.agent not in plan.successors:
+                raise RefusedError(f"'{command.agent}' is not installed, or cannot be prompted")
+            if command.notes not in {"", plan.notes}:
+                raise RefusedError("The agent was restarted meanwhile; nothing was changed")
+            prompt, (row, agent) = validate_prompt_text(command.prompt or plan.prompt), self._find(command.row)
+            try:
+                await self._in_thread(partial(hand_over_notes.write_notes, self._core, agent, plan.notes))
+            except OSError as error:
+                raise RefusedError(f"Its conversation could not be passed on: {describe_error(error)}") from error
+            first = AgentLaunch(row.agent, row.account, row.arguments, row.program)
+            successor = _plan_successor(first, command.agent, os.path.dirname(plan.notes))
+            hand_over = HandOver(row.id, first, successor, os.urandom(16).hex(), prompt, plan.notes, not agent.ended)
+            self._callers[row.id] = command.asker
+            await self._journal.save(row.id, hand_over)
+        self._requested.set()
+        return f"Handing {self._name(row.id)} over to {_agent_name(successor)}"
+
+    def _list_successors(self, caller_pid: int) -> tuple[str, ...]:
+        environ = self._read_environment(caller_pid)
+        known = custom_agents.load_agent_definitions(self._core.home.disk, environ)
+        installed = dict(launch.list_available_agents(known, environ))
+        return tuple(key for key in installed if key in catalog.BUILT_IN and key not in known.errors)
+
+    # -- steps. Each returns the next, or None at the end --------------------------------------------------------------
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        await self._terminals.checked.wait()
+        await self._journal.load()
+        tasks: dict[str, asyncio.Task[None]] = {}
+        async with asyncio.TaskGroup() as group:
+            while True:
+                self._requested.clear()
+                tasks = {row: task for row, task in tasks.items() if not task.done()}
+                for row in self._journal.by_row.keys() - tasks.keys():
+                    tasks[row] = group.create_task(self._complete(row))
+                mark_healthy()
+                await self._requested.wait()
+
+    async def _complete(self, row: str) -> None:
+        steps = {STOPPING: self._stop_first, STARTING: self._start, PROMPTING: self._prompt, RETURNING: self._return}
+        while hand_over := self._journal.by_row.get(row):
+            try:
+                following = await steps[hand_over.step](hand_over)
+            except TerminalGoneError:
+                await self._withdraw_prompt(hand_over, "the agent was removed")
+                following = None
+            await self._journal.save(row, following)
+        self._callers.pop(row, None)
+
+    async def _stop_first(self, hand_over: HandOver) -> HandOver | None:
+        await self._wait_for_delivery(hand_over.row)
+        _, agent = self._find(hand_over.row)
+        row = await self._terminals.require_rows().stop_agent(hand_over.row, "handed over", keeps_shells=True)
+        if isinstance(row, TerminalRequestRefused):
+            await self._withdraw_prompt(hand_over, row.sentence)
+            self._report(hand_over, f"was not handed over: {row.sentence}", good=False)
+            return None
+        # The notes now get the agent's last words. If that fails, those from the request are still there.
+        if (agent.session and agent.session.transcript) or catalog.get_agent_definition(row.agent).conversation:
+            with suppress(OSError):
+                await self._in_thread(partial(hand_over_notes.write_notes, self._core, agent, hand_over.notes))
+        conversation = await self._in_thread(partial(self._find_conversation, row))
+        await self._core.get(create_session_watcher).rescan_and_wait()  # so that no prompt goes to the old session
+        return hand_over._replace(step=STARTING, run=row.run, conversation=conversation)
+
+    async def _start(self, hand_over: HandOver) -> HandOver:
+        rows, (row, _) = self._terminals.require_rows(), self._find(hand_over.row)
+        if row.run == hand_over.run or row.agent != hand_over.successor.agent:
+            changes = {**hand_over.successor._asdict(), "agent_name": rows.get_mail_address(row)}
+            if refused := await rows.replace_agent(row.id, changes, self._callers.get(row.id, 0), resumes=False):
+                return self._give_up(hand_over, self._find(row.id)[0].activation_error or refused.sentence)
+        return hand_over._replace(step=PROMPTING)
+
+    async def _prompt(self, hand_over: HandOver) -> HandOver | None:
+        await self._queue_first_prompt(hand_over)
+        notify_test_of_race_point("hand-over.queued")
+        clock, silent_secs = self._core.home.clock, 0.0
+        while True:
+            (row, agent), queue = self._find(hand_over.row), await self._read_queue(hand_over.row)
+            prompt = next((queued for queued in queue.prompts if queued.id == hand_over.prompt_id), None)
+            if prompt and row.phase in FINAL_PHASES:
+                resumes = hand_over.resumes_first and not await self._in_thread(partial(self._was_ended_by_user, row))
+                return self._give_up(hand_over._replace(resumes_first=resumes), row.ended or row.activation_error)
+            if prompt is None or (silent_secs > START_SECS and agent.session):  # then its queue tells what is wrong
+                break
+            if silent_secs > START_SECS:
+                return self._give_up(hand_over, f"it was not ready after {START_SECS:g} s")
+            await asyncio.sleep(_POLL_SECS)
+            is_active = agent.status(clock.now()).reported in {State.BLOCKED, State.WORKING}
+            silent_secs = 0.0 if is_active else silent_secs + _POLL_SECS
+        # A "continue" that waits for the first agent's limit means nothing to its successor.
+        await self._change_queue(hand_over.row, lambda queue: _without(queue, lambda queued: queued.continuation))
+        self._report(hand_over, f"was handed over to {_agent_name(hand_over.successor)}", good=True)
+        return None
+
+    def _give_up(self, hand_over: HandOver, reason: str) -> HandOver:
+        failure = f"{_agent_name(hand_over.successor)} did not start ({reason})"
+        return hand_over._replace(step=RETURNING, run=self._find(hand_over.row)[0].run, failure=failure)
+
+    async def _return(self, hand_over: HandOver) -> HandOver | None:
+        row, _ = self._find(hand_over.row)
+        await self._withdraw_prompt(hand_over, hand_over.failure)
+        await self._change_queue(
+            row.id,
+            lambda queue: queue if queue.hold else pausing.hold_queue(queue, AGENT_ENDED, "the hand-over failed"),
+        )
+        is_restored = row.run != hand_over.run and row.agent == hand_over.first.agent
+        refused = None if is_restored else await self._restore_first(hand_over)
+        outcome = f". {_agent_name(hand_over.first)} was resumed" * hand_over.resumes_first
+        outcome = f". {_agent_name(hand_over.first)} was not resumed: {refused.sentence}" if refused else outcome
+        self._report(hand_over, f"was not handed over: {hand_over.failure}{outcome}", good=False)
+        return None
+
+    async def _restore_first(self, hand_over: HandOver) -> TerminalRequestRefused | None:
+        rows, core, first = self._terminals.require_rows(), self._core, hand_over.first
+        stopped = await rows.stop_agent(hand_over.row, "it did not start", keeps_shells=True)
+        if isinstance(stopped, TerminalRequestRefused):
+            return stopped
+        folder, table = paths.row_folder(core.environ, hand_over.row), catalog.get_agent_definition(first.agent)
+        await self._in_thread(
+            partial(conversations.store_conversation_id, core.home, folder, first.agent, hand_over.conversation)
+        )
+        changes = first._asdict()
+        if table.farewell and hand_over.conversation:  # it would be looked up in the last run, which is the successor's
+            changes["past"] = conversations.PastConversation(hand_over.conversation, table.config_folder(core.environ))
+        if not hand_over.resumes_first:
+            return await rows.change_launch_settings(hand_over.row, **changes)
+        return await rows.replace_agent(hand_over.row, changes, self._callers.get(hand_over.row, 0), resumes=True)
+
+    # -- the queue -----------------------------------------------------------------------------------------------------
+
+    async def _read_queue(self, row: str) -> StoredPromptQueue:
+        async with self._prompts.open_queues_for_editing() as queues:
+            return queues.queues.get(make_terminal_agent_id(row), StoredPromptQueue())
+
+    async def _change_queue(self, row: str, change: Callable[[StoredPromptQueue], StoredPromptQueue]) -> None:
+        async with self._prompts.open_queues_for_editing() as queues:
+            await queues.update_queue(make_terminal_agent_id(row), change)
+
+    async def _wait_for_delivery(self, row: str) -> None:
+        """Wait until the fate of a prompt that is being sent is recorded. The queue's worker bounds that time."""
+        while any(prompt.attempt for prompt in (await self._read_queue(row)).prompts):  # noqa: ASYNC110
+            await asyncio.sleep(_POLL_SECS)
+
+    async def _queue_first_prompt(self, hand_over: HandOver) -> None:
+        await self._wait_for_delivery(hand_over.row)
+        now, name = self._core.home.clock.now(), self._name(hand_over.row)
+        prompt = StoredPrompt(
+            hand_over.prompt_id, hand_over.prompt, now, skips_pause=True, first_task=True, ignores_limit=True
+        )
+        async with self._prompts.open_queues_for_editing() as queues:
+            is_known = queues.find_queue_key_for_prompt(prompt.id) or queues.was_delivered(prompt.id)
+        if not is_known:
+            await self._change_queue(
+                hand_over.row,
+                lambda queue: queue._replace(prompts=(prompt, *queue.prompts), name=name, awaits_typing=False),
+            )
+
+    async def _withdraw_prompt(self, hand_over: HandOver, reason: str) -> None:
+        """Take the successor's prompt out of the queue. If the user wrote any of it, it becomes a draft."""
+        await self._wait_for_delivery(hand_over.row)
+        queue = await self._read_queue(hand_over.row)
+        text = next((queued.text for queued in queue.prompts if queued.id == hand_over.prompt_id), hand_over.prompt)
+        if text != hand_over_notes.build_first_prompt(hand_over.notes):
+            draft = SavedDraft(UNSENT_PROMPT + hand_over.prompt_id, "", text, "Prompt for a hand-over", reason)
+            save = partial(self._core.get(open_window_store).save_draft, draft)
+            if error := await self._core.run_in_thread("desk", save):
+                raise RefusedError(error)
+        await self._change_queue(
+            hand_over.row, lambda queue: _without(queue, lambda queued: queued.id == hand_over.prompt_id)
+        )
+
+    # -- look-ups ------------------------------------------------------------------------------------------------------
+
+    def _find(self, row_id: str) -> tuple[Row, AgentView]:
+        row = self._terminals.require_rows().find_terminal(row_id)
+        agent = get_roster(self._core.fleet).find_in_terminal(row.id) if row else None
+        if row is None or agent is None:
+            raise TerminalGoneError("That agent is gone")
+        return row, agent
+
+    def _name(self, row: str) -> str:
+        return labels.display_name(self._core.fleet, self._find(row)[1])
+
+    def _report(self, hand_over: HandOver, predicate: str, *, good: bool) -> None:
+        self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, f"{self._name(hand_over.row)} {predicate}", good))
+
+    def _read_environment(self, caller_pid: int) -> Mapping[str, str]:
+        return environment_origin.resolve_agent_environment(self._core.home, self._core.environ, caller_pid)
+
+    def _find_conversation(self, row: Row) -> str:
+        home, environ = self._core.home, self._read_environment(self._callers.get(row.id, 0))
+        table, folder = catalog.get_agent_definition(row.agent), paths.row_folder(self._core.environ, row.id)
+        stored = None if table.farewell else conversations.read_conversation_id(home, folder, row.agent)
+        return stored or resuming.find_latest_conversation_id(home, row, table, dict(environ), folder)
+
+    def _was_ended_by_user(self, row: Row) -> bool:
+        record = run_folder.read_run_record(self._core.home.disk, paths.row_folder(self._core.environ, row.id), row.run)
+        return bool(record and record.reason)
+
+
+def _plan_successor(first: AgentLaunch, agent: str, notes_folder: str) -> AgentLaunch:
+    """The same agent keeps its account and options. Another would not understand them, and gets its defaults."""
+    table = catalog.get_agent_definition(agent)
+    successor = first if agent == first.agent else AgentLaunch(agent)
+    kept = arguments.select_arguments_for_restart(table, successor.arguments)
+    reading = tuple(word.replace("{folder}", notes_folder) for word in table.allow_reading)
+    return successor._replace(arguments=kept if set(reading) <= set(kept) else (*kept, *reading))
+
+
+def _without(queue: StoredPromptQueue, is_unwanted: Callable[[StoredPrompt], object]) -> StoredPromptQueue:
+    return queue._replace(prompts=tuple(prompt for prompt in queue.prompts if not is_unwanted(prompt)))
+
+
+def _agent_name(agent: AgentLaunch) -> str:
+    return catalog.get_agent_definition(agent.agent).name
+
+
+add_service("hand-overs", lambda core, healthy: core.get(HandOverService).run(healthy))
