@@ -7,9 +7,11 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.transcripts.reading.entries import ANSWER, CALL, MAIL, NOTE, PROMPT
+from sot_tui.agents.transcripts.summaries.wording import format_hand_over_opening
 from sot_tui.base import paths
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.engine.terminals.conversation_excerpts import TASK_FILE, read_agent_conversation
+from sot_tui.fleet import labels
 from sot_tui.work import changes, summary
 
 if TYPE_CHECKING:
@@ -22,8 +24,10 @@ _CALL_CHARS = 200
 _SPEAKERS = {PROMPT: "The user", ANSWER: "The agent", MAIL: "A message from someone else", NOTE: "Notice"}
 
 
-def build_first_prompt(notes: str) -> str:
-    return f"Take over this work from another agent. First read {notes} for the task and what has happened, then go on."
+def build_first_prompt(agent: AgentView, notes: str) -> str:
+    """It begins with the work's title, because the line, commits and pull requests are named after a first prompt."""
+    opening = format_hand_over_opening(sanitize_line("".join(labels.list_topics(agent)[-1:])))
+    return f"{opening} from another agent. First read {notes} for the task and what has happened, then go on."
 
 
 def write_notes(core: EngineCore, agent: AgentView, path: str) -> None:

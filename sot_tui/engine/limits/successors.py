@@ -82,7 +82,7 @@ class HandOverService:
             raise RefusedError(f"It has moved to {agent.work_folder}. End it, and start another agent there")
         successors = await self._in_thread(partial(self._list_successors, caller_pid))
         notes = f"{hand_over_folder(self._core.environ, row.id)}/{row.run[-6:] or 'notes'}.md"
-        return HandOverPlan(successors, hand_over_notes.build_first_prompt(notes), notes)
+        return HandOverPlan(successors, hand_over_notes.build_first_prompt(agent, notes), notes)
 
     async def request(self, command: HandOverWork) -> str:
         """Begin a hand-over, and return a sentence that says so."""
@@ -99,7 +99,9 @@ class HandOverService:
                 raise RefusedError(f"Its conversation could not be passed on: {describe_error(error)}") from error
             first = AgentLaunch(row.agent, row.account, row.arguments, row.program)
             successor = _plan_successor(first, command.agent, os.path.dirname(plan.notes))
-            hand_over = HandOver(row.id, first, successor, os.urandom(16).hex(), prompt, plan.notes, not agent.ended)
+            hand_over = HandOver(
+                row.id, first, successor, os.urandom(16).hex(), prompt, plan.prompt, plan.notes, not agent.ended
+            )
             self._callers[row.id] = command.asker
             await self._journal.save(row.id, hand_over)
         self._requested.set()
@@ -251,7 +253,7 @@ class HandOverService:
         await self._wait_for_delivery(hand_over.row)
         queue = await self._read_queue(hand_over.row)
         text = next((queued.text for queued in queue.prompts if queued.id == hand_over.prompt_id), hand_over.prompt)
-        if text != hand_over_notes.build_first_prompt(hand_over.notes):
+        if text != hand_over.suggested_prompt:
             draft = SavedDraft(UNSENT_PROMPT + hand_over.prompt_id, "", text, "Prompt for a hand-over", reason)
             save = partial(self._core.get(open_window_store).save_draft, draft)
             if error := await self._core.run_in_thread("desk", save):

@@ -35,6 +35,7 @@ class HandOver(NamedTuple):
     successor: AgentLaunch
     prompt_id: str
     prompt: str
+    suggested_prompt: str
     notes: str
     """The path of the file that the prompt points to."""
     resumes_first: bool

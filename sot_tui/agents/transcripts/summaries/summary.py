@@ -72,7 +72,7 @@ class ConversationSummary(NamedTuple):
         """
         is_current = self.since >= int(started_at) or not self.since
         return session._replace(
-            title=session.title or self.name_or_first_prompt,
+            title=wording.unwrap_hand_over_title(session.title or self.name_or_first_prompt),
             activity=self.current_activity_text if is_current and session.report.state != IDLE else "",
             answer=self.answer if self.turn == DONE else "",
             finished=self.since if self.turn == DONE and is_current else 0.0,

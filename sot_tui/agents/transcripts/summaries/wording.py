@@ -24,6 +24,7 @@ _VERBS = (
     ("Delegating:", "agent task spawn_agent", "description task_name"),
 )
 """A verb, the names of the tools that it describes, and the arguments that may hold its object."""
+_HAND_OVER_OPENING = "Take over “"
 
 
 def to_one_line(string: str, limit: int = LINE_CHARS) -> str:
@@ -94,3 +95,12 @@ def extract_question(arguments: object) -> str:
     """Return the text of the first question in the arguments of an agent's ask-the-user tool call, or ""."""
     questions = get_nested_value(arguments, "questions")
     return to_one_line(get_nested_text(questions[0], "question")) if isinstance(questions, list) and questions else ""
+
+
+def format_hand_over_opening(title: str) -> str:
+    return f"{_HAND_OVER_OPENING}{title}”" if title else "Take over this work"
+
+
+def unwrap_hand_over_title(title: str) -> str:
+    """Return the first agent's title for one that was taken from its successor's first prompt."""
+    return title.removeprefix(_HAND_OVER_OPENING).partition("”")[0] if title.startswith(_HAND_OVER_OPENING) else title

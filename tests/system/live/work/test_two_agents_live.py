@@ -117,7 +117,7 @@ def test_agent_when_handed_over_at_a_limit_then_its_successor_gets_the_notes_and
     assert (opening.endswith("Hurry."), rest) == (True, ["queued one", "queued two"])
     assert all(second.count_in_last_turn(text) for text in ("> add the tax", "> round per line", "tax.py (added)"))
     assert "queued one" not in json.dumps(first.requests)
-    agent.wait_for_state("done", handle=before["handle"], agent=OTHER[kind])
+    agent.wait_for_state("done", handle=before["handle"], title=before["title"], agent=OTHER[kind])
     listed = host.ask("tui.fleet")
     assert len([line for line in (*listed["agents"], *listed["sessions"]) if line["state"] != "you"]) == 1
     assert before["session"]["session_id"] in host.run("find", "round per line", "--json")
@@ -139,4 +139,4 @@ def test_agent_when_its_successor_fails_then_it_resumes_and_can_still_start_afre
     assert apis[kind].count_in_last_turn("add the tax")
     hand_over(kind, "was handed over")
     until(lambda: apis[kind].count_in_last_turn("Take over"), agent.text)
-    assert not apis[kind].count_in_last_turn("add the tax")
+    assert not apis[kind].count_in_last_turn("still there")
