@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values import State
 
@@ -24,6 +25,8 @@ def explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:
     status, continuation = agent.status(now), prompt.continuation
     if status.reported is State.LIMITED and now < status.until + RESET_MARGIN_SECS:
         return f"limited until {format_local_time(status.until, now)}"
+    if status.reported is State.LIMITED and 0 <= now - (status.since or 0.0) < SETTLE_SECS:
+        return "it has just met a usage limit"  # its log, which has the exact time of the reset, is read a moment later
     if agent.continues_by_itself(now):
         return "it is about to continue by itself"
     if continuation and now < continuation.at:

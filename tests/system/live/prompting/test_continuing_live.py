@@ -36,7 +36,9 @@ def test_limit_with_three_prompts_queued_and_a_killed_service_then_all_arrive_on
     begin_turn(one, *QUEUED)
     one.api.plan.used, one.api.plan.resets = 100, int(time.time()) + 50
     one.api.replies_allowed.set()
-    one.terminal.wait_for_state("limited", "limited until")
+    reset = time.strftime("%FT%TZ", time.gmtime(one.api.plan.resets))
+    until(lambda: one.line()["limited_until"] == reset, one.describe)
+    until(lambda: agent == "codex" or settings or "then continues" in one.line()["summary"], one.describe)
     if choice == "key":
         assert "will continue" in machine.run_engine_command("continue_limited", at_reset=True)["sentence"]
     one.terminal.wait_for_state("limited", "then continues")
