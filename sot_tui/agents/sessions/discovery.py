@@ -20,6 +20,7 @@ from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, REVIEW_COPIES, CachedFileReader
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
+from sot_tui.agents.transcripts.summaries.wording import unwrap_hand_over_title
 from sot_tui.base import paths, processes, user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -423,7 +424,7 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
     served = served._replace(
         usage=logged.usage,
         transcript=logged.transcript,
-        title=served.name or logged.title,
+        title=unwrap_hand_over_title(served.name) or logged.title,
         activity="" if report.state == IDLE else logged.activity,
         answer=logged.answer,
         finished=logged.finished if report.state == IDLE else 0.0,
