@@ -8,7 +8,10 @@ EVERYDAY_ACTIONS = {
     "answer": "Answer its question; 0 is always No.",
     "open": "Type in its terminal.",
     "reply": "Give it a prompt.",
+    "interrupt": "Stop its turn.",
+    "feedback": "Read its check's output, or pull request feedback.",
     "changes": "Read its changes, and comment on them.",
+    "review": "Have another agent review them.",
     "merge": "Merge its work, or open a pull request.",
     "mark_seen": "Mark its finished work as seen.",
     "end": "End it.",
@@ -16,6 +19,6 @@ EVERYDAY_ACTIONS = {
     "messages": "Read messages.",
 }
 """Each action's name, and a description that takes one line of the help at 80x24."""
-_REMEDIES = ("undo", "feedback", "continue_agents", "run_again", "account")
+_REMEDIES = ("undo", "continue_agents", "run_again", "account")
 """These get a hint only when they are the likely next step, so they lead."""
 KEY_LINE_ORDER = (*_REMEDIES, *EVERYDAY_ACTIONS)

@@ -83,7 +83,7 @@ async def test_mouse_when_it_clicks_then_folds_open_and_a_long_file_is_there_to_
 
 
 async def test_facts_when_a_turn_ends_or_git_changes_or_it_is_selected_then_they_are_read(comm_home, repo):
-    put_entries(comm_home, shop={"root": str(repo), "state": "working"})
+    put_entries(comm_home, shop={"root": str(repo), "state": "working"}, zoo={"state": "idle"})
     async with joined_dashboard(comm_home, (200, 50), reads_git=True) as opened:
         opened.nav.select("shop")
         await wait_for_texts(opened, "work · no changes")

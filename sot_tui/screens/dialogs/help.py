@@ -31,8 +31,8 @@ _BORDER = Spacing.all(1)
 _GROUPS = {
     KeyContext.AGENTS: {
         "Keys to watch agents": "switch_view scroll_back to_terminal tool_calls zoom wall details",
-        "Keys to review work": "undo feedback merge_queue review finished_work history shell",
-        "Keys to manage agents": "queue interrupt run_again continue_agents account away",
+        "Keys to review work": "undo merge_queue finished_work history shell",
+        "Keys to manage agents": "queue run_again continue_agents account away",
         "Keys to organize the list": "snooze pin rename move_up move_down mark back",
         "Keys for messages": "compose broadcast drafts copy",
         "Keys for setup and troubleshooting": (

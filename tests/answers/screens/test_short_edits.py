@@ -5,6 +5,8 @@ import pytest
 from sot_tui.agents.doors.diffs import NO_FILE, build_unified_diff
 from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.screens.requests.edits import shorten_edit, shorten_summary
+from tests.answers.screens.test_safe_answers import door
+from tests.support.screens.scenes import open_scene
 
 
 def shorten(diff, *paths):
@@ -31,3 +33,15 @@ def test_changed_lines_stay_when_they_look_like_file_names():
 def test_diff_when_its_counts_are_wrong_then_nothing_is_left_out():
     diff = ["--- /a", "+++ /a", "@@ -1 +1 @@", "-old", "+new", "+more"]
     assert shorten(diff, "/a") == ["Allow?", "files: /a", "reason: tidy", *diff]
+
+
+async def test_edit_of_three_lines_is_wholly_visible_at_80x24_among_many_agents():
+    path, text = "/src/shop/a.py", "1\n2\n3\na\nb\nc\n7\n8\n9\n"
+    lines = ("Allow Edit?", f"file_path: {path}", *build_unified_diff(path, text, path, text.upper()))
+    options = ("Yes", "Yes, " + "and a label of two rows " * 4, "No")
+    scene = door(lines=lines, options=options, body_format="diff", body_start=2, paths=(path,))
+    for number in range(12):
+        scene.put(f"busy{number}", "* Testing")
+    async with open_scene(scene, (80, 24)) as opened:
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        assert "Allow Edit? a.py" in opened.screen_text()

@@ -10,6 +10,7 @@ from tests.support.screens.scenes import open_scene, press
 SIZES = {"S": (50, 20), "M": (80, 24), "L": (120, 40), "XL": (200, 60)}
 PICTURES = {
     "plan": ("S M L", "M", "Left out"),
+    "plan-details": ("M", "M|I", "Conflicts"),
     "plan-commit": ("M", "M|S M", "Commit as"),
     "target": ("S", "M|B", "which branch"),
     "several": ("S M XL", "M", "5 branches"),

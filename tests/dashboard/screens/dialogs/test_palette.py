@@ -193,6 +193,7 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
             keys.discard("w")  # what opens it closes it
         if (action.where, action.name) in {
             (KeyContext.RENAME, "next_field"),
+            (KeyContext.HELP, "next_view"),
             (KeyContext.WALL, "right"),
             (KeyContext.CHANGES, "next_view"),
         }:

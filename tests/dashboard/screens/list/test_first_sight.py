@@ -4,6 +4,7 @@ import pytest
 
 from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.terminal.heading import format_pane_header
 from tests.support.screens.mail_fixtures import mail_to
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene, press
@@ -47,3 +48,13 @@ async def test_mail_takes_no_line_until_there_is_a_message_but_m_opens_it(comm_h
         await opened.pilot.press("escape")
         mail_to(opened.home, "operator-box", "hello")
         await opened.until(lambda: "◇ You" in opened.screen_text())
+
+
+async def test_heading_when_narrow_then_it_drops_what_the_list_says_before_any_fact():
+    async with open_scene({"tax": "o"}) as opened:
+        line, state = opened.nav.selected_entry, opened.app.window_state
+        line = line._replace(label=line.label._replace(title="Round per line"))
+        git = ("wt/tax", "3 files changed", "1 ahead of main")
+        narrow, wide = (format_pane_header(state.fleet, line, state.now(), "", width, git).plain for width in (50, 120))
+        assert narrow.strip() == "tax  Idle · 3 files changed · 1 ahead of main"
+        assert all(words in wide for words in ("Round per line", "wt/tax", "Claude Code", "/src/tax", "@tax-box"))
