@@ -38,7 +38,7 @@ PROMPTS = {
     "Leading dash": ("--force is what broke it",),
     "Leading `!`": ("!important is used too often",),
     "Skill with arguments": ("SKILL the cart",),
-    "20,000 characters": ("\n".join(f"line {number:03} " + "of a long plan " * 6 + "." for number in range(200)),),
+    "20,000 characters": ("\n".join("of a long plan " * 6 + f"line {number:03}." for number in range(200)),),
 }
 """A text and its images. Each way mentions files of its own, as Claude Code attaches a file only once."""
 _VARYING = r"""(?<=Image #)\d+|(?<=source: )[^\]]+|(?<=path=")[^"]+|\b(?:typed|sent)(?=/)"""
@@ -98,7 +98,7 @@ class Comparison:
         self.terminal.type("\r")
 
     def box_ends_with(self, pattern):
-        return re.search(f"{pattern}(?:─|stand-indefault)", "".join(self.terminal.text().split()))
+        return re.search(f"{pattern}(?:─|stand-indefault|$)", "".join(self.terminal.text().split()))
 
     def turns(self):
         return [body.get("messages") or body["input"] for body in list(self.api.requests) if body.get("tools")]
