@@ -21,9 +21,11 @@ from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import search
 from sot_tui.engine.merges import execution, queue as merge_queue
 from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
+from sot_tui.engine.planned import scheduler
 from sot_tui.engine.prompts import queues
 from sot_tui.engine.requests import pending as requests
 from sot_tui.engine.rows import capsule_protocol, capsule_server, emulation, run_folder
+from sot_tui.fleet.planned import values as planned
 from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet_queue, sender, socket_lines
 from sot_tui.notify.phone import budget, envelope, offers
@@ -49,6 +51,8 @@ UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20}
 LIMITS = {
     "Prompt": [prompt_commands.PROMPT_CHARS],
     "Retries after an overload or a lost connection": [auto_continue.MAX_RETRIES, auto_continue.FIRST_RETRY_SECS],
+    "Planned tasks": [planned.MAX_TASKS, planned.MAX_TASK_CHARS],
+    "Reboots or kills of a planned task": [scheduler.MAX_RESTARTS],
     "Queued prompts": [queues.MAX_PROMPTS, queues.MAX_CHARS],
     "Extra arguments for an agent": [arguments.MAX_BYTES],
     "Request from an agent": [request_form.MAX_OPTIONS, request_form.MAX_CHARS],

@@ -81,6 +81,11 @@ class Night:
 
         return {name.partition("/")[2]: describe(line) for name, line in self.lines().items() if "/" in name}
 
+    def describe(self):
+        lines = self.lines().items()
+        facts = ("state", "summary", "queue")
+        return "\n".join([str(self.states()), *(f"{name} {[*map(line.get, facts)]}" for name, line in lines)])
+
     def wait_for(self, **states):
         until(lambda: self.states().items() >= states.items(), self.states)
 

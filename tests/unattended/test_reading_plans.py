@@ -106,6 +106,7 @@ def test_permission_mode_comes_from_the_arguments_then_the_settings(tmp_path):
     environ, claude = {"CLAUDE_CONFIG_DIR": str(tmp_path), "CODEX_HOME": str(tmp_path)}, get_adapter("claude")
     assert claude.describe_stops(environ, "/r", ()) is None
     (tmp_path / "settings.json").write_text(json.dumps({"permissions": {"defaultMode": "plan"}}))
+    assert "auto mode" in claude.find_first_question(environ, "/r")
     assert "approve its plan" in claude.describe_stops(environ, "/r", ())
     assert claude.describe_stops(environ, "/r", ("--permission-mode=auto",)) == ""
     assert "asks" in get_adapter("codex").describe_stops(environ, "/r", ())

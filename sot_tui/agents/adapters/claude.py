@@ -42,6 +42,11 @@ class ClaudeAdapter(AgentAdapter):
 
         return permissions.does_claude_trust(environ, project)
 
+    def find_first_question(self, environ: Mapping[str, str], project: str) -> str:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.find_claude_first_question(environ, project)
+
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
         from sot_tui.agents.adapters import permissions
 

@@ -66,6 +66,10 @@ class AgentAdapter:
         """Return whether the agent starts in a project without a question of trust, or None if that is unknown."""
         return None
 
+    def find_first_question(self, environ: Mapping[str, str], project: str) -> str:
+        """Return what else it may ask once before it takes a prompt, as in "whether to…"."""
+        return ""
+
     def pass_on_trust(self, environ: Mapping[str, str], repository: str, folders: Sequence[str]) -> tuple[str, ...]:
         """Return arguments that extend the user's trust in a repository to its worktree's `folders`, for one run."""
         return ()

@@ -51,8 +51,21 @@ def _find_option(table: AgentDefinition, argv: Sequence[str], names: str) -> str
     return given[-1].value.rpartition("=")[2].strip("\"' ") if given else ""
 
 
+def _read_claude_state(environ: Mapping[str, str]) -> object:
+    return _read_settings(f"{environ.get(claude.TABLE.folder_variable) or paths.home_folder(environ)}/.claude.json")
+
+
+def find_claude_first_question(environ: Mapping[str, str], folder: str) -> str:
+    mode, is_disabled = (
+        _find_setting(claude.TABLE, environ, folder, "permissions", key) for key in ("defaultMode", "disableAutoMode")
+    )
+    if mode in ("", "auto") or is_disabled or get_nested_value(_read_claude_state(environ), "hasSeenAutoDefaultNudge"):
+        return ""
+    return "whether to make auto mode your default"
+
+
 def does_claude_trust(environ: Mapping[str, str], folder: str) -> bool | None:
-    state = _read_settings(f"{environ.get(claude.TABLE.folder_variable) or paths.home_folder(environ)}/.claude.json")
+    state = _read_claude_state(environ)
     if state is None:
         return None
     while get_nested_value(state, "projects", folder, "hasTrustDialogAccepted") is not True:

@@ -34,6 +34,8 @@ def _examine_agent(environ: Mapping[str, str], task: PlannedTask) -> Iterator[Pl
     if is_trusted is False:
         problem = f"{name} will ask whether you trust {os.path.basename(task.project)}"
         yield PlanWarning(TRUST, problem, "Start it there once, and answer")
+    elif first := adapter.find_first_question(environ, task.project):
+        yield PlanWarning(TRUST, f"{name} may first ask {first}", "Start it once, and answer")
     stops = adapter.describe_stops(environ, task.project, task.arguments)
     if stops:
         yield PlanWarning(MODE, f"{name} {stops}")

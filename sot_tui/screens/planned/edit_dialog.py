@@ -37,6 +37,7 @@ class EditTaskDialog(Dialog[None]):
         self._shown_when = show.sanitize(format_condition(task.when, window_state.local_machine_time()))
         self._when = WhenField(self._shown_when, lambda: window_state.fleet, self._leave_condition)
         self._box = PromptBox(window_state, self.WHERE, self._submit, self._close_unless_saving)
+        self._box.field.next_field = self._when.field
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):

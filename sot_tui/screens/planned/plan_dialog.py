@@ -90,7 +90,7 @@ async def _offer_to_settle_trust(screen: BaseScreen[Any], request: PlanTasks, pl
     if warning is None:
         return ""
     way_back = f"then press {key_label_for('new_agent')}: your tasks are kept in the form"
-    lines = (("Open it", f"Answer it once for all worktrees, {way_back}"), ("Plan anyway", "Every task stops and asks"))
+    lines = (("Open it", f"Answer it once for all worktrees, {way_back}"), ("Plan anyway", "Each task may stop there"))
     dialog = ConfirmDialog(machine, warning.problem, lines, "Open it", "Plan anyway", focus_confirm=True)
     if (choice := await screen.push_screen_and_await_result(dialog)) != _YES:
         return "" if choice else Unplanned.CANCELLED

@@ -31,12 +31,12 @@ def explain_not_started(name: str) -> str:
 
 def format_planned_task(task: PlannedTask, now: float) -> Content:
     wait = task.describe_wait(now)
-    choices = [shlex.join((task.agent, *task.arguments)), "in a new worktree" if task.has_worktree else "in its folder"]
+    choices = ["In a new worktree" if task.has_worktree else "In its folder", shlex.join(task.arguments)]
     choices += [f"up to {task.tries} tries"] * bool(task.tries) + ["then a review"] * task.review
     return Content("\n").join(
         [
             show.make_sanitized_content(wait[:1].upper() + wait[1:], "$error" if task.held_since else "b"),
-            show.make_sanitized_content(" · ".join(choices), "$second"),
+            show.make_sanitized_content(" · ".join(filter(None, choices)), "$second"),
             Content(""),
             *map(show.make_sanitized_content, task.text[:_SHOWN_CHARS].split("\n")),
         ]

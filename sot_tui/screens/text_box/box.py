@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from textual.events import Key
+    from textual.widget import Widget
 
     from sot_tui.screens.text_box.attaching import Destination
     from sot_tui.screens.window_state import WindowState
@@ -45,6 +46,8 @@ class TextBox(SanitizedTextArea):
     """
 
     TAKES_COMMANDS = False
+    next_field: Widget | None = None
+    """Where Tab goes if there is nothing to complete, in a context that would keep the focus."""
 
     class Acted(Message):
         """Posted when the user presses a key that is bound to an action."""
@@ -104,7 +107,7 @@ class TextBox(SanitizedTextArea):
             case "new_line":
                 self.type_text("\n")
             case "complete":
-                return await self._complete() or self._where in actions.TYPING
+                return await self._complete() or self._leave_or_keep_focus()
             case "suggestion_up" | "suggestion_down" if self.menu.selected:
                 self.menu.move(-1 if action == "suggestion_up" else 1)
             case "suggestion_up" | "suggestion_down":
@@ -114,6 +117,11 @@ class TextBox(SanitizedTextArea):
             case _:
                 return False
         return True
+
+    def _leave_or_keep_focus(self) -> bool:
+        if self.next_field:
+            self.screen.set_focus(self.next_field)
+        return self._where in actions.TYPING
 
     def type_text(self, text: str, replacing: int = 0) -> None:
         """Insert text in place of the selection and of `replacing` characters before it."""

@@ -1,0 +1,64 @@
+"""Twenty planned tasks beside the ideal schedule, and the background service at rest with 200 that wait.
+
+A script plays the agent, so an agent's own start is not counted. Each task gets a worktree, a set-up and a check.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from contextlib import contextmanager
+from functools import cache, partial
+from typing import TYPE_CHECKING
+
+from bench.claude import private_machine
+from bench.shared.measure import Figure, read_cpu_time_ns
+from tests.system.live.fake_api import FakeModelApi
+from tests.unattended.night import Night
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+    from typing import Any
+
+_TASKS, _AT_ONCE, _TASK_SECS = 20, 4, 30
+_WAITING, _REST_SECS = 200, 10
+
+
+def figures(folder: Path) -> Iterator[Figure]:
+    with _open_night(folder / "busy") as night:
+        name, ideal = f"{_TASKS} tasks of {_TASK_SECS} s, {_AT_ONCE} at a time", _TASKS / _AT_ONCE * _TASK_SECS
+        once = cache(partial(_run_tasks, night))  # a warm-up would take as long again
+        yield Figure(name, once, lambda: ideal, 1, "<= 1.1", rounds=1, peer="ideal")
+    with _open_night(folder / "none") as empty, _open_night(folder / "rest") as night:
+        later = time.strftime("%H:%M", time.localtime(time.time() + 7200))
+        night.plan_list("".join(f"- a {n}\n  - b {n}\n" for n in range(_WAITING // 2)), "--when", later)
+        time.sleep(_REST_SECS)
+        ours, peer = partial(_measure_cpu, night), partial(_measure_cpu, empty)
+        yield Figure(f"CPU of sotd with {_WAITING} waiting tasks", ours, peer, 1, "<= 1 %", rounds=3, peer="with none")
+
+
+@contextmanager
+def _open_night(folder: Path) -> Iterator[Any]:
+    search_path = os.pathsep.join([str(folder / "home/.local/bin"), os.path.dirname(sys.executable), os.defpath])
+    with FakeModelApi() as api, private_machine(folder, api, search_path) as machine:
+        night: Any = Night(machine)
+        night.use_script_as_agent()
+        machine.start()
+        yield night
+
+
+def _run_tasks(night: Any) -> float:
+    """Return the seconds from planning to the end of the last task."""
+    began, ended = time.time(), night.machine.write("ended", "")
+    night.plan_list("".join(f"- sleep {_TASK_SECS}; touch f{n}; echo >>{ended}\n" for n in range(_TASKS)))
+    while ended.stat().st_size < _TASKS:
+        time.sleep(0.5)
+    return float(ended.stat().st_mtime - began)
+
+
+def _measure_cpu(night: Any) -> float:
+    before = read_cpu_time_ns([night.machine.daemon.pid])
+    time.sleep(_REST_SECS)
+    return (read_cpu_time_ns([night.machine.daemon.pid]) - before) / 1e9 / _REST_SECS

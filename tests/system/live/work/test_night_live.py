@@ -1,0 +1,108 @@
+"""A night with real Claude Code and Codex and no dashboard, and the morning after it."""
+
+import json
+import time
+
+import pytest
+
+from tests.system.live.fake_api import OVERLOADED, ToolCall
+from tests.unattended.night import Night, git
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(1500)]
+
+JOB = """name=${PWD##*-wt-}
+case $name in
+  mended) if [ -e broken ]; then rm broken; else echo once >broken; fi ;;
+  stays) echo again >>broken ;;
+  slow*) touch began-$name; sh ~/gate ;;
+  second*) cp first* copied || exit ;;
+  third*) cp copied again || exit ;;
+esac
+echo work >$name
+"""
+SHORT = ("- slowa\n- mended", "- firstb\n  - secondb\n- stays")
+FULL = (
+    "- slowa\n- mended\n- firsta\n  - seconda\n    - thirda\n- a1\n- a2\n- a3\n- a4",
+    "- firstb\n  - secondb\n- slowb\n- stays\n- b1\n- b2\n- b3\n- b4\n- b5",
+)
+
+
+def list_tasks(text):
+    return [line.lstrip(" -") for line in text.splitlines()]
+
+
+def prepare(night, subscribe, lists):
+    machine = night.machine
+    projects = {"claude": night.project, "codex": night.add_project("blog")}
+    permissions = {"defaultMode": "default", "allow": ["Bash(sh job)"]}
+    apis = [subscribe("claude", autoContinueAtUsageLimit=False, permissions=permissions), subscribe("codex")]
+    calls = (
+        ToolCall("Bash", {"command": "sh job"}),
+        ToolCall("exec_command", {"cmd": "sh job", "yield_time_ms": 30000}),
+    )
+    for api, call, text, project in zip(apis, calls, lists, projects.values(), strict=True):
+        api.calls = dict.fromkeys([*list_tasks(text), "continue", "FAILED"], call) | api.calls
+        (project / "job").write_text(JOB)
+        git(project, "add", "job")
+        git(project, "commit", "-qm", "Add the job")
+    known = json.loads((machine.home / ".claude.json").read_text()) | {"hasSeenAutoDefaultNudge": True}
+    machine.write(".claude.json", known | {"projects": {str(night.project): {"hasTrustDialogAccepted": True}}})
+    with (machine.home / ".codex/config.toml").open("a") as settings:
+        settings.write(f'[projects."{projects["codex"]}"]\ntrust_level = "trusted"\n')
+    return projects, apis
+
+
+@pytest.mark.parametrize("lists", [pytest.param(SHORT, marks=pytest.mark.quick), FULL], ids=["short", "twenty"])
+def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, open_dashboard, lists):
+    night, most_working = Night(machine), []
+    projects, (claude, codex) = prepare(night, subscribe, lists)
+
+    def watch_until(condition):
+        deadline = time.monotonic() + 150
+        while not condition(states := night.states()):
+            most_working.append([*states.values()].count("working"))
+            assert time.monotonic() < deadline, night.describe()
+            time.sleep(0.5)
+
+    machine.start()
+    machine.run("away", "on")
+    codex.outage = OVERLOADED
+    claude.plan.used, claude.plan.resets = 100, int(time.time()) + 45
+    for (agent, project), text in zip(projects.items(), lists, strict=True):
+        night.plan_list(text, "--agent", agent, "--tries", "2", project=project)
+    watch_until(lambda states: states["firstb"] == "error")
+    codex.outage = ""
+    night.kill_service()
+    machine.start()
+    watch_until(lambda states: (night.tree("slowa") / "began-slowa").exists() and states.get("slowa") == "working")
+    night.cut_power()
+    machine.write("go", "")
+    machine.start()
+    night.plan_list("- ask me\n  - never")
+
+    expected = {name: "passed" for text in lists for name in list_tasks(text)}
+    expected |= {"ask": "blocked", "stays": "failed", "never": "after shop/ask, held: shop/ask asks a question"}
+    watch_until(lambda states: states == expected and night.lines()["blog/stays"]["check"]["attempt"] == 2)
+    assert max(most_working) <= 4
+    assert claude.prompts("limit")
+    for api, text in zip((claude, codex), lists, strict=True):
+        conversations = {json.dumps(one.get("messages", one.get("input"))) for one in api.requests if one.get("tools")}
+        for name in list_tasks(text):
+            assert max(sent.count(f'"{name}"') + sent.count(f'"{name}\\n"') for sent in conversations) == 1, name
+    assert [name for name, line in night.lines().items() if "/" in name and not line["needs_you"]] == ["shop/never"]
+    passed = [name for name, state in expected.items() if state == "passed"]
+    merge_in_the_morning(open_dashboard(120, 50), len(passed))
+    watch_until(lambda states: states.keys() == {"ask", "stays", "never"})
+    landed = [name for project in projects.values() for name in git(project, "ls-files").split()]
+    assert {*landed} & {*expected, "broken"} == {*passed}
+
+
+def merge_in_the_morning(window, count):
+    window.wait_for_text(f"{count} passed  1 failed  1 asks  1 did not start")
+    window.press("/")
+    window.type("is:passed")
+    window.wait_for_text_gone("blog/stays")
+    window.press("Enter", "Home", *["+", "j"] * count, "M")
+    window.wait_for_text(f"Merge {count} branches")
+    window.wait_for_text("● commit first")
+    window.press("y")
