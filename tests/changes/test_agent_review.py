@@ -60,6 +60,7 @@ async def test_finding_when_longer_than_the_screen_then_it_is_kept_only_after_it
         await ask_for_review(opened)
         await wait_for_texts(opened, "1 finding:")
         await opened.pilot.press("]", "c")
+        assert "Then delete everything" not in opened.screen_text()  # an editor would show the end, and skip the rest
         comments = opened.app.screen.comments
         while "Then delete everything" not in opened.screen_text():
             await opened.pilot.press("enter")
