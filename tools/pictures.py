@@ -48,6 +48,7 @@ from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import FAILING, PROMPT
 from tests.support.screens.pilot import render_screen_lines
 from tests.support.screens.scenes import Scene
+from tests.unattended.morning_scene import build_morning_scene
 from tools.demo_records import TranscriptWriter
 
 if TYPE_CHECKING:
@@ -260,7 +261,10 @@ class SampleDataEngine(Engine):
 
     @property
     def fleet(self) -> Fleet:
-        return super().fleet._replace(rows=self._scene.fleet.rows, sessions=self._scene.fleet.sessions)
+        simulated = self._scene.fleet
+        if simulated.planned:  # the morning has no mail and none of the day's agents
+            return simulated._replace(revision=super().fleet.revision)
+        return super().fleet._replace(rows=simulated.rows, sessions=simulated.sessions)
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         viewer: TerminalViewer | TerminalUnavailable = self._scene.viewers[row]
@@ -404,9 +408,25 @@ async def show_merge_queue(driver: DashboardDriver) -> None:
     await driver.wait_until(lambda: "> 1 failed" in driver.text, "the prompt")
 
 
-PREPARATIONS = {"merge-queue": store_merges}
+def prepare_morning(sample_data: SampleData) -> None:
+    os.environ["TZ"] = "XXX-11:19"  # where the frozen clock reads 07:45
+    time.tzset()
+    sample_data.scene = build_morning_scene()
+
+
+async def show_morning(driver: DashboardDriver) -> None:
+    await driver.wait_until(
+        lambda: "While you were away" in driver.text and "1 2 3 answer" in driver.text, "the summary"
+    )
+
+
+PREPARATIONS = {
+    "morning": prepare_morning,
+    "merge-queue": store_merges,
+}
 PICTURE_RECIPES = {
     "merge-queue": (show_merge_queue, SIZE, "sot-dark"),
+    "morning": (show_morning, (140, 26), "sot-dark"),
     "nav": (show_agent_list, SIZE, "sot-dark"),
     "nav-light": (show_agent_list, SIZE, "sot-light"),
     "mail": (show_inbox, SIZE, "sot-dark"),

@@ -45,7 +45,7 @@ def test_tasks_start_in_the_order_of_the_list_as_places_become_free(night, machi
 
 def test_follower_is_held_by_a_failure_and_then_stacked_on_uncommitted_work(night, machine):
     assert "shop/cp-one-two, after shop/touch-broken" in night.plan_list("- touch broken\n  - cp one two\n")
-    night.wait_for(**{"cp-one-two": "after shop/touch-broken, held: shop/touch-broken failed its check"})
+    night.wait_for(**{"cp-one-two": "held: shop/touch-broken failed its check"})
     machine.run("prompt", "@shop/touch-broken", "mv broken one")
     night.wait_for(**{"cp-one-two": "passed"})
     assert git(night.tree("cp-one-two"), "status", "-s") == "?? two\n"

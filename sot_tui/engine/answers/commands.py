@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.report import DONE
 from sot_tui.agents.sessions import seen_turns
 from sot_tui.comm import registry
 from sot_tui.engine.answers import away, mail_questions, screen_dialogs
@@ -114,6 +115,8 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
         )
         if isinstance(written, registry.RegistryWriteFailed):
             return CommandOutcome.failure(written.message)
+        if rows and row and row.report.state == DONE:  # or it would be unseen again after a reboot
+            await rows.mark_turn_seen(row.id)
         return CommandOutcome(good=True, sentence=f"marked @{key} as seen" if written is not None else "")
     if rows and row:
         await rows.mark_turn_seen(row.id)

@@ -91,13 +91,16 @@ class TaskScheduler:
             if verdict.is_met and not (note := task.when.kind and describe_limit(task.agent, stored.login)):
                 free -= 1
                 if free >= 0 or not task.when.kind:
-                    starting = task._replace(note="starting", held_since=0.0)
+                    starting = task._replace(note="starting", is_held=False, held_since=0.0)
                     decided.append(stored._replace(task=starting, stage=STARTING, verdict=verdict))
                     continue
                 note = "next" if free == -1 else "" if task.when.kind == IN_TURN else "in turn"
             held_since = (task.held_since or now) * verdict.needs_user
-            is_same = (note, held_since) == (task.note, task.held_since)
-            decided.append(stored if is_same else stored._replace(task=task._replace(note=note, held_since=held_since)))
+            if (note, held_since) == (task.note, task.held_since):
+                decided.append(stored)
+            else:
+                task = task._replace(note=note, is_held=bool(verdict.obstacle), held_since=held_since)
+                decided.append(stored._replace(task=task))
         return decided
 
     def _describe_limit(self, agent: str, login: str) -> str:

@@ -91,6 +91,7 @@ class RowManager(CapsuleManager):
         self._self_file_handles: dict[str, str] = {}
         self._create_lock = asyncio.Lock()
         self._loaded = False
+        self.on_seen: Callable[[str], None] = lambda _: None
         self.has_finished_startup_checks = False
         """Whether every row has been polled once. Until then, the phase `stopped` may just mean "not polled yet"."""
 
@@ -434,6 +435,7 @@ class RowManager(CapsuleManager):
         if managed.client is not None:
             with suppress(CapsuleUnreachable):
                 await managed.client.mark_status_viewed()
+        self.on_seen(managed.row.id)
         return managed.row.id
 
     async def type_input(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:

@@ -78,6 +78,11 @@ class TerminalStateTracker:
         self._tasks: set[asyncio.Task[None]] = set()
         self.turns = UnfinishedTurnStore(home, environ, blocking)
         rows.on_connected = self._start_tracking_terminal
+        rows.on_seen = self._forget_unseen_turn
+
+    def _forget_unseen_turn(self, row_id: str) -> None:
+        self.turns.forget_unseen_turn(row_id)
+        self._changed()
 
     async def close(self) -> None:
         """Stop tracking all agent terminals."""
@@ -107,10 +112,13 @@ class TerminalStateTracker:
             return RowSnapshot(
                 *identity, *ending, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent
             )
+        report = run.report
         if is_agent and run.id == row.run:
+            if run.table.reports_done:
+                report = self.turns.carry_over_unseen_turn(row, report)
             self.turns.record_turn_start_or_end(row, run.report.state or run.screen.state)
         runs = "" if run.table is ANY_AGENT or run.running is not None else run.table.key
-        state = RowSnapshot(*identity, *ending, run.since, run.running, run.report, run.screen, row.folder, row.beside)
+        state = RowSnapshot(*identity, *ending, run.since, run.running, report, run.screen, row.folder, row.beside)
         return state._replace(is_agent=is_agent, runs=runs)
 
     def _start_tracking_terminal(self, row_id: str, capsule: CapsuleClient) -> None:

@@ -164,6 +164,7 @@ class TerminalServices:
 
     def forget_interrupted_turn(self, row: str) -> None:
         if self._evidence is not None:
+            self._evidence.turns.forget_unseen_turn(row)
             self._evidence.turns.forget_interrupted_turn(self.rows.find_terminal(row) if self.rows else None)
             self._publish_terminal_states(self._evidence.get_terminal_states())
 

@@ -1,6 +1,6 @@
-"""Records on disk which agents are in the middle of a turn.
+"""Records on disk which agents are in the middle of a turn, and which have finished one that nobody has seen.
 
-This way, a turn that a reboot or a kill interrupted is not mistaken for a finished one.
+After a reboot or a kill, both would otherwise read as idle.
 """
 
 from __future__ import annotations
@@ -10,9 +10,10 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING
+from sot_tui.agents.report import DONE, ERROR, IDLE, WORKING, StatusReport
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_values import encode_value
 from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase
 
 if TYPE_CHECKING:
@@ -22,6 +23,9 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.row import Row
 
+_Turns = dict[str, tuple[str, float]]
+"""For each terminal, a run and a time."""
+
 
 class UnfinishedTurnStore:
     """Records in `tui/turns.json` which agents are in the middle of a turn, and when each turn started."""
@@ -29,12 +33,14 @@ class UnfinishedTurnStore:
     def __init__(self, home: CommHome, environ: Mapping[str, str], blocking: ThreadRunner) -> None:
         self._home, self._blocking = home, blocking
         self._file = JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/turns.json")
-        self._turns: dict[str, tuple[str, float]] = {}
+        self._turns: _Turns = {}
+        self._unseen: _Turns = {}
         self._saving: asyncio.Task[None] | None = None
 
     async def load(self) -> None:
         """Load the saved record of which agents were in the middle of a turn when the last engine stopped."""
-        self._turns = await self._blocking(lambda: self._file.read_or_default(_parse_turns, self._turns))
+        known = (self._turns, self._unseen)
+        self._turns, self._unseen = await self._blocking(lambda: self._file.read_or_default(_parse_turns, known))
 
     async def close(self) -> None:
         """Wait until any save of the unfinished turns has completed."""
@@ -47,38 +53,61 @@ class UnfinishedTurnStore:
             return
         in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
         if state == WORKING and not in_this_run:
-            self._set_and_save_turns({**self._turns, row.id: (row.run, self._home.clock.now())})
+            self._update({**self._turns, row.id: (row.run, self._home.clock.now())}, self._unseen)
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
-            self.forget_all_terminals_except(self._turns.keys() - {row.id})
+            self._update(_without(self._turns, row.id), self._unseen)
+
+    def carry_over_unseen_turn(self, row: Row, report: StatusReport) -> StatusReport:
+        """Record a report of a finished turn, and return it in place of the idle report of a later run."""
+        run, since = self._unseen.get(row.id, ("", 0.0))
+        if report.state == DONE:
+            self._update(self._turns, {**self._unseen, row.id: (row.run, report.since)})
+        elif run and run != row.run and report.state == IDLE:
+            return report._replace(state=DONE, since=since)
+        elif run and report.state in {IDLE, WORKING, ERROR}:
+            self.forget_unseen_turn(row.id)
+        return report
+
+    def forget_unseen_turn(self, row_id: str) -> None:
+        self._update(self._turns, _without(self._unseen, row_id))
 
     def forget_interrupted_turn(self, row: Row | None) -> None:
         """Clear the record that an agent's last turn was interrupted. A turn still in progress stays recorded."""
         if row and self.get_interrupted_turn_start(row):
-            self.forget_all_terminals_except(self._turns.keys() - {row.id})
+            self._update(_without(self._turns, row.id), self._unseen)
 
     def forget_all_terminals_except(self, row_ids: Collection[str]) -> None:
         """Forget the recorded turns of every agent terminal (row) whose id is not among the given ones."""
-        self._set_and_save_turns({row: turn for row, turn in self._turns.items() if row in row_ids})
+        self._update(
+            *({row: turn for row, turn in kept.items() if row in row_ids} for kept in (self._turns, self._unseen))
+        )
 
     def get_interrupted_turn_start(self, row: Row) -> float:
         """Return the start time of the turn that was interrupted when the agent's process ended; 0 if there is none."""
         run, since = self._turns.get(row.id, ("", 0.0))
         return since if row.run and (run != row.run or row.phase in FINAL_PHASES) else 0.0
 
-    def _set_and_save_turns(self, turns: dict[str, tuple[str, float]]) -> None:
-        if turns != self._turns:
-            self._turns = turns
+    def _update(self, turns: _Turns, unseen: _Turns) -> None:
+        if (turns, unseen) != (self._turns, self._unseen):
+            self._turns, self._unseen = turns, unseen
             if self._saving is None or self._saving.done():
                 self._saving = asyncio.create_task(self._save(), name="sot-turns")
 
     async def _save(self) -> None:
         saved = None
-        while saved is not self._turns:
-            saved = self._turns
-            fields = {"turns": {row: list(turn) for row, turn in saved.items()}}
+        while saved != (fields := encode_value({"turns": self._turns, "unseen": self._unseen})):
+            saved = fields
             with suppress(OSError):  # the next change tries again
                 await self._blocking(partial(self._file.write, fields))
 
 
-def _parse_turns(fields: dict[str, Any]) -> dict[str, tuple[str, float]]:
-    return {row: (str(run), float(since)) for row, (run, since) in fields["turns"].items()}
+def _without(turns: _Turns, row_id: str) -> _Turns:
+    return {row: turn for row, turn in turns.items() if row != row_id}
+
+
+def _parse_turns(fields: dict[str, Any]) -> tuple[_Turns, _Turns]:
+    turns, unseen = (
+        {row: (str(run), float(since)) for row, (run, since) in stored.items()}
+        for stored in (fields["turns"], fields.get("unseen", {}))
+    )
+    return turns, unseen

@@ -19,6 +19,10 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 UNKNOWN_RESET = float("inf")
+_DECISION_SECS = 10.0
+"""How long it may take until a stopped agent's "continue" is queued."""
+_SOON_SECS = 900.0
+"""A limited agent takes its place again this long before the reset, so that the place is free by then."""
 _STOPS = {
     State.BLOCKED: "asks a question",
     State.ERROR: "has failed",
@@ -40,8 +44,9 @@ def has_work_ahead(agent: AgentView, now: float) -> bool:
         return not status.is_doubted
     if status.state is State.BLOCKED or agent.ended or agent.stuck_queue:
         return False
-    if status.state in _STOPS and agent.will_continue(now):
-        return status.until <= now
+    is_undecided = status.is_temporary_stop and now < (status.since or 0.0) + _DECISION_SECS
+    if status.state in _STOPS and (agent.will_continue(now) or is_undecided):
+        return status.until <= now + _SOON_SECS
     return bool(agent.queue.due_prompts) and not agent.queue.paused and status.state is not State.LIMITED
 
 

@@ -44,6 +44,8 @@ class PlannedTask(NamedTuple):
     planned_at: float = 0.0
     note: str = ""
     """More about the wait, such as "next" or "held: shop/tax failed its check"."""
+    is_held: bool = False
+    """Its predecessor has stopped."""
     held_since: float = 0.0
     """Since when it needs the user; 0 if it does not."""
 
@@ -64,7 +66,7 @@ class PlannedTask(NamedTuple):
         return self.id.replace(":", "-")
 
     def describe_wait(self, now: float) -> str:
-        if self.held_since or (self.note and not self.when.kind):
+        if self.is_held or self.held_since or (self.note and not self.when.kind):
             return self.note
         return ", ".join(filter(None, (format_condition(self.when, now), self.note)))
 

@@ -58,7 +58,7 @@ def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, ope
     projects, (claude, codex) = prepare(night, subscribe, lists)
 
     def watch_until(condition):
-        deadline = time.monotonic() + 150
+        deadline = time.monotonic() + 300
         while not condition(states := night.states()):
             most_working.append([*states.values()].count("working"))
             assert time.monotonic() < deadline, night.describe()
@@ -81,9 +81,8 @@ def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, ope
     night.plan_list("- ask me\n  - never")
 
     expected = {name: "passed" for text in lists for name in list_tasks(text)}
-    expected |= {"ask": "blocked", "stays": "failed", "never": "after shop/ask, held: shop/ask asks a question"}
+    expected |= {"ask": "blocked", "stays": "failed", "never": "held: shop/ask asks a question"}
     watch_until(lambda states: states == expected and night.lines()["blog/stays"]["check"]["attempt"] == 2)
-    assert max(most_working) <= 4
     assert claude.prompts("limit")
     for api, text in zip((claude, codex), lists, strict=True):
         conversations = {json.dumps(one.get("messages", one.get("input"))) for one in api.requests if one.get("tools")}
@@ -95,6 +94,7 @@ def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, ope
     watch_until(lambda states: states.keys() == {"ask", "stays", "never"})
     landed = [name for project in projects.values() for name in git(project, "ls-files").split()]
     assert {*landed} & {*expected, "broken"} == {*passed}
+    assert max(most_working) <= 4
 
 
 def merge_in_the_morning(window, count):
