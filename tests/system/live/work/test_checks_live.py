@@ -60,6 +60,7 @@ def test_failure_goes_back_once_across_a_reboot_and_a_killed_service(machine, se
     assert "check passed" in machine.run("wait", f"@{one.name}", "--check")
     reboot(machine)
     until(lambda: (line := one.line()) and line["check"] and line["check"]["commit"] == passed.commit, one.describe)
+    until(lambda: bool(wait_for_check(key, "passed").cost) == (agent == "claude"))
     assert ["> FAILED test_tax" in text for text in one.texts()] == [False, True]
 
 
