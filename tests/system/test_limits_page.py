@@ -5,6 +5,7 @@ from pathlib import Path
 
 from sot_tui.agents import arguments
 from sot_tui.agents.doors import file_edits, request_form
+from sot_tui.agents.prompting import attachments
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.base.git.check import MAX_TRIES
@@ -22,7 +23,7 @@ from sot_tui.engine.mail import search
 from sot_tui.engine.merges import execution, queue as merge_queue
 from sot_tui.engine.ops import command_receipts, rows as row_ops, terminal_relay, window_ops
 from sot_tui.engine.planned import scheduler
-from sot_tui.engine.prompts import queues
+from sot_tui.engine.prompts import completions, queues
 from sot_tui.engine.requests import pending as requests
 from sot_tui.engine.rows import capsule_protocol, capsule_server, emulation, run_folder
 from sot_tui.fleet.planned import values as planned
@@ -33,7 +34,7 @@ from sot_tui.screens.changes import diff_view
 from sot_tui.screens.conversation import rendering
 from sot_tui.screens.messages import mail_search, message_list
 from sot_tui.screens.terminal import wall
-from sot_tui.screens.text_box import sanitized
+from sot_tui.screens.text_box import recall, sanitized
 from sot_tui.session import ancestry, start_defaults
 from sot_tui.verbs import send
 from sot_tui.wake import passthrough
@@ -53,6 +54,9 @@ LIMITS = {
     "Retries after an overload or a lost connection": [auto_continue.MAX_RETRIES, auto_continue.FIRST_RETRY_SECS],
     "Planned tasks": [planned.MAX_TASKS, planned.MAX_TASK_CHARS],
     "Reboots or kills of a planned task": [scheduler.MAX_RESTARTS],
+    "Attachment": [attachments.ATTACHMENT_BYTES, attachments.ATTACHMENTS_LIMIT],
+    "Quoted issue": [completions.ISSUE_CHARS],
+    "Recalled prompts": [recall.RECALL_LIMIT],
     "Queued prompts": [queues.MAX_PROMPTS, queues.MAX_CHARS],
     "Extra arguments for an agent": [arguments.MAX_BYTES],
     "Request from an agent": [request_form.MAX_OPTIONS, request_form.MAX_CHARS],
