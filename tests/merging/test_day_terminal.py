@@ -89,6 +89,8 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     select("docs")
     terminal.press("M")
     terminal.click("○ squash")
+    terminal.wait_for_text("Squash (y)")
+    terminal.press("I")
     terminal.wait_for_text("refs/sot-tui/merged/wt/docs")
     terminal.click("Squash", beside="Cancel")
     merged("docs", "Squashed")

@@ -31,7 +31,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         project.git("config", "sot-tui.check", check)
         opened.nav.select("a")
         await opened.pilot.press("M")
-        await opened.until(lambda: "1 commit, 1 file, +1 -0" in opened.widget_text("#merge-facts"))
+        await opened.until(lambda: "1 commit to main (1 file, +1 -0)" in opened.widget_text("#merge-outcome"))
 
     async def closed():
         await opened.until(lambda: opened.app.screen is opened.nav)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome
 from sot_tui.fleet.values import State
+from sot_tui.screens.requests.edits import make_relative
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -53,4 +54,6 @@ async def send_answer(
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
     message = outcome.format_with_name(line.name, line.agent.mention, row.label if row else "")
+    for path in question.request.paths if question.request else ():
+        message = message.replace(path, make_relative(path, question.project))
     return CommandOutcome(outcome.good, message)

@@ -94,7 +94,7 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
     # Pane and wall live, and change no size; typing does.
     if has_pane:
         terminal.wait_for_text("chose 2")
-    do("w", "w grid view", from_width=80)
+    do("w", "w grid view", from_width=120)
     terminal.wait_for_text(f"began at {PANES[size]}.")
     api.type("size watched\r")
     terminal.wait_for_text(f"watched at {own_size}.")

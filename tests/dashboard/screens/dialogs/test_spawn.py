@@ -203,7 +203,7 @@ async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the
         for keys, folder in (
             ("j k n shift+tab tab", "/src/a"),
             ("j n shift+tab enter", "/src/b"),
-            ("G n", os.getcwd()),
+            ("slash z z enter n", os.getcwd()),
             ("n shift+tab down enter", "/old/"),
         ):
             await press(opened, *keys.split())
