@@ -1,4 +1,4 @@
-"""Starts planned tasks in the order of the list, and looks after each until its work has a result.
+"""Starts planned tasks in the order of the list.
 
 It compares the wall clock at each poll and sets no timer for a task, so sleep and clock changes need no handling.
 """
@@ -9,31 +9,24 @@ import asyncio
 from functools import cache
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import ContinueStoppedAgents
-from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
+from sot_tui.engine.planned.recovery import TaskRecovery
 from sot_tui.engine.planned.starting import TaskStart
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.checks.current import get_current_check, has_finished_turn
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, WAITING
-from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
 from sot_tui.fleet.usage import UsagePlan, format_local_time
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.task_file import StoredTask
 
-MAX_RESTARTS = 3
-"""How often a task is continued after a reboot or a killed terminal."""
 WARM_UP_SECS = 5.0
 """How long a new engine waits to learn which agents work and which accounts are at their limit."""
 _PAUSE_SECS = 0.1
@@ -44,10 +37,10 @@ class TaskScheduler:
         self._core, self._store, self._judge = core, core.get(TaskStore), core.get(ConditionJudge)
         self._clock, self._changed = core.home.clock, asyncio.Event()
         self._jobs: dict[str, asyncio.Task[None]] = {}
-        """The start or the continuation that is under way for a task."""
+        """The starts that are under way, by task."""
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        core = self._core
+        core, recovery = self._core, TaskRecovery(self._core)
         await core.get(TerminalServices).checked.wait()
         await core.get(PromptDispatcher).wait_until_running()
         await asyncio.sleep(max(0.0, self._store.inherited_at + WARM_UP_SECS - self._clock.monotonic()))
@@ -58,7 +51,8 @@ class TaskScheduler:
                 async with self._store:
                     for task_id in [key for key, job in self._jobs.items() if job.done()]:
                         self._jobs.pop(task_id).result()
-                    await self._look_after_running_tasks()
+                    for stored in self._list_tasks(RUNNING):
+                        await recovery.look_after(stored)
                     await self._start_due_tasks()
                 mark_healthy()
                 await asyncio.sleep(_PAUSE_SECS)
@@ -109,29 +103,3 @@ class TaskScheduler:
         if reset == readiness.UNKNOWN_RESET:
             return f"{plan.display_name} is at its limit"
         return f"limited until {format_local_time(reset, now)}" if reset else ""
-
-    async def _look_after_running_tasks(self) -> None:
-        core, now = self._core, self._clock.now()
-        for stored in self._list_tasks(RUNNING):
-            task_id, agent = stored.task.id, get_roster(core.fleet).find_in_terminal(stored.row)
-            if task_id in self._jobs:
-                continue
-            if agent and agent.row and agent.row.interrupted:
-                is_new = agent.row.interrupted not in stored.restarts and len(stored.restarts) < MAX_RESTARTS
-                if is_new and agent in list_local_interrupted_agents(core.fleet, now):
-                    self._judge.expect_turn(agent.id)
-                    self._jobs[task_id] = asyncio.create_task(self._continue(stored, agent.id, agent.row.interrupted))
-            elif agent is None or self._has_result(stored, agent):
-                await self._store.save(removed=[task_id])
-
-    def _has_result(self, stored: StoredTask, agent: AgentView) -> bool:
-        now = self._clock.now()
-        if not stored.task.has_worktree:
-            return has_finished_turn(agent, now)
-        check = get_current_check(agent, now)
-        return check is not None and check.is_final and not readiness.has_work_ahead(agent, now)
-
-    async def _continue(self, stored: StoredTask, agent_id: str, turn: float) -> None:
-        await CommandContext(self._core).run_command(ContinueStoppedAgents(only=agent_id))
-        async with self._store:
-            await self._store.save(stored._replace(restarts=(*stored.restarts, turn)))

@@ -35,6 +35,7 @@ class TaskStart:
     def __init__(self, core: EngineCore, stored: StoredTask) -> None:
         self._core, self._store, self._context = core, core.get(TaskStore), CommandContext(core)
         self._stored, self._task, self._rows = stored, stored.task, core.get(TerminalServices).require_rows()
+        self._was_begun = stored.owns_folder
 
     async def run(self) -> None:
         """Start the task, or leave it in the list with the reason. Raises SotError if that cannot be saved."""
@@ -47,7 +48,9 @@ class TaskStart:
             await self._save(self._stored._replace(task=failed, stage=FAILED))
             self._log(note, good=False)
         else:
-            await self._save(self._stored._replace(task=task._replace(text=task.title), stage=RUNNING, row=row))
+            terminal = self._rows.find_terminal(row)
+            started = terminal.started_at if terminal and not self._was_begun else 0.0
+            await self._save(self._stored._replace(stage=RUNNING, row=row, run_started=started))
             self._log("started as planned", good=True)
 
     async def _start(self) -> str:

@@ -29,8 +29,9 @@ class StoredTask(NamedTuple):
     row: str = ""
     verdict: ConditionVerdict = ConditionVerdict()
     """The one on which it started."""
-    restarts: tuple[float, ...] = ()
-    """When each of the interrupted turns began that it was told to continue."""
+    run_started: float = 0.0
+    """When the process started that was last given the work."""
+    restarts: int = 0
     login: str = ""
     """Its account, as in `Session.account`."""
     variables: tuple[tuple[str, str], ...] = ()

@@ -57,6 +57,8 @@ AGENTS = (
     RadioOption("command", "a command"),
 )
 """The programs that are always offered. Other agents are added if they are installed."""
+_ROOMY_LINES = 30
+"""In a lower window, the last fields give their lines to suggestions and errors."""
 _PLAIN_FIELDS = ("command", "arguments", "branch", "name")
 """The text fields that have no suggestions."""
 _FOCUS_ORDER = ("folder", "task", "agent", "account", "command", "arguments", "where", "branch", "base", "name")
@@ -390,6 +392,9 @@ class StartAgentDialog(Dialog[str]):
             listing = outage.format_headline_and_reason(self.window_state.local_machine_time())
         elif not starts_in_parent_repo and (name := self._find_agent_working_in_folder()):
             listing = f"This folder is in use by {name}"
+        is_listing = self._suggestions.active_autocomplete.is_open
+        is_busy_above = (is_listing or bool(self._error)) and not self._plan_fields.has_focus_within
+        self.set_class(is_busy_above and self.app.size.height < _ROOMY_LINES, "-crowded")
         result.display = self._starting or bool(self._error or self._task_box.warning or listing)
         if self._starting:
             result.set_content(Content.styled("Starting …", "$faint"))

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
 
 _OWN_MODE = RadioOption("", "yours")
-_REVIEWS = (RadioOption("", "none"), RadioOption("yes", "by another agent, after a pass"))
+_REVIEWS = (RadioOption("", "none"), RadioOption("yes", "after a pass"))
 
 
 class PlanFields(Vertical):
@@ -55,7 +55,8 @@ class PlanFields(Vertical):
         if self._mode.options != (_OWN_MODE, *modes):
             self._mode.set_options((_OWN_MODE, *modes))
             self._mode.set_selected(form.modes.get(form.agent, ""))
-        self.display, self._rows["mode"].display = form.is_chosen_program_an_agent, bool(modes)
+        self.display = form.is_chosen_program_an_agent
+        self._rows["mode"].display = bool(modes)
         self._rows["tries"].display = self._rows["review"].display = has_worktree or bool(form.tries) or form.review
 
     def _leave_field(self, _key: str = "") -> bool:

@@ -1,10 +1,15 @@
 """A night with real Claude Code and Codex and no dashboard, and the morning after it."""
 
 import json
+import os
+import re
 import time
+from pathlib import Path
 
 import pytest
 
+from sot_tui.fleet.queue_file import queue_file_path
+from tests.support.machine import until
 from tests.system.live.fake_api import OVERLOADED, ToolCall
 from tests.unattended.night import Night, git
 
@@ -106,3 +111,16 @@ def merge_in_the_morning(window, count):
     window.wait_for_text(f"Merge {count} branches")
     window.wait_for_text("● commit first")
     window.press("y")
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex"])
+def test_power_that_fails_while_the_task_is_delivered_loses_nothing(machine, subscribe, agent):
+    night, queues = Night(machine), Path(queue_file_path(os.environ))
+    projects, _ = prepare(night, subscribe, ("- once", "- once"))
+    machine.start()
+    night.plan_list("- once", "--agent", agent, project=projects[agent])
+    while not (queues.exists() and re.search(r'"attempt": ?"[^"]|"delivered": ?\[\s*"', queues.read_text())):
+        time.sleep(0.002)
+    night.cut_power()
+    machine.start()
+    until(lambda: night.states() == {"once": "passed"}, night.describe)

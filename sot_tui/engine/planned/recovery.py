@@ -1,0 +1,113 @@
+"""Looks after a started task until its work has a result, and gets it going again after a reboot or a kill.
+
+The power can fail before a prompt or its turn is recorded. The resumed conversation then decides: an empty one gets
+the task, and any other gets "continue". A task that the user has stopped or ended is theirs, and is forgotten here.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.engine.client import RemovePrompt, ResumeRow, SendPrompt, SetPromptQueuePaused
+from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.conditions.judge import ConditionJudge
+from sot_tui.engine.limits.auto_continue import CONTINUE_PROMPT
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.fleet.checks.current import get_current_check, has_finished_turn
+from sot_tui.fleet.planned import readiness
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.terminals import ENDED_BY_USER
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.planned.task_file import StoredTask
+    from sot_tui.fleet.values import RowSnapshot
+
+MAX_RESTARTS = 5
+SETTLE_SECS = 10.0
+"""How long an agent must stay stopped. A resumed one needs that long to show its conversation."""
+
+
+class _Step(Enum):
+    FORGET = auto()
+    RESTART = auto()
+    PROMPT = auto()
+
+
+class TaskRecovery:
+    def __init__(self, core: EngineCore) -> None:
+        self._core, self._store, self._clock = core, core.get(TaskStore), core.home.clock
+        self._pending: dict[str, tuple[_Step | None, float]] = {}
+
+    async def look_after(self, stored: StoredTask) -> None:
+        """Call it regularly, with the store open."""
+        task_id, now, mono = stored.task.id, self._clock.now(), self._clock.monotonic()
+        agent = get_roster(self._core.fleet).find_in_terminal(stored.row)
+        earlier, since = self._pending.pop(task_id, (None, mono))
+        if not (agent and agent.row) or ENDED_BY_USER in agent.row.ended or _has_result(stored, agent, now):
+            await self._store.save(removed=[task_id])
+            return
+        if agent.status(now).state is State.WORKING and agent.row.started != stored.run_started:
+            await self._store.save(stored._replace(run_started=agent.row.started))
+        step = None if stored.row in self._core.fleet.hand_overs else _choose_step(stored, agent, agent.row, now)
+        is_resuming = agent.row.started != stored.run_started and agent.status(now).is_starting
+        if step in {_Step.RESTART, _Step.PROMPT} or is_resuming:
+            self._core.get(ConditionJudge).expect_turn(agent.id)
+        if step is None or step is not earlier or mono < since + SETTLE_SECS:
+            self._pending[task_id] = (step, since if step is earlier else mono)
+        elif step is _Step.FORGET or stored.restarts >= MAX_RESTARTS:
+            await self._store.save(removed=[task_id])
+        elif step is _Step.RESTART:
+            await self._store.save(stored._replace(restarts=stored.restarts + 1))
+            await CommandContext(self._core).run_command(ResumeRow(stored.row))
+        else:
+            await self._prompt_again(stored, agent)
+            await self._store.save(stored._replace(run_started=agent.row.started, restarts=stored.restarts + 1))
+
+    async def _prompt_again(self, stored: StoredTask, agent: AgentView) -> None:
+        run, task, session = CommandContext(self._core).run_command, stored.task, agent.session
+        if agent.stuck_queue and agent.check and agent.check.will_retry:  # hearing a failure twice does no harm
+            await run(SetPromptQueuePaused(agent.id, paused=False))
+            return
+        if agent.stuck_queue:
+            await run(RemovePrompt(agent.stuck_queue.prompts[0].id))
+        is_empty = _has_readable_conversation(agent) and not (session and session.transcript and session.title)
+        text = task.text if is_empty else CONTINUE_PROMPT
+        prompt = SendPrompt(agent.id, text, f"{task.prompt_id}-{stored.restarts}", first_task=is_empty)
+        await self._core.get(PromptDispatcher).send_prompt(prompt, wait=False, first=True)
+
+
+def _has_readable_conversation(agent: AgentView) -> bool:
+    return get_adapter(agent.kind).load_transcript_format() is not None
+
+
+def _has_result(stored: StoredTask, agent: AgentView, now: float) -> bool:
+    if not stored.task.has_worktree:
+        return has_finished_turn(agent, now)
+    check = get_current_check(agent, now)
+    return check is not None and check.is_final and not readiness.has_work_ahead(agent, now)
+
+
+def _choose_step(stored: StoredTask, agent: AgentView, row: RowSnapshot, now: float) -> _Step | None:
+    if agent.ended:
+        return _Step.RESTART if row.interrupted else None
+    state, is_new_run = agent.status(now).state, row.started != stored.run_started
+    if state not in {State.IDLE, State.INTERRUPTED, State.DONE} or agent.will_continue(now):
+        return None
+    if queue := agent.stuck_queue:
+        is_ours = queue.prompts[0].text in {stored.task.text, CONTINUE_PROMPT} or (
+            agent.check and agent.check.will_retry
+        )
+        return _Step.PROMPT if is_ours and is_new_run and queue.paused and _has_readable_conversation(agent) else None
+    if any(prompt.sending for prompt in agent.queue.prompts) or readiness.has_work_ahead(agent, now):
+        return None
+    if row.interrupted:
+        return _Step.PROMPT if is_new_run else None
+    if has_finished_turn(agent, now) or get_current_check(agent, now):
+        return None
+    return _Step.PROMPT if is_new_run and _has_readable_conversation(agent) else _Step.FORGET
