@@ -16,8 +16,9 @@ from sot_tui.fleet.values import Fleet
 
 READING = {"look", "mail", "watch", "sessions", "turns", "decisions", "memory"}
 WRITING = {"home", "log", "rows", "wake", "dialogs", "containers", "doors", "prompts", "merges", "notices", "socket"}
-WRITING |= {"link", "notify", "push", "answers", "operator"} | ({"stay awake"} if sys.platform == "darwin" else set())
-WRITING |= {"reviewers", "hand-overs"}
+WRITING |= {"link", "notify", "push", "answers", "operator"}
+WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "continuing", "planned tasks"}
+WRITING |= {"stay awake", "waiting prompts"}
 
 
 def test_modules_when_they_register_something_then_the_engine_imports_them():
