@@ -41,7 +41,8 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
     before = project.tip("main")
     async with joined_dashboard(comm_home, (50, 20)) as opened:
         await opens("echo $$; exec sleep 600")
-        assert "Write [b]x" in opened.screen_text()
+        await opened.pilot.press("I")
+        await opened.until(lambda: "Write [b]x" in opened.screen_text())
         assert opened.app.focused.id == "merge-back"
         await opened.pilot.press("right", "enter", "enter")
         await opened.until(lambda: opened.widget_text("#merge-facts").isdigit())

@@ -217,8 +217,7 @@ async def test_phone_when_it_comes_through_a_tunnel_then_touch_answers_and_the_k
         await page.tap_button("2")
         await asyncio.to_thread(AgentInRow(machine, made["row"]).wait_for_text, "chose 2")
         put_entries(comm_home, Api_box={"workspace_id": made["row"], "state": "working", "summary": "cleaning"})
-        await page.wait_for_text("▌✓ ready")  # after an answer, the next agent that needs the user is selected
-        await page.select("● Api")
+        await page.wait_for_text("▌● Api")  # no other question is open, so it stays selected
 
         await type_and_scroll(page)
 
@@ -243,6 +242,8 @@ async def type_and_scroll(page):
 
     await page.compose("?")
     await page.wait_for_text("Keys in the list")
+    await page.tap_button("Tab")
+    await page.wait_for_text("↑↓ scroll")
     start = await page.locate("Keys in the list")
     await page.touch({**start, "y": 250}, {**start, "y": 200}, {**start, "y": 60})
     await page.until(lambda: page.row_of("Keys in the list") < 0 <= page.row_of("Help"), "the swipe scrolls")

@@ -49,7 +49,8 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
     say(terminal, "please make one")
     terminal.press("C-]")
     terminal.answer("touch one", "1")
-    terminal.wait_for_text("Api · watch this turn Finished")
+    terminal.wait_for_text("✓ Api · watch this turn")
+    terminal.wait_for_text("Finished")
     assert (machine.project / "one").exists()
 
     terminal.press("Enter")
