@@ -36,7 +36,7 @@ from sot_tui.engine.limits import commands as limit_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.merges import commands as merge_commands
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
-from sot_tui.engine.prompts import commands as prompt_commands, completions as prompt_completions
+from sot_tui.engine.prompts import attaching, commands as prompt_commands, completions as prompt_completions
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.refusal_log import RefusalLogRateLimiter
 from sot_tui.engine.service_supervisor import ServiceSupervisor
@@ -61,6 +61,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 FEATURES = (
+    attaching,
     check_commands,
     door_commands,
     door_services,

@@ -33,7 +33,7 @@ class Night:
         (folder / ".gitignore").write_text(".env\ninstalled\n")
         (folder / ".env").write_text("KEY=1\n")
         git(folder, "add", ".")
-        git(folder, "commit", "-qm", "Start")
+        git(folder, "-c", f"include.path={self.machine.home}/.gitconfig", "commit", "-qm", "Start")
         recipe = ProjectRecipe(".env", "touch installed", f"test -e .env -a -e installed && {CHECK}")
         question.save_answer(str(folder), recipe)
         return folder

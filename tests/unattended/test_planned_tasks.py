@@ -47,7 +47,7 @@ def test_follower_is_held_by_a_failure_and_then_stacked_on_uncommitted_work(nigh
     assert "shop/cp-one-two, after shop/touch-broken" in night.plan_list("- touch broken\n  - cp one two\n")
     night.wait_for(**{"cp-one-two": "held: shop/touch-broken failed its check"})
     machine.run("prompt", "@shop/touch-broken", "mv broken one")
-    night.wait_for(**{"cp-one-two": "passed"})
+    assert "check passed" in machine.run("wait", "@shop/cp-one-two", "--check", "--timeout", "200")
     assert git(night.tree("cp-one-two"), "status", "-s") == "?? two\n"
 
 
@@ -167,3 +167,16 @@ def test_machine_is_kept_awake_while_a_task_waits_and_not_after_a_kill(night, ma
     until((machine.home / "awake-cat").exists)
     night.kill_service()
     until(lambda: not (machine.home / "awake-cat").exists())
+
+
+def test_terminal_settles_the_project_and_asks_before_a_list_is_planned(night, machine):
+    git(night.project, "config", "sot-tui.check", "test -e installed")
+    tasks = machine.write("tasks.md", "- touch b\n- touch c\n")
+    shell = machine.start_in_tmux(f"sot-tui spawn {night.project} --tasks {tasks}; cat")
+    shell.wait_for_text("Use these settings")
+    assert "test -e installed" in shell.text()
+    shell.type("y\r")
+    shell.wait_for_text("Go ahead?")
+    assert not night.states()
+    shell.type("y\r")
+    night.wait_for(**{"touch-b": "passed"})

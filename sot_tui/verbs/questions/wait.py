@@ -18,6 +18,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import from_registry, scan
+from sot_tui.fleet.planned import readiness, task_file
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.roster import get_roster
 from sot_tui.session import handle_spelling
@@ -29,6 +30,7 @@ from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values import Fleet
     from sot_tui.wire.machines.stored import RemoteMachine
 
@@ -103,6 +105,8 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
     if name in snapshot.entries_by_handle or is_operator_alias(target):
         return None
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
+    if task := next((task for task in fleet.planned.values() if task.listed_as == name), None):
+        return PlannedTaskWaiter(home, task)
     if not agent_lookup.find_matching_agents(home, fleet, name):
         return None
     agent = agent_lookup.resolve_agent(home, fleet, name)
@@ -269,3 +273,24 @@ class AddresslessAgentWaiter(AgentWaiter):
             if agent
             else AgentWaitResult("ended", "it is not in the list")
         )
+
+
+class PlannedTaskWaiter(AgentWaiter):
+    """Waits for a task to start, and then for its agent."""
+
+    def __init__(self, home: CommHome, task: PlannedTask) -> None:
+        super().__init__(home, task.listed_as, None, "")
+        self._task = task
+
+    def _get_handle_to_report(self) -> str | None:
+        return None
+
+    def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
+        # Read first: a task leaves this file only after its agent is listed.
+        if task := task_file.read_task_file(self._home, os.environ).planned.get(self._task.id):
+            self._state = task.describe_wait(self._home.clock.now())
+            return AgentWaitResult("failed", self._state) if task.held_since else None
+        fleet = scan.read_agent_states(self._home, os.environ, self._settings, snapshot)
+        if agent := readiness.find_agent_in_folder(fleet, self._task.folder):
+            return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=False)
+        return AgentWaitResult("ended", "it is not in the list")
