@@ -128,6 +128,7 @@ class PromptSender:
             await asyncio.wait(self._tasks)
 
     async def _send_draft_in_order(self, draft: Draft) -> bool:
+        text = draft.text
         try:
             async with self._locks[draft.recipients]:
                 outcome = await self._send_draft(draft)
@@ -137,6 +138,8 @@ class PromptSender:
         finally:
             draft.sending = False
         self._window_state.show_command_result(outcome)
+        if outcome.good:
+            await remember_prompt(text)
         return outcome.good
 
     async def _send_draft(self, draft: Draft) -> CommandOutcome:
@@ -167,7 +170,6 @@ class PromptSender:
             await window_state.drafts.save(draft)
             summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
             return CommandOutcome(good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts (u)")
-        await remember_prompt(draft.text)
         await window_state.drafts.delete(draft)
         if len(sent) == 1:
             return CommandOutcome(

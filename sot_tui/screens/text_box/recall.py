@@ -13,17 +13,23 @@ from sot_tui.base.json_values import decode_stored
 
 RECALL_LIMIT = 100
 _TOTAL_CHARS = 500_000
+_being_saved: list[str] = []
 
 
 async def load_recent_prompts() -> tuple[str, ...]:
     """Return them newest first."""
-    return await asyncio.to_thread(_read, _open_file())
+    newest = _being_saved[::-1]
+    return tuple(dict.fromkeys((*newest, *await asyncio.to_thread(_read, _open_file()))))
 
 
 async def remember_prompt(text: str) -> None:
     """Add a prompt that was sent. A failure is ignored, as the agent's conversation has it too."""
     if text.strip():
-        await asyncio.to_thread(_add, _open_file(), text)
+        _being_saved.append(text)
+        try:
+            await asyncio.to_thread(_add, _open_file(), text)
+        finally:
+            _being_saved.remove(text)
 
 
 def _open_file() -> JsonFile:
