@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 DAEMON_START_SECS = 3.0
 """How long the daemon gets to take over; it usually needs one second."""
+_TASKS_STAY = "Planned tasks start without the dashboard"
 POLL_SECS = 0.05
 RUNNING_PHASES = frozenset(
     phase.value
@@ -107,7 +108,7 @@ class DaemonHandover:
         if merges := count_pending_merges(fleet.merges):
             self._status_text = f"{self._status_text}. " * bool(running) + "The merge queue continues"
         if fleet.planned:
-            self._status_text = f"{self._status_text}. " * bool(running or merges) + "Your planned tasks will start"
+            self._status_text = f"{self._status_text}. " * bool(running or merges) + _TASKS_STAY
         if on_leave == "never" or (on_leave == "rows" and not is_daemon_needed_after_exit(fleet, now)):
             if fleet.planned:
                 self.exit_message = 'No planned task starts until you open sot-tui again, as on_leave is "never"'
@@ -130,8 +131,9 @@ class DaemonHandover:
         """Set an exit message that says how many agents keep running, if a background daemon is running any."""
         running = count_agents_needing_daemon(fleet, self._home.clock.now())
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
-        if running and holder.process_kind == "daemon":
-            self.exit_message = f"{_describe_running_agents(running)}. Run sot-tui to come back"
+        parts = [_describe_running_agents(running)] * bool(running) + [_TASKS_STAY] * bool(fleet.planned)
+        if parts and holder.process_kind == "daemon":
+            self.exit_message = f"{'. '.join(parts)}. Run sot-tui to come back"
 
     def _start_daemon(self, arguments: tuple[str, ...]) -> None:
         command = services.find_sotd_executable()

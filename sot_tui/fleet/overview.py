@@ -159,6 +159,7 @@ def build_agent_list_entry(
     if mark.unseen and why is None and state not in _BUSY and not is_snoozed(agent):
         state, why = State.DONE, AttentionReason.DONE
     label = labels.build_agent_label_from_unique_name(agent, f"{name}@{machine}" if machine else name, mark.name)
+    is_starting = state is State.SILENT and agent.status(now).is_starting
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
     # key changes when a session gets an address.
     project = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
@@ -173,13 +174,14 @@ def build_agent_list_entry(
     else:
         rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
         sort_key = (
-            AgentListSection.WORKING if state in _BUSY else AgentListSection.QUIET,
+            AgentListSection.WORKING
+            if state in _BUSY or (is_starting and agent.queue.due_prompts)
+            else AgentListSection.QUIET,
             rank,
             0.0,
             project,
             agent.wire_key,
         )
-    is_starting = state is State.SILENT and agent.status(now).is_starting
     return AgentListEntry(agent, label, state, why, mark, sort_key, machine, stable_key, is_starting)
 
 

@@ -90,7 +90,8 @@ def format_top_bar_usage(fleet: Fleet, now: float) -> tuple[list[str], bool]:
         return [], False
     plan, window = plans.popitem()
     age = f" ({format_age(now - window.at)} ago)" if now - window.at >= FRESH_SECS else ""
-    text = f"{int(window.used)}% of your {f'{plan.display_name} ' if plans else ''}plan used{age}"
+    has_others = plans or any(session.agent != plan.agent for session in fleet.sessions.values())
+    text = f"{int(window.used)}% of your {f'{plan.display_name} ' if has_others else ''}plan used{age}"
     high = window.used > HIGH_PERCENT
     return [text + _format_reset_time(window, now) * high, text, f"plan {int(window.used)}%{age}"], high
 

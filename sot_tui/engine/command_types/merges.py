@@ -107,6 +107,8 @@ class MergePreview:
     has_edits_since_failed_check: bool = False
     """The last check or set-up failed on this commit, and the uncommitted files have changed since."""
     passed_with_uncommitted_files: bool = False
+    doubts: str = ""
+    """What its last check and review found, if the user should look first."""
     ignored_files: tuple[str, ...] = ()
     """The ignored files that keep the worktree unless the user agrees to delete them."""
     files: tuple[UncommittedFile, ...] = ()

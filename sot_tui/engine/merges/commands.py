@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.git.check import CheckState
 from sot_tui.engine import event_log
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import (
@@ -30,6 +31,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.fleet import labels
+from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work import discard_worktree, git
@@ -66,10 +68,24 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
             preview,
             has_edits_since_failed_check=await _has_edits_since_failed_check(context, preview),
             passed_with_uncommitted_files=_has_passed_with_uncommitted_files(context, preview),
+            doubts=_describe_doubts(context, preview),
         )
         for preview in previews
     ]
     return MergePreviews(tuple(annotated))
+
+
+def _describe_doubts(context: CommandContext, preview: MergePreview) -> str:
+    fleet, doubts = context.core.fleet, []
+    if agent := get_roster(fleet).find(preview.agent):
+        check, review = get_current_check(agent, context.home.clock.now()), fleet.reviews.get(agent.work_folder)
+        if check and check.state in {CheckState.FAILED, CheckState.BASE_FAILS}:
+            doubts.append("Its last check failed")
+        elif check and check.changed_tests:
+            doubts.append("It passed with changed tests")
+        if count := review and review.open_findings:
+            doubts.append(f"Its review has {count} open finding{'s' * (count > 1)}")
+    return ". ".join(doubts)
 
 
 def _has_passed_with_uncommitted_files(context: CommandContext, preview: MergePreview) -> bool:

@@ -71,6 +71,10 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         f"overload or a reboot. {'This machine is kept' if stays_awake else 'You must keep this machine'} awake. "
         "Nothing is merged."
     )
+    if command.tries > 1:
+        how += f" Each task has up to {command.tries} tries."
+    if command.review:
+        how += " After a pass, the task and its code go to the reviewer's vendor, Anthropic or OpenAI."
     return TaskPlan(True, how, tuple(task._replace(text=task.title) for task in tasks), warnings)
 
 

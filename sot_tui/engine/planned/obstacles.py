@@ -30,12 +30,13 @@ def _examine_agent(environ: Mapping[str, str], task: PlannedTask) -> Iterator[Pl
     name = table.name if task.agent in catalog.BUILT_IN else task.agent
     if task.account:
         environ = {**environ, table.folder_variable: launch.get_account_config_folder(environ, task.account)}
+    remedy = f"Run {table.program} in {task.project} once, and answer"
     is_trusted = adapter.trusts_folder(environ, task.project)
     if is_trusted is False:
         problem = f"{name} will ask whether you trust {os.path.basename(task.project)}"
-        yield PlanWarning(TRUST, problem, "Start it there once, and answer")
+        yield PlanWarning(TRUST, problem, remedy)
     elif first := adapter.find_first_question(environ, task.project):
-        yield PlanWarning(TRUST, f"{name} may first ask {first}", "Start it once, and answer")
+        yield PlanWarning(TRUST, f"{name} may first ask {first}", remedy)
     stops = adapter.describe_stops(environ, task.project, task.arguments)
     if stops:
         yield PlanWarning(MODE, f"{name} {stops}")

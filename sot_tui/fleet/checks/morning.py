@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Absence, Fleet
 
 LONG_ABSENCE_SECS = 1800.0
+_MARGIN_SECS = 1800.0
+"""A task that began this shortly before an absence, or finishes this shortly after it, still belongs to it."""
 
 
 class TaskOutcome(Enum):
@@ -91,6 +93,8 @@ def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]
         if result := find_result(agent, now):
             is_ongoing = result.outcome in {TaskOutcome.WORKING, TaskOutcome.NOT_STARTED}
             at = agent.planned.planned_at if agent.planned else result.at
+            if agent.check and agent.row and absence.since - _MARGIN_SECS <= agent.row.started <= until:
+                at = min(at, until) if at < until + _MARGIN_SECS else at
             if at <= until and (is_ongoing or at >= int(absence.since)):
                 results.append(result)
     return results if any(result.agent.check or result.agent.planned for result in results) else []
@@ -115,11 +119,11 @@ def format_counts(results: Sequence[TaskResult]) -> list[str]:
 
 
 def format_total_cost(results: Iterable[TaskResult]) -> str:
-    """Return such as `$4.20`, or `$4.20 for 3 of 5` if some agents report no cost. Empty if none does."""
+    """Return such as `$4.20`, or `$4.20 for 3 of 5 agents` if some agents report no cost. Empty if none does."""
     costs = [result.cost for result in results if not result.agent.planned]
     if not (known := list(filter(None, costs))):
         return ""
-    return f"${sum(known):,.2f}" + f" for {len(known)} of {len(costs)}" * (len(known) < len(costs))
+    return f"${sum(known):,.2f}" + f" for {len(known)} of {len(costs)} agents" * (len(known) < len(costs))
 
 
 def add_merge_order(checks: Mapping[str, WorkCheck]) -> dict[str, WorkCheck]:

@@ -66,10 +66,12 @@ def format_conflict_warning(fleet: Fleet, line: AgentListEntry, list_width: int)
     return [StyledTextSpan(f"  conflicts with {branch}{others}", "removed")]
 
 
-def format_review_badge(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
+def format_review_badge(fleet: Fleet, line: AgentListEntry, *, is_crowded: bool) -> list[StyledTextSpan]:
     review = fleet.reviews.get(find_agent_folder(line)) if fleet.reviews else None
     if review is None or not (badge := review.format_badge(find_git_status(fleet, line))):
         return []
+    if is_crowded and not (review.error or review.open_findings):
+        return []  # the name needs the room
     return [StyledTextSpan(f" {badge}", "removed" if review.error else "strong" if review.open_findings else "dim")]
 
 

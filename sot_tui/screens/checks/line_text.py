@@ -25,8 +25,8 @@ def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> lis
     check = get_check_to_show(line.agent, now)
     if not check or not (words := describe_check(check)):
         return []
-    if line.why and check.state is CheckState.AFTER_TURN:
-        return []  # a question or an error needs the room
+    if check.state is CheckState.AFTER_TURN and (line.why or (narrow and check.attempt == 1)):
+        return []  # a question, an error or the name needs the room
     style = "warn" if check.needs_a_look else "done" if check.state is CheckState.PASSED else "second"
     words = _SHORT.get(words, words) if narrow else words + "…" * (check.state is CheckState.CHECKING)
     return [StyledTextSpan(f" {words}", style)]

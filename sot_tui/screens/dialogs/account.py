@@ -10,6 +10,7 @@ from textual.containers import Vertical
 
 from sot_tui.agents import catalog
 from sot_tui.fleet import usage
+from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
@@ -69,7 +70,7 @@ class AccountPicker(Dialog[str]):
         if name.startswith(SUCCESSOR):
             label = catalog.get_agent_definition(name.removeprefix(SUCCESSOR)).name
         if name == SUCCESSOR + self._line.agent.kind:
-            usage_text = "a fresh conversation"
+            usage_text = "a fresh conversation" + ", same limit" * (self._line.state is State.LIMITED)
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
             StyledTextSpan(show.fit_to_width(show.sanitize(label), 22)),

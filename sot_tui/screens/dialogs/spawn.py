@@ -394,7 +394,8 @@ class StartAgentDialog(Dialog[str]):
             listing = f"This folder is in use by {name}"
         is_listing = self._suggestions.active_autocomplete.is_open
         is_busy_above = (is_listing or bool(self._error)) and not self._plan_fields.has_focus_within
-        self.set_class(is_busy_above and self.app.size.height < _ROOMY_LINES, "-crowded")
+        self.set_class(is_tight := self.app.size.height < _ROOMY_LINES, "-tight")
+        self.set_class(is_tight and is_busy_above, "-crowded")
         result.display = self._starting or bool(self._error or self._task_box.warning or listing)
         if self._starting:
             result.set_content(Content.styled("Starting …", "$faint"))

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import select
 import selectors
 import signal
@@ -62,6 +63,7 @@ _FOREGROUND_POLL_S = 0.25
 """Shells send no signal when they bring a running job to the foreground."""
 _TMUX_REDRAW_S = 0.5
 """Time for tmux to redraw a pane that has switched screens. Until then it may drop a status report."""
+_PASTE_START, _PASTE_END = "\x1b[200~", "\x1b[201~"
 _SIDE_MARGINS_QUERY = "\x1b[?69$p"
 _SIDE_MARGINS_REPLIES = frozenset({"\x1b[?69;1$y", "\x1b[?69;2$y"})
 """The replies of a terminal that supports left and right margins (DECLRMM): they are on, or off."""
@@ -144,6 +146,27 @@ class KeyParser(XTermParser):
     exact = False
     side_margins_reported = False
     """Whether the terminal has replied that it supports left and right margins. Textual discards that reply."""
+    _pasted: list[str] | None = None
+    _recent = ""
+    """The last characters that were fed, because a paste's bracket may be split between two reads."""
+
+    def feed(self, data: str) -> Iterable[Message]:
+        """Parse input, but hold back a paste until its end: Textual would turn an escape sequence in it into keys."""
+        if not data:
+            yield from super().feed(data)
+        while data:
+            bracket = _PASTE_START if self._pasted is None else _PASTE_END
+            before, found, rest = (self._recent + data).partition(bracket)
+            part, data = data[: len(data) - len(rest)], rest
+            self._recent = "" if found else before[-len(bracket) :]
+            if self._pasted is None:
+                yield from super().feed(part)
+                self._pasted = [] if found else None
+                continue
+            self._pasted.append(part)
+            if found:
+                text, self._pasted = "".join(self._pasted).removesuffix(bracket), None
+                yield from super().feed(re.sub(r"\x1b\[[0-9;:]*m", "", text).replace("\x1b", "␛") + bracket)
 
     def _sequence_to_key_events(self, sequence: str, alt: bool = False) -> Iterable[events.Key]:
         self.side_margins_reported |= sequence in _SIDE_MARGINS_REPLIES

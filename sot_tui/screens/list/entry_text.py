@@ -97,7 +97,7 @@ def _format_message_counts_and_age(
     tail += [] if badge else format_check_badge(line, now, narrow=narrow)
     if fleet.hand_overs and line.agent.workspace_id in fleet.hand_overs:
         tail.append(StyledTextSpan(" handing over", "second"))
-    tail += status_text.format_review_badge(fleet, line)
+    tail += status_text.format_review_badge(fleet, line, is_crowded=narrow and bool(tail))
     if (queue := line.agent.queue).prompts:
         tail.append(
             StyledTextSpan(

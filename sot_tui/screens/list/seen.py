@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.git.check import CheckState
 from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
@@ -41,7 +42,9 @@ class SeenWorkTracker:
         engine is read-only, or if the agent runs on a different machine from that engine.
         """
         machine = self._window_state.machine_state_for_entry(line)
-        fleet = machine.fleet
+        fleet, check = machine.fleet, line and line.agent.check
+        if not explicit and check and check.state is CheckState.CHECKING:
+            return  # the result is still to be seen
         if (
             line
             and not machine.outage

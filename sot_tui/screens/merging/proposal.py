@@ -260,6 +260,8 @@ class MergeProposal:
         If the merge queue predicts a conflict, that warning replaces the usual "Conflicts" line.
         """
         facts = list(merge.description.facts) if self.shows_details else drop_routine_facts(merge.description.facts)
+        if merge.preview.doubts:
+            facts.insert(0, ("Warning", merge.preview.doubts))
         if warning := self._get_conflict_warning(merge.preview):
             return [("Conflicts", warning), *(fact for fact in facts if fact[0] != "Conflicts")]
         return facts
@@ -277,6 +279,8 @@ class MergeProposal:
                 position += 1
                 blocker = merge.description.blocker
                 problem = f"Will be skipped: {blocker}" if blocker else self._get_conflict_warning(preview)
+                if preview.doubts:
+                    problem = f"{preview.doubts} · {problem or _summarize_planned_merge(merge)}"
                 number, text, style = (
                     str(position),
                     problem or _summarize_planned_merge(merge),

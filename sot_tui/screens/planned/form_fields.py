@@ -40,7 +40,7 @@ class PlanFields(Vertical):
         self._dialog, self._form, self._changed = dialog, form, changed
         self._mode = RadioGroup((), "", self._choose_mode, self._leave_field, id="spawn-mode")
         self._when = WhenField(form.when, lambda: dialog.window_state.fleet, self._leave_field)
-        self._tries = TextField(form.tries, "1; with more, a failed check goes back", id="spawn-tries", compact=True)
+        self._tries = TextField(form.tries, "1; with more, it fixes a failed check", id="spawn-tries", compact=True)
         self._tries.intercepted_keys, self._tries.key_handler = frozenset({"tab", "enter"}), self._leave_field
         review = RadioGroup(_REVIEWS, "yes" * form.review, self._choose_review, self._leave_field, id="spawn-review")
         fields = {"mode": self._mode, "start": self._when, "tries": self._tries, "review": review}

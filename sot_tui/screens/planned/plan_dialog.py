@@ -7,6 +7,7 @@ from dataclasses import replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.engine.client import CreateRow, OpenShell, PlanTasks
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -65,7 +66,9 @@ async def _confirm_and_plan(screen: BaseScreen[Any], request: PlanTasks, alterna
     plan = await _send(screen, replace(request, preview=True))
     if not screen.is_open:
         return Unplanned.CANCELLED
-    lines = [("Warning", f"{one.problem}. {_describe_remedy(one)}") for one in plan.warnings if one.topic != TRUST]
+    lines = [
+        ("Warning", f"{one.problem}. {_describe_remedy(one, request)}") for one in plan.warnings if one.topic != TRUST
+    ]
     lines.append(("How", plan.sentence))
     numbers = {task.folder: str(number) for number, task in enumerate(plan.tasks, 1)}
     for task in plan.tasks:
@@ -113,7 +116,10 @@ async def _send(screen: BaseScreen[Any], request: PlanTasks) -> TaskPlan:
     return plan
 
 
-def _describe_remedy(warning: PlanWarning) -> str:
+def _describe_remedy(warning: PlanWarning, request: PlanTasks) -> str:
     if warning.topic == MODE:
-        return "To change that, cancel and choose a Mode"
+        modes = [
+            name for name, _ in catalog.get_agent_definition(request.agent).start_modes[:1] if name != request.mode
+        ]
+        return f'Cancel and choose the Mode "{modes[0]}", or change its settings' if modes else "Check its own settings"
     return warning.remedy or f"To set it up, press {key_label_for('set_up_project')} in the list"

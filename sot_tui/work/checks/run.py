@@ -37,7 +37,10 @@ def pick_failure_line(output: Sequence[str]) -> str:
     """Return the line of a failed command's output that most likely says what failed, or ""."""
     lines = [line for line in output if not re.match(_WRAPPER_LINE, line)] or output
     matches = (line for pattern in _FAILURE_LINES for line in lines if re.search(pattern, line))
-    return next(matches, lines[-1] if lines else "").strip()
+    # The scratch worktree's long path would push a file's name off the line.
+    return re.sub(
+        r"(?<![^\s(])/[^\s(]*/(?=[^\s/]+/[^\s/])", "…/", next(matches, lines[-1] if lines else "").strip()[:4000]
+    )
 
 
 class TurnCheck:
