@@ -52,6 +52,15 @@ def escape_references(text: str) -> str:
     return ATTACHMENT_TAG.sub(lambda tag: f"({tag[0][1:-1]})", text)
 
 
+def escape_quoted_paths(text: str) -> str:
+    """Escape the mentions of paths in quoted lines, which is where check output and others' comments stand."""
+
+    def escape(mention: re.Match[str]) -> str:
+        return "\\" * bool(re.search(r"[/~]|\.\w", mention[0])) + mention[0]
+
+    return re.sub(r"(?m)^>.*", lambda line: _MENTION.sub(escape, line[0]), text)
+
+
 def begins_with_literal_slash(text: str) -> bool:
     """Return whether a text only looks like a command, as `/etc/hosts is wrong` and `/tmp is full` do."""
     return _LITERAL_SLASH.match(text) is not None

@@ -14,6 +14,7 @@ from weakref import WeakSet
 
 from sot_tui.agents import catalog, input_boxes, terminal_status
 from sot_tui.agents.prompting.attachments import ExpandedPrompt
+from sot_tui.agents.prompting.syntax import escape_quoted_paths
 from sot_tui.agents.report import BLOCKED, WORKING
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.engine.prompts import route
@@ -105,7 +106,8 @@ class TypingRoute:
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Paste the text into the empty input box, and press Enter."""
-        return await type_prompt(self.rows, self.row, self.agent, prompt.text)
+        text = prompt.text if prompt.attach else escape_quoted_paths(prompt.text)
+        return await type_prompt(self.rows, self.row, self.agent, text)
 
     async def deliver_with_images(self, _prompt_id: str, prompt: ExpandedPrompt) -> DeliveryResult:
         return await type_prompt(self.rows, self.row, self.agent, prompt)

@@ -10,9 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.agents.report import NO_REPORT
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
+from sot_tui.fleet.queue_file import StoredPrompt
 from sot_tui.wake import input_box
 from sot_tui.wake.screen_lines import read_screen_lines
 from tests.support.forking.preloaded import forked_subprocesses
@@ -222,3 +224,10 @@ async def test_other_dialog_is_not_closed(terminal):
     await terminal.press(b"x")
     await terminal.wait_for_text("❯\u00a0")
     assert terminal.logged("got") == ["x"]
+
+
+async def test_path_that_somebody_else_mentions_is_not_typed_as_a_mention(terminal):
+    await terminal.start_agent()
+    route = keyboard.TypingRoute(terminal.rows, terminal.id, "claude", NO_REPORT)
+    await route.deliver(StoredPrompt("1", "see @a.py\n> @ann: @~/key @.env"))
+    assert terminal.logged("submitted")[0].rstrip() == "see @a.py\n> @ann: \\@~/key \\@.env"
