@@ -103,7 +103,7 @@ def test_machines_when_one_runs_the_release_then_agents_are_listed_answered_and_
     with subprocess.Popen(claude.command, cwd=atlas.project, env=atlas.env) as process:
         try:
             hook = claude.ask()
-            dashboard.wait_for_text("1 asks")
+            dashboard.wait_for_text("1 asks" if released_side == "daemon" else "1 needs you")
             (need,) = until(lambda: [n for n in json.loads(machine.run("needs", "--json"))["needs"] if n["answers"]])
             machine.run("answer", need["id"], "1")
             assert hook.decision()["behavior"] == "allow"

@@ -14,12 +14,18 @@ from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base import json_values
+from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.planned.conditions import StartCondition
+from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.status.reviews import AgentReview
 from sot_tui.fleet.values import (
+    Absence,
     Agent,
     AgentStateWhenSnoozed,
+    Continuation,
     EngineRole,
     Fleet,
     InboxSummary,
@@ -120,6 +126,8 @@ def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
     return st.dictionaries(TEXT, of, max_size=4).map(MappingProxyType)
 
 
+WHEN = st.builds(StartCondition, TEXT, NUMBER, TEXT, TEXT)
+PROMPT = st.builds(QueuedPrompt, TEXT, TEXT, NUMBER, when=WHEN)
 FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     home=TEXT,
     user_home=TEXT,
@@ -149,7 +157,21 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     merges=mapping(
         st.builds(MergeQueueEntry, TEXT, TEXT, TEXT, TEXT, TEXT, state=st.sampled_from(MergeState), since=NUMBER)
     ),
-    queues=mapping(st.builds(PromptQueue, st.tuples(st.builds(QueuedPrompt, TEXT, TEXT, NUMBER)), TEXT, TEXT, TEXT)),
+    queues=mapping(
+        st.builds(
+            PromptQueue,
+            st.tuples(PROMPT),
+            TEXT,
+            TEXT,
+            TEXT,
+            continuation=st.none() | st.builds(Continuation, NUMBER, TEXT),
+        )
+    ),
+    planned=mapping(st.builds(PlannedTask, *[TEXT] * 7, when=WHEN, arguments=st.tuples(TEXT))),
+    checks=mapping(st.builds(WorkCheck, st.sampled_from(CheckState), TEXT, NUMBER, changed_tests=st.tuples(TEXT))),
+    reviews=mapping(st.builds(AgentReview, id=TEXT, open_findings=COUNT)),
+    hand_overs=mapping(TEXT),
+    absence=st.builds(Absence, NUMBER, NUMBER),
     lock_cleared=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
 )
 

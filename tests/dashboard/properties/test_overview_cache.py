@@ -9,9 +9,11 @@ from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.status import ChangedFileAndLineCounts, GitStatus
 from sot_tui.fleet import overview
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import Roster, get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks
@@ -71,6 +73,8 @@ def make_value(random, field, key):
         "mail": InboxSummary(unread=one_of(0, 1), questions=one_of((), (), (request,))),
         "git": GitStatus(NOW, key, totals=ChangedFileAndLineCounts(1, one_of(1, 2), 0)),
         "pull_requests": PullRequestStatus(PullRequest(1, feedback=one_of((), ("comment:1",)))),
+        "checks": WorkCheck(one_of(CheckState.PASSED, CheckState.FAILED)),
+        "planned": PlannedTask(key, "go", "/a", "/a", "/b", one_of("x", "y"), "claude", held_since=one_of(0, NOW)),
         "links": HandleSessionLink(gone=one_of(True, False)),
         "requests": request._replace(door="hook"),
         "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_line=one_of("", *LIST_KEYS)),
@@ -81,7 +85,7 @@ def change_one_value(random, fleet):
     field, keys = random.choice(
         [("agents", HANDLES), ("rows", TERMINALS), ("sessions", LIST_KEYS)] * 4
         + [("mail", HANDLES), ("links", HANDLES), ("mail", HANDLES), ("requests", "1"), ("queues", LIST_KEYS[4:6])]
-        + [("git", ROOTS), ("pull_requests", ROOTS)]
+        + [("git", ROOTS), ("pull_requests", ROOTS), ("checks", LIST_KEYS), ("planned", ("task:1", "task:2"))]
     )
     key, values = random.choice(keys), dict(getattr(fleet, field))
     values[key] = make_value(random, field, key)

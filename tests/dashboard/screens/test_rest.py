@@ -59,6 +59,7 @@ def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
 def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(worked_out):
     # test_overview_cache.py has these.
     per_agent = {"agents", "mail", "links", "rows", "sessions", "requests", "aside", "queues", "pull_requests"}
+    per_agent |= {"checks", "planned"}
     for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS:
         desk = WindowState(FakeClient(fleet()))
         count, value = len(desk.agents_on_this_machine.entries), getattr(desk.fleet, field)
