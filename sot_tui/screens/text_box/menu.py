@@ -44,7 +44,7 @@ class CompletionMenu(show.SanitizedTextWidget):
     def offer(self, completions: Completions, hint: str = "") -> None:
         self._completions, self._index, self._top, self.was_browsed = completions, 0, 0, False
         self.display = bool(completions.items or completions.fault)
-        self.border_subtitle = show.make_sanitized_content(hint) if completions.items else None
+        self.border_subtitle = show.make_sanitized_content(hint if completions.items else "")
         self.redraw()
 
     def close(self) -> None:

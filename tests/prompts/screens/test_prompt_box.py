@@ -48,8 +48,8 @@ async def test_keys_when_typed_in_one_burst_then_each_prompt_is_whole_and_none_a
         assert prompts(one.engine) == [("row:a", "1xq\nn"), ("row:b", "/clear")]
         assert not one.engine.commands_of_type(AnswerDialog)
         assert not one.engine.commands_of_type(SendMessage)
-        assert (kept(one.engine), one.app.focused) == ([], one.lines)
-        assert one.widget_text("#message") == "Sent your prompt to b"
+        await one.until(lambda: not kept(one.engine) and one.widget_text("#message") == "Sent your prompt to b")
+        assert one.app.focused is one.lines
 
 
 async def test_paste_when_it_has_several_lines_then_it_is_not_sent_and_cannot_act():
