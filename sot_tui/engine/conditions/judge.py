@@ -107,12 +107,12 @@ class ConditionJudge:
     def count_free_places(self, *, without: str = "") -> int:
         now, mono, roster = self._clock.now(), self._clock.monotonic(), get_roster(self._core.fleet)
         busy = {agent.id for agent in roster if readiness.takes_a_place(agent, now)}
-        for key, deadline in tuple(self._expected.items()):
-            agent = roster.find(key)
+        for key in {*busy, *self._expected}:
+            agent, deadline = roster.find(key), self._expected.get(key, float("-inf"))
             if agent and key in busy and agent.queue.due_prompts:
                 self.expect_turn(key)
             elif mono > deadline or (agent and (agent.status(now).is_mid_turn or self._has_just_finished(agent))):
-                del self._expected[key]
+                self._expected.pop(key, None)
         return int(self._core.settings.config.values["max_working"]) - len({*busy, *self._expected} - {without})
 
     def _has_just_finished(self, agent: AgentView) -> bool:

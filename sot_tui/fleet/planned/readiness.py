@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 UNKNOWN_RESET = float("inf")
 _DECISION_SECS = 10.0
-"""How long it may take until a stopped agent's "continue" is queued."""
+"""How long it may take until an agent's "continue" is queued, or its check begins."""
 _SOON_SECS = 900.0
 """A limited agent takes its place again this long before the reset, so that the place is free by then."""
 _STOPS = {
@@ -54,8 +54,14 @@ def takes_a_place(agent: AgentView, now: float) -> bool:
     """Return whether an agent counts towards `max_working`. It keeps its place while its check may send it back."""
     if not agent.is_local or agent.is_user:
         return False
-    check = get_current_check(agent, now)
-    return has_work_ahead(agent, now) or bool(check and not check.is_final and check.has_tries_left)
+    if has_work_ahead(agent, now):
+        return True
+    if not (agent.check and agent.check.has_tries_left) or agent.ended or agent.queue.paused:
+        return False
+    if check := get_current_check(agent, now):
+        return not check.is_final
+    status = agent.status(now)  # its check, or its next try, is about to begin
+    return status.state in {State.DONE, State.IDLE} and now < (status.since or 0.0) + _DECISION_SECS
 
 
 def has_unattended_work(fleet: Fleet, now: float, *, counts_running: bool) -> bool:

@@ -59,13 +59,13 @@ def prepare(night, subscribe, lists):
 
 @pytest.mark.parametrize("lists", [pytest.param(SHORT, marks=pytest.mark.quick), FULL], ids=["short", "twenty"])
 def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, open_dashboard, lists):
-    night, most_working = Night(machine), []
+    night, working = Night(machine), []
     projects, (claude, codex) = prepare(night, subscribe, lists)
 
     def watch_until(condition):
         deadline = time.monotonic() + 300
         while not condition(states := night.states()):
-            most_working.append([*states.values()].count("working"))
+            working.append([name for name, state in states.items() if state == "working"])
             assert time.monotonic() < deadline, night.describe()
             time.sleep(0.5)
 
@@ -99,7 +99,8 @@ def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, ope
     watch_until(lambda states: states.keys() == {"ask", "stays", "never"})
     landed = [name for project in projects.values() for name in git(project, "ls-files").split()]
     assert {*landed} & {*expected, "broken"} == {*passed}
-    assert max(most_working) <= 4
+    if lists is FULL:  # the short night has too few tasks to tell
+        assert [names for names in working if len(names) > 4] == []
 
 
 def merge_in_the_morning(window, count):
