@@ -145,6 +145,7 @@ def test_bad_plans_are_refused_whole(night, machine):
 
 
 def test_preview_names_what_would_stop_the_night_and_stores_nothing(night, machine):
+    machine.run("service", "install")  # but it is not enabled
     git(night.project, "config", "sot-tui.setup", "something new")
     git(night.project, "config", "--unset", "sot-tui.check")
     plan = machine.run_engine_command(

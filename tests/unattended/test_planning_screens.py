@@ -32,7 +32,7 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     window.wait_for_text("echo [b]x[/b] $(id) (after 1)")
     assert list(night.states()) == ["late"]
     window.press("y")
-    window.wait_for_text("whether you trust shop")
+    window.wait_for_text("Plan anyway")
     window.press("A")
     window.wait_for_text("▌◌ shop/touch")
 

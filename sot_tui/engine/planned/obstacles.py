@@ -63,6 +63,12 @@ def _examine_machine(core: EngineCore) -> Iterator[PlanWarning]:
     if core.options.has_window and core.settings.config.get_str("on_leave") == "never":
         yield PlanWarning(MACHINE, 'Nothing starts once you quit, as on_leave is "never"', "Keep the dashboard open")
     with suppress(SotError):  # this system has no service manager
-        if not os.path.exists(services.build_service_file(core.environ, "sotd").path):
-            problem = "After a reboot, the tasks wait until you open sot-tui"
+        file = services.build_service_file(core.environ, "sotd")
+        status = services.inspect_service_file(core.home.disk, file)
+        problem = "After a reboot, the tasks wait until you open sot-tui"
+        if status.state is services.ServiceFileState.MISSING:
             yield PlanWarning(MACHINE, problem, "To avoid that: sot-tui service install")
+        elif file.manager is services.ServiceManager.SYSTEMD and not status.enabled:
+            yield PlanWarning(MACHINE, problem, f"To avoid that: {services.format_start_command(file)}")
+        elif file.manager is not services.ServiceManager.SYSTEMD or not services.is_linger_enabled(core.home.disk):
+            yield PlanWarning(MACHINE, "After a reboot, the tasks may wait until you log in", "Postpone any updates")

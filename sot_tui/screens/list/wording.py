@@ -64,8 +64,8 @@ def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
     """Return the symbol for an agent's state in the list, and its colour's name. Snoozed agents have no colour."""
     state = _STATE_FOR_NEED.get(line.why, line.state) if line.why else line.state
     state = State.WAITING if line.is_starting and not line.why else state
-    if state is State.DONE and (check := line.agent.check) and check.state is CheckState.FAILED:
-        state = State.ERROR
+    if state is State.DONE and (check := line.agent.check):
+        state = {CheckState.FAILED: State.ERROR, CheckState.CHECKING: State.WAITING}.get(check.state, state)
     calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}
     return show.STATE_SYMBOLS[state], show.STATE_STYLES[State.IDLE if calm else state]
 

@@ -66,9 +66,7 @@ async def _confirm_and_plan(screen: BaseScreen[Any], request: PlanTasks, alterna
     plan = await _send(screen, replace(request, preview=True))
     if not screen.is_open:
         return Unplanned.CANCELLED
-    lines = [
-        ("Warning", f"{one.problem}. {_describe_remedy(one, request)}") for one in plan.warnings if one.topic != TRUST
-    ]
+    lines = [("Warning", f"{one.problem}. {_describe_remedy(one, request)}") for one in plan.warnings]
     lines.append(("How", plan.sentence))
     numbers = {task.folder: str(number) for number, task in enumerate(plan.tasks, 1)}
     for task in plan.tasks:
@@ -117,6 +115,8 @@ async def _send(screen: BaseScreen[Any], request: PlanTasks) -> TaskPlan:
 
 
 def _describe_remedy(warning: PlanWarning, request: PlanTasks) -> str:
+    if warning.topic == TRUST:
+        return "You can answer it in the next step"
     if warning.topic == MODE:
         modes = [
             name for name, _ in catalog.get_agent_definition(request.agent).start_modes[:1] if name != request.mode

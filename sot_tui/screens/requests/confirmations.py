@@ -47,6 +47,8 @@ def describe_lasting_answer(dialog_lines: tuple[str, ...], label: str) -> Answer
 
     A command quoted in a permission dialog can imitate a heading, so the answer's label must fit too.
     """
+    if label == "Yes, I trust this folder":  # in a low terminal, its heading has scrolled away
+        return _TRUST_FOLDER
     if not _TRUSTING_LABEL.match(label.partition("\n")[0]):
         return ALLOW_LATER_REQUESTS
     heading = next(filter(None, (line.strip(" ╌") for line in dialog_lines)), "")
