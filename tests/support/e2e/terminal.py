@@ -49,7 +49,9 @@ _WRONG_SIZE = {"COLUMNS": "40", "LINES": "10"}
 
 def list_user_inboxes() -> list[Path]:
     """Return the inbox of each user that a dashboard has put in the test's address book."""
-    home = CommHome(os.environ["SOT_COMM_HOME"])
+    default = Path.home() / ".sot-comm"  # a new user's shell has none of the tests' variables
+    chosen = Path(os.environ["SOT_COMM_HOME"])
+    home = CommHome(str(default if default.exists() and not (chosen / "registry.json").exists() else chosen))
     contents = registry.read_registry(home)
     handles = [] if isinstance(contents, registry.RegistryReadFailed) else contents.entries_by_handle
     return [Path(home.path, "inbox", f"{handle}.jsonl") for handle in handles if is_operator_handle(home, handle)]
