@@ -101,7 +101,7 @@ _UNIT_FACTORS = {"ms": 1000.0, "%": 100.0}
 
 
 def compute_quartiles(values: list[float]) -> Quartiles:
-    return Quartiles(*statistics.quantiles(values, n=4, method="inclusive"))
+    return Quartiles(*statistics.quantiles(values if values[1:] else values * 2, n=4, method="inclusive"))
 
 
 def compute_ratios(measurement: Measurement) -> list[float]:
@@ -125,7 +125,9 @@ def check_target(measurement: Measurement) -> TargetResult | None:
     )
     if not sign or not values:
         return None
-    value = statistics.quantiles(values, n=100, method="inclusive")[quantile - 1 if quantile else 49]
+    value = statistics.quantiles(values if values[1:] else values * 2, n=100, method="inclusive")[
+        quantile - 1 if quantile else 49
+    ]
     return TargetResult(value, f" {unit[0]}" if unit else "×", value <= float(number))
 
 
