@@ -1,6 +1,7 @@
 """Twenty planned tasks beside the ideal schedule, and the background service at rest with 200 that wait.
 
-A script plays the agent, so an agent's own start is not counted. Each task gets a worktree, a set-up and a check.
+A script plays the agent. It has no plugin, so its prompt waits 4 s for one, in place of a real agent's start.
+Each task gets a worktree, a set-up and a check.
 """
 
 from __future__ import annotations

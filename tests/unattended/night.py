@@ -5,7 +5,9 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
+from pathlib import Path
 
+from sot_tui.base import paths
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.checks.test_tries import AGENT
@@ -84,7 +86,14 @@ class Night:
     def describe(self):
         lines = self.lines().items()
         facts = ("state", "summary", "queue")
-        return "\n".join([str(self.states()), *(f"{name} {[*map(line.get, facts)]}" for name, line in lines)])
+        files = Path(paths.tui_state_folder(os.environ)).rglob("continuing.json")
+        return "\n".join(
+            [
+                str(self.states()),
+                *map(Path.read_text, files),
+                *(f"{name} {[*map(line.get, facts)]}" for name, line in lines),
+            ]
+        )
 
     def wait_for(self, **states):
         until(lambda: self.states().items() >= states.items(), self.states)

@@ -52,6 +52,10 @@ class TaskRecovery:
         if not (agent and agent.row) or ENDED_BY_USER in agent.row.ended or _has_result(stored, agent, now):
             await self._store.save(removed=[task_id])
             return
+        declined = (await self._core.get(PromptDispatcher).wait_until_running()).declined_to_continue
+        if agent.queue_key in declined:
+            await self._store.save(removed=[task_id])
+            return
         if agent.status(now).state is State.WORKING and agent.row.started != stored.run_started:
             await self._store.save(stored._replace(run_started=agent.row.started))
         step = None if stored.row in self._core.fleet.hand_overs else _choose_step(stored, agent, agent.row, now)
@@ -76,6 +80,7 @@ class TaskRecovery:
             return
         if agent.stuck_queue:
             await run(RemovePrompt(agent.stuck_queue.prompts[0].id))
+            (await self._core.get(PromptDispatcher).wait_until_running()).declined_to_continue.discard(agent.queue_key)
         is_empty = _has_readable_conversation(agent) and not (session and session.transcript and session.title)
         text = task.text if is_empty else CONTINUE_PROMPT
         prompt = SendPrompt(agent.id, text, f"{task.prompt_id}-{stored.restarts}", first_task=is_empty)
@@ -97,8 +102,11 @@ def _choose_step(stored: StoredTask, agent: AgentView, row: RowSnapshot, now: fl
     if agent.ended:
         return _Step.RESTART if row.interrupted else None
     state, is_new_run = agent.status(now).state, row.started != stored.run_started
-    if state not in {State.IDLE, State.INTERRUPTED, State.DONE} or agent.will_continue(now):
+    if agent.will_continue(now) and not agent.stuck_queue:
         return None
+    if state not in {State.IDLE, State.INTERRUPTED, State.DONE}:
+        is_overdue = state is State.LIMITED and agent.status(now).has_usage_limit_reset(now - SETTLE_SECS)
+        return _Step.PROMPT if is_overdue and not agent.queue.due_prompts else None  # its "continue" was lost
     if queue := agent.stuck_queue:
         is_ours = queue.prompts[0].text in {stored.task.text, CONTINUE_PROMPT} or (
             agent.check and agent.check.will_retry

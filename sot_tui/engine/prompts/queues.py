@@ -36,6 +36,8 @@ class PromptQueueStore:
     def __init__(self, core: EngineCore) -> None:
         self._core = core
         self._stored = QueueFileContents({})
+        self.declined_to_continue: set[str] = set()
+        """The queues from which the user has removed a "continue"."""
         self._changing = asyncio.Lock()
         self.changed = asyncio.Event()
         self._notes: dict[str, tuple[str, str]] = {}
@@ -151,6 +153,8 @@ class PromptQueueStore:
                 prompt = prompt._replace(continuation=None)
             if syntax.find_references(text) - syntax.find_references(prompt.text):
                 prompt = prompt._replace(attach=True)
+            if prompt.continuation and not text and position is None:
+                self.declined_to_continue.add(self.find_queue_key_for_prompt(prompt_id))
             if text or position is not None:
                 first_free = int(bool(prompts and prompts[0].attempt))
                 prompts.insert(

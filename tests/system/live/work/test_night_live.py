@@ -125,3 +125,26 @@ def test_power_that_fails_while_the_task_is_delivered_loses_nothing(machine, sub
     night.cut_power()
     machine.start()
     until(lambda: night.states() == {"once": "passed"}, night.describe)
+
+
+@pytest.mark.parametrize("by_user", [False, True])
+def test_continue_that_is_lost_is_repeated_unless_the_user_removed_it(machine, subscribe, by_user):
+    night, queues = Night(machine), Path(queue_file_path(os.environ))
+    _, (claude, _) = prepare(night, subscribe, ("- once", "- once"))
+    machine.start()
+    claude.plan.used, claude.plan.resets = 100, int(time.time()) + 40
+    night.plan_list("- once")
+    records = queues.with_name("continuing.json")
+    until(lambda: records.exists() and re.search(r'"handled_at": ?[1-9]', records.read_text()), night.describe)
+    if by_user:
+        (queue,) = json.loads(queues.read_text())["queues"].values()
+        assert machine.run_engine_command("remove_prompt", id=queue["prompts"][-1]["id"])["good"]
+        until(lambda: not json.loads(queues.with_name("tasks.json").read_text())["tasks"])
+        assert not claude.prompts()
+        return
+    night.kill_service()
+    queues.unlink()
+    machine.start()
+    until(lambda: time.time() > claude.plan.resets)
+    night.wait_for(once="passed")
+    assert claude.prompts() == ["continue"]
