@@ -4,7 +4,7 @@
         while event := await events.get():
             ...
 
-While nobody listens, nothing is tracked.
+Tracking begins with the first listener or question.
 """
 
 from __future__ import annotations
@@ -14,13 +14,14 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.fleet.turns import TurnTracker
+from sot_tui.fleet.turns import Turn, TurnTracker
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator
 
     from sot_tui.base.clock import Clock
-    from sot_tui.fleet.turns import Turn, TurnEvent
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.turns import TurnEvent
     from sot_tui.fleet.values import Fleet
 
 PAUSE_SECS = 0.05
@@ -42,19 +43,30 @@ class TurnEvents:
     @contextmanager
     def listen(self, *kinds: Turn) -> Iterator[asyncio.Queue[TurnEvent]]:
         """Yield a queue that receives the events of these kinds from now on."""
-        self._publish()
-        if self._tracker is None:
-            fleet = self._get_fleet()
-            self._tracker = TurnTracker(fleet, self._clock.now(), {*self._inherited_rows, *fleet.rows})
+        self._track(*kinds)
         queue: asyncio.Queue[TurnEvent] = asyncio.Queue()
         self._listeners[queue] = kinds
-        self._changed.set()
         try:
             yield queue
         finally:
             del self._listeners[queue]
-            if not self._listeners:
-                self._tracker = None
+
+    def is_in_turn(self, agent: AgentView) -> bool:
+        """Return whether the agent has begun a turn whose end has not been reported yet."""
+        tracker = self._tracker
+        if tracker is None or not tracker.is_current(self._get_fleet(), self._clock.now()):
+            tracker = self._track()
+        return tracker.is_in_turn(agent)
+
+    def _track(self, *kinds: Turn) -> TurnTracker:
+        """Bring the tracker up to date, starting it if necessary."""
+        if self._tracker is None:
+            fleet = self._get_fleet()
+            self._tracker = TurnTracker(fleet, self._clock.now(), {*self._inherited_rows, *fleet.rows}, {Turn.ENDED})
+        self._tracker.kinds.update(kinds)
+        self._publish()
+        self._changed.set()  # the next deadline may be earlier now
+        return self._tracker
 
     def note_fleet_change(self) -> None:
         if self._tracker:

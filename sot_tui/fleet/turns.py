@@ -1,4 +1,4 @@
-"""Compares successive fleets, and reports events about this machine's agents: started, ended, asks, limited. No I/O.
+"""Compares successive fleets, and reports events about agents: started, ended, asks, limited, needs. No I/O.
 
 Evidence of one change can arrive from several sources, at different times, and again after a restart. The change is
 still reported only once, when its details have arrived. What happened before tracking began is not reported, so work
@@ -15,8 +15,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY, SETTLE_SECS
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items, get_reason_agent_needs_user
 from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import RegistryReadStatus, State
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.evidence import DerivedAgentState
+    from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.values import Fleet
 
 SESSION_FILES_SERVICE = "agents' files"
@@ -53,6 +55,8 @@ class Turn(Enum):
     """A usage limit ended its turn. No `ENDED` follows."""
     CHANGED = auto()
     """It has any new state. For a usage limit, this comes for only one agent of the plan."""
+    NEEDS = auto()
+    """The list shows a new need, of any host's agent. A stuck lock is a need of the user's own line."""
     STIRRED = auto()
     """An early hint for caches: it may have done something. This is not settled, and comes several times in a turn."""
 
@@ -66,6 +70,7 @@ class TurnEvent(NamedTuple):
     """The fleet that `agent` is from."""
     has_left: bool = False
     """Its session has ended, so `agent` and `fleet` are from just before that."""
+    need: AttentionItem | None = None
 
 
 class _AgentHistory:
@@ -91,13 +96,17 @@ class _AgentHistory:
 class TurnTracker:
     """Compares each fleet with those before it."""
 
-    def __init__(self, fleet: Fleet, now: float, rows: Collection[str]) -> None:
+    def __init__(self, fleet: Fleet, now: float, rows: Collection[str], kinds: Collection[Turn] = tuple(Turn)) -> None:
+        self.kinds = set(kinds)
+        """The kinds of event that somebody wants. Work for the others may be skipped."""
         self.ignore_the_past(now, rows)
         self._fleet, self._now = fleet, now
         self._histories: dict[str, _AgentHistory] = {}
         self._limits: set[str] = set()
         self._left: set[str] = set()
         """Agents whose session's end was already reported. The registry may reflect it later."""
+        self._needs: set[tuple[str, AttentionReason]] | None = None
+        """None until the agents have been read in full."""
         self.due_at = now
         """When to call `update` again, even if the fleet has not changed."""
         self.update(fleet, now)
@@ -108,8 +117,40 @@ class TurnTracker:
 
     def update(self, fleet: Fleet, now: float) -> list[TurnEvent]:
         """Return the events since the last call."""
-        before, earlier = self._fleet, self._histories
-        self._fleet, self._now, self._histories, self.due_at = fleet, now, {}, now + SETTLE_SECS
+        before = self._fleet
+        self._fleet, self._now, self.due_at = fleet, now, now + SETTLE_SECS
+        events = self._compare_turns(before) if self.kinds - {Turn.NEEDS} else []
+        return [*events, *self._compare_needs()]
+
+    def is_current(self, fleet: Fleet, now: float) -> bool:
+        return fleet is self._fleet and now < self.due_at
+
+    def is_in_turn(self, agent: AgentView) -> bool:
+        """Return whether the agent has begun a turn whose end has not been reported yet."""
+        return agent.id in self._histories and self._histories[agent.id].in_turn
+
+    def _compare_needs(self) -> Iterator[TurnEvent]:
+        fleet = self._fleet
+        if Turn.NEEDS not in self.kinds:
+            self._needs = None
+            return
+        if fleet.registry.missing and self._needs is None:
+            self._needs = set()  # without a registry there are no needs, so the first one is new
+        if fleet.registry.reading is not RegistryReadStatus.PRESENT or not fleet.mail.keys() >= fleet.agents.keys():
+            return  # a need that comes back after a failed read is not new
+        known, self._needs = self._needs, set()
+        for need in collect_attention_items(fleet, self._now):
+            # A limit is one need, whichever of its agents stands for it.
+            aliases = _list_aliases(need.agent) if need.agent and need.why is not AttentionReason.LIMITED else [""]
+            keys = {(alias, need.why) for alias in aliases}
+            self._needs |= keys
+            if known is not None and known.isdisjoint(keys):
+                agent = need.agent or get_roster(fleet).at_address(fleet.operator)
+                yield TurnEvent(Turn.NEEDS, agent, agent.status(self._now).reported, None, fleet, need=need)
+
+    def _compare_turns(self, before: Fleet) -> list[TurnEvent]:
+        fleet, now = self._fleet, self._now
+        earlier, self._histories = self._histories, {}
         events: list[TurnEvent] = []
         for agent in get_roster(fleet):
             if not agent.is_local or agent.is_user:
@@ -231,6 +272,26 @@ class TurnTracker:
             and status.since != previous.since
             and status.summary != previous.summary
         )
+
+
+def list_settled_needs(fleet: Fleet, now: float) -> Iterator[tuple[str, AgentView, AttentionItem]]:
+    """Yield the key of each terminal or session that needs the user, its agent and the need, however old that is.
+
+    Like its event, a failure waits for its reason.
+    """
+    for key in dict.fromkeys((*map(make_terminal_agent_id, fleet.rows), *fleet.sessions)):
+        agent = get_roster(fleet).find(key)
+        if agent and (need := get_reason_agent_needs_user(fleet, agent, now)) and need.since:
+            is_pending = need.why is AttentionReason.ERROR and _is_status_text_pending(agent.status(now), agent.session)
+            if not is_pending or now >= need.since + SETTLE_SECS:
+                yield key, agent, need
+
+
+def is_between_turns(agent: AgentView, now: float) -> bool:
+    """Return whether the agent has finished or is idle, and its hooks have had their time to record anything else."""
+    status = agent.status(now)
+    is_outcome_due = agent.entry.state is State.WORKING and 0 <= now - (status.since or 0.0) < TURN_END_SECS
+    return status.state is State.DONE or (status.state is State.IDLE and not is_outcome_due)
 
 
 def _list_aliases(agent: AgentView) -> list[str]:

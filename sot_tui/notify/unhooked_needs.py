@@ -9,15 +9,16 @@ The engine sends each such push once. They cover:
 from __future__ import annotations
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import ERROR, REPORT, SCREEN, TITLE
+from sot_tui.agents.report import REPORT, SCREEN, TITLE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import is_pushed_with_check
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user
+from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.turns import list_settled_needs
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import SERVER
 from sot_tui.notify import engine_pushes, event, text
@@ -55,16 +56,11 @@ def build_pushes_for_waiting_agents(
     Dialogs are also skipped for a moment after `started`, the engine's start time. Until their details arrive, the
     engine cannot tell whether they were already pushed before it started.
     """
-    for key in dict.fromkeys((*map(make_terminal_agent_id, fleet.rows), *fleet.sessions)):
-        agent = get_roster(fleet).find(key)
-        need = agent and get_reason_agent_needs_user(fleet, agent, now)
+    for key, agent, need in list_settled_needs(fleet, now):
         if (
-            agent
-            and need
-            and need.since
-            and (dialogs or need.why is not AttentionReason.BLOCKED or not _is_answerable_from_phone(agent))
+            (dialogs or need.why is not AttentionReason.BLOCKED or not _is_answerable_from_phone(agent))
             and (need.why is not AttentionReason.BLOCKED or now - started >= DIALOG_DELAY_SECS)
-            and now - need.since < MAX_NEED_AGE_SECS
+            and now - (need.since or now) < MAX_NEED_AGE_SECS
             and _should_push_without_hook(fleet, agent, need, now, hooks_push)
         ):
             summary = build_display_status(fleet, agent, now).summary or need.why.value
@@ -81,14 +77,8 @@ def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str
     Both keys are used to avoid pushing a dialog twice. The push key includes the time at which the engine first saw the
     dialog, so it changes when the engine restarts. The request key comes from the request's id, and survives a restart.
     """
-    for key in dict.fromkeys((*map(make_terminal_agent_id, fleet.rows), *fleet.sessions)) if fleet.requests else ():
-        agent = get_roster(fleet).find(key)
-        if (
-            agent
-            and (need := get_reason_agent_needs_user(fleet, agent, now))
-            and need.since
-            and need.why is AttentionReason.BLOCKED
-        ):
+    for key, agent, need in list_settled_needs(fleet, now) if fleet.requests else ():
+        if need.why is AttentionReason.BLOCKED:
             for request in agent.requests[:1]:
                 if request.door == SERVER:
                     lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
@@ -176,15 +166,8 @@ def _should_push_without_hook(
         return is_old_enough and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
     if need.why is AttentionReason.ERROR and agent.status(now).is_temporary_stop:
         return is_old_enough  # a retry may be about to be queued
-    if need.why is AttentionReason.ERROR:  # Codex reports a failure before it writes the error message
-        return (
-            bool(
-                evidence.best_status_report.says
-                or (evidence.session_report.state == ERROR and evidence.session_report.says)
-            )
-            or now - since >= DIALOG_DELAY_SECS
-        )
     return need.why in {
+        AttentionReason.ERROR,
         AttentionReason.CRASHED,
         AttentionReason.INTERRUPTED,
         AttentionReason.UNDELIVERED,

@@ -16,9 +16,9 @@ from textual.notifications import Notification
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import labels, overview
-from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
+from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.turns import Turn, TurnTracker
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.event_reader import EventLogReader
 
@@ -52,35 +52,6 @@ class ToastNotification(Notification):
     @property
     def has_expired(self) -> bool:
         return super().time_left <= 0
-
-
-class WaitingAgentDetector:
-    """Detects when an agent starts to need the user, by comparing each state of the agents with the previous one."""
-
-    def __init__(self) -> None:
-        self._known: frozenset[tuple[str, AttentionReason]] | None = None
-
-    def take_newly_waiting_agents(self, fleet: Fleet, now: float) -> tuple[AttentionItem, ...]:
-        """Return the agents that have started to need the user since the last call.
-
-        The first call with a fully loaded agent list returns nothing; it only records who is already waiting.
-        """
-        if fleet.registry.missing and self._known is None:
-            self._known = frozenset()  # without a registry there are no needs, so the first one is new
-        is_complete = fleet.registry.reading is RegistryReadStatus.PRESENT and fleet.mail.keys() >= fleet.agents.keys()
-        if not is_complete:
-            return ()
-        needs, known = collect_attention_items(fleet, now), self._known
-        self._known = frozenset(map(_alert_dedup_key, needs))
-        return () if known is None else tuple(need for need in needs if _alert_dedup_key(need) not in known)
-
-
-def _alert_dedup_key(need: AttentionItem) -> tuple[str, AttentionReason]:
-    """Return the key that prevents repeated alerts: the agent's address and its reason for waiting.
-
-    All agents stopped by a usage limit share one key, so they cause a single alert.
-    """
-    return need.agent.wire_key if need.agent and need.why is not AttentionReason.LIMITED else "", need.why
 
 
 class ShownPushTracker:
@@ -125,14 +96,17 @@ class NewNotificationCollector:
 
     def __init__(self, machine: WindowState) -> None:
         self.machine = machine
-        self._needs = WaitingAgentDetector()
+        self._tracker: TurnTracker | None = None
+        """An engine sends no events, so a window with alerts on follows the fleets that it receives."""
         self._pushes = ShownPushTracker(machine.now())
         self._event_reader = EventLogReader(machine.client)
         self._event_count = 0
 
     def take_waiting_agent_notifications(self) -> list[str]:
         machine, texts = self.machine, []
-        for need in self._needs.take_newly_waiting_agents(machine.fleet, machine.now()):
+        self._tracker = self._tracker or TurnTracker(machine.fleet, machine.now(), (), {Turn.NEEDS})
+        events = self._tracker.update(machine.fleet, machine.now())
+        for need in (event.need for event in events if event.need):
             entry = machine.find_agent_list_entry(need.agent and need.agent.id)
             if entry is None or entry.key_with_machine_prefix in machine.all_agents.entries:
                 heading = entry.label.name_and_title if entry else machine.machine

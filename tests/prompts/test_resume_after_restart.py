@@ -5,11 +5,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base.clock import SystemClock
+from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.prompts.routes import UnavailableRoute
 from sot_tui.engine.prompts.worker import PromptQueueWorker
+from sot_tui.engine.turn_events import TurnEvents
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Agent, Fleet, State
@@ -34,6 +35,7 @@ class ResumedQueue:
     def __init__(self):
         self.queues = {"key": StoredPromptQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
         core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=FLEET, apply_event=lambda _: None)
+        core.turns, self.core = TurnEvents(lambda: core.fleet, core.home.clock), core
         self.worker = PromptQueueWorker(core, self, self, "key", lambda: None, lambda _: asyncio.sleep(0))
 
     async def update_queue(self, key, change, _delivered=""):
@@ -74,3 +76,28 @@ async def test_resume_when_another_turn_fails_before_the_plugin_connects_then_th
 async def test_resume_when_the_same_route_reports_a_later_failure_then_the_queue_pauses():
     waiting = Route("plugin:1", stop=route.ERROR, turn="plugin:1:4", obstacle="a dialog is open")
     assert await ResumedQueue().step_through(waiting, plugin("plugin:1:5")) == route.ERROR
+
+
+@pytest.mark.parametrize(
+    ("outcome", "later", "delivered"),
+    [(State.DONE, 0, True), (State.BLOCKED, 1, False), (State.IDLE, 0, False), (State.WORKING, 1, True)],
+)
+async def test_next_prompt_when_the_route_is_ready_first_then_it_waits_for_the_outcome(
+    monkeypatch, outcome, later, delivered
+):
+    now = 1_780_000_000.0
+    for name in ("now", "monotonic"):
+        monkeypatch.setattr(SystemClock, name, lambda _: now)
+    queue, ready, stamp = ResumedQueue(), Route("plugin:1"), format_timestamp(now)
+
+    def report(state):
+        entry = Agent("api", "box", state=state, status_at=stamp, last_seen=stamp)
+        queue.core.fleet = Fleet(host="box", agents={"api": entry})
+
+    report(State.WORKING)
+    await queue.step_through(Route("plugin:1", busy=True), ready)
+    assert not ready.delivered
+    report(outcome)
+    now += later
+    await queue.step_through(ready)
+    assert bool(ready.delivered) is delivered

@@ -57,6 +57,7 @@ class PromptQueueWorker:
         """The ids of prompts whose sender is still waiting. A failed one leaves the queue, and its error is put here.
         """
         self._not_before = 0.0
+        self._turn_end_deadline = 0.0
         self._settled_at = 0.0
         """Until then, the agent may still show how the turn before the last delivery ended."""
         self._was_working = self._is_working = False
@@ -83,11 +84,10 @@ class PromptQueueWorker:
                 await self._queues.update_queue(self._key, pausing.hold_after_agent_ended)
             return TICK_SECS
         prompt_route = self._routes.choose_route(agent, prompt)
-        was_busy, self.readiness = self.readiness.busy, await self._check_readiness(agent, prompt_route)
+        self.readiness = await self._check_readiness(agent, prompt_route)
         self._was_working, self._is_working = self._is_working, self.readiness.busy
-        if was_busy and not self.readiness.busy and queue.acknowledged is not None:
-            self._not_before = max(self._not_before, self._clock.monotonic() + TURN_END_SECS)
         agent = get_roster(self._core.fleet).refresh(agent)
+        self._wait_for_turn_end(agent, queue)
 
         def follow_agent(queue: StoredPromptQueue) -> StoredPromptQueue:
             current = tuple(
@@ -101,6 +101,16 @@ class PromptQueueWorker:
         if queue is None or queue.prompts[0] != prompt:
             return 0.0
         return await self._deliver_or_wait(agent, queue, prompt_route)
+
+    def _wait_for_turn_end(self, agent: AgentView, queue: StoredPromptQueue) -> None:
+        """Hold the next prompt until the turn's end is reported, because its outcome may pause the queue.
+
+        The wait is bounded: background tasks keep a turn open, but do not keep the agent from taking a prompt.
+        """
+        if self._core.turns.is_in_turn(agent) and not self.readiness.busy and queue.acknowledged is not None:
+            self._turn_end_deadline = self._turn_end_deadline or self._clock.monotonic() + TURN_END_SECS
+        else:
+            self._turn_end_deadline = 0.0
 
     async def _deliver_or_wait(self, agent: AgentView, queue: StoredPromptQueue, prompt_route: PromptRoute) -> float:
         prompt, readiness = queue.prompts[0], self.readiness
@@ -118,7 +128,7 @@ class PromptQueueWorker:
         if readiness.obstacle:
             await self._clear_way(agent)
             return RETRY_SECS
-        if (remaining := self._not_before - self._clock.monotonic()) > 0:
+        if (remaining := max(self._not_before, self._turn_end_deadline) - self._clock.monotonic()) > 0:
             return remaining
         return await self._deliver_prompt(prompt_route, prompt)
 
@@ -249,7 +259,7 @@ class PromptQueueWorker:
             self._on_delivered()
             self._resumed_through = None
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
-            self._settled_at = self._not_before
+            self._settled_at, self._turn_end_deadline = self._not_before, 0.0
         await asyncio.shield(
             self._queues.update_queue(
                 self._key, apply_delivery_result, prompt.id if status is DeliveryStatus.DELIVERED else ""

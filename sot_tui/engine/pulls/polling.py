@@ -21,6 +21,7 @@ from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns import Turn
 from sot_tui.fleet.values import EngineRole
 from sot_tui.github.cache import CachedRepositoryPullRequests, PullRequestCacheContents
 from sot_tui.github.values import CLOSED
@@ -57,12 +58,14 @@ class PullRequestPoller:
         """The folders whose branch is on a remote, but has no known pull request."""
         self._looked_up: dict[str, object] = {}
         """For each folder, what caused its last lookup, so that the same cause is not followed twice."""
+        self._mentioned_at: dict[str, float] = {}
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Follow pull requests until cancelled."""
         stop_listening = self._git_status.subscribe_to_snapshots(self._queue_pull_request_lookup)
         try:
             async with asyncio.TaskGroup() as group:
+                group.create_task(self._look_up_mentioned_pull_requests())
                 request: asyncio.Task[None] | None = None
                 while True:
                     self._wake.clear()
@@ -101,7 +104,7 @@ class PullRequestPoller:
         while self._to_examine:
             folder, checkout = self._to_examine.popitem()
             pushes = await self._pool.run(partial(self._get_branch_fingerprint_for_pr_lookup, folder, checkout))
-            cause = (checkout.branch, pushes, self._get_last_pull_request_mention_time(folder))
+            cause = (checkout.branch, pushes, self._mentioned_at.get(folder))
             if not pushes:
                 self._to_look_up.pop(folder, None)
             elif self._looked_up.get(folder) != cause:
@@ -119,13 +122,13 @@ class PullRequestPoller:
             "" if pull and pull.base and pull.state != CLOSED else matching.fingerprint_pushed_state_of_branch(checkout)
         )
 
-    def _get_last_pull_request_mention_time(self, folder: str) -> float:
-        """Return when an agent in this folder last mentioned a pull request in its final answer, or 0 if none did.
-
-        Such a mention suggests that the agent has just opened one.
-        """
-        sessions = (session for session in self._core.fleet.sessions.values() if session.folder == folder)
-        return max((item.finished for item in sessions if _MENTIONS_PULL_REQUEST.search(item.answer)), default=0.0)
+    async def _look_up_mentioned_pull_requests(self) -> None:
+        """Ask again after an answer that mentions a pull request, because the agent may have just opened one."""
+        with self._core.turns.listen(Turn.STIRRED) as events:  # an answer can be logged after its turn's end
+            while event := await events.get():
+                session, folder = event.agent.session, event.agent.work_folder
+                if session and _MENTIONS_PULL_REQUEST.search(session.answer):
+                    self._mentioned_at[folder] = max(session.finished, self._mentioned_at.get(folder, 0.0))
 
     def _find_clone_due_for_poll(self) -> str:
         """Return the git folder of the clone whose GitHub poll is most overdue, or "" if none is due."""

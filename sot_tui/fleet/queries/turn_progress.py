@@ -8,6 +8,7 @@ from sot_tui.fleet import notice_policy
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check, explain_check
 from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.turns import is_between_turns
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ def check_whether_turn_has_ended(
         return TurnWaitStatus("no answer yet", None if agent.is_live(now) else "ended", "nobody is there")
     if status.state in {State.ENDED, State.STALE}:
         return TurnWaitStatus(words, "ended", status.summary)
-    if status.state in {State.DONE, State.IDLE} and not (awaits_reply or turn_is_due):
+    if is_between_turns(agent, now) and not (awaits_reply or turn_is_due):
         queue = agent.queue
         return TurnWaitStatus(words, None if queue.prompts and not queue.paused else "done", status.summary)
     if evidence.link.gone and not evidence.best_status_report.state:  # the dashboard still shows its last turn's result

@@ -8,17 +8,19 @@ from typing import TYPE_CHECKING, cast
 
 import pytest
 
+from sot_tui.agents.report import FILE, StatusReport
+from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import EventLogEntry, EventLogPage, EventTopic
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.turns import Turn, TurnTracker
+from sot_tui.fleet.values import Fleet, RegistryReadStatus
 from sot_tui.screens import alerts
 from sot_tui.screens.event_reader import EventLogReader
 from tests.support.screens.fleets import NOW, agents, entry, fleet, unread_summary
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import EngineClient, ReadEventLog
-    from sot_tui.fleet.values import Fleet
 
 
 def of(**states: str) -> Fleet:
@@ -27,48 +29,55 @@ def of(**states: str) -> Fleet:
     return fleet(agents=there, mail=MappingProxyType(dict.fromkeys(there, unread_summary(0))), operator="")
 
 
-def names(found: tuple[AttentionItem, ...]) -> list[str]:
+def names(found) -> list[str]:
     return [one.agent.address for one in found]
 
 
 def test_needs_when_they_stood_there_at_the_first_look_then_none_is_new() -> None:
-    needs = alerts.WaitingAgentDetector()
-    assert needs.take_newly_waiting_agents(of(a="blocked"), NOW) == ()
-    assert names(needs.take_newly_waiting_agents(of(a="blocked", b="blocked"), NOW)) == ["b"]
-    assert needs.take_newly_waiting_agents(of(a="blocked", b="blocked"), NOW) == ()
+    needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
+    assert needs.update(of(a="blocked"), NOW) == []
+    assert names(needs.update(of(a="blocked", b="blocked"), NOW)) == ["b"]
+    assert needs.update(of(a="blocked", b="blocked"), NOW) == []
 
 
 def test_needs_when_one_goes_and_comes_again_then_it_is_new_again() -> None:
-    needs = alerts.WaitingAgentDetector()
-    needs.take_newly_waiting_agents(of(a="blocked"), NOW)
-    assert needs.take_newly_waiting_agents(of(a="working"), NOW) == ()
-    assert names(needs.take_newly_waiting_agents(of(a="blocked"), NOW)) == ["a"]
+    needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
+    needs.update(of(a="blocked"), NOW)
+    assert needs.update(of(a="working"), NOW) == []
+    assert names(needs.update(of(a="blocked"), NOW)) == ["a"]
 
 
 def test_needs_when_the_registry_cannot_be_read_meanwhile_then_what_stood_there_is_not_new() -> None:
-    needs = alerts.WaitingAgentDetector()
+    needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     whole = of(a="blocked")
-    needs.take_newly_waiting_agents(whole, NOW)
+    needs.update(whole, NOW)
     state = whole.registry._replace(reading=RegistryReadStatus.UNREADABLE)
-    assert needs.take_newly_waiting_agents(whole._replace(registry=state, agents=MappingProxyType({})), NOW) == ()
-    assert needs.take_newly_waiting_agents(whole, NOW) == ()
+    assert needs.update(whole._replace(registry=state, agents=MappingProxyType({})), NOW) == []
+    assert needs.update(whole, NOW) == []
 
 
 def test_needs_when_there_was_no_registry_at_first_then_the_first_one_is_new_and_told_once() -> None:
-    needs, there = alerts.WaitingAgentDetector(), of(a="blocked")
+    needs, there = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS}), of(a="blocked")
     absent = there.registry._replace(reading=RegistryReadStatus.UNREADABLE, missing=True)
     none = there._replace(registry=absent, agents=MappingProxyType({}), mail=MappingProxyType({}))
-    assert needs.take_newly_waiting_agents(none, NOW) == ()
-    assert names(needs.take_newly_waiting_agents(there, NOW)) == ["a"]
-    assert needs.take_newly_waiting_agents(none, NOW) == ()
-    assert needs.take_newly_waiting_agents(there, NOW) == ()  # it was away for a while, as while a mount is
+    assert needs.update(none, NOW) == []
+    assert names(needs.update(there, NOW)) == ["a"]
+    assert needs.update(none, NOW) == []
+    assert needs.update(there, NOW) == []  # it was away for a while, as while a mount is
 
 
 def test_needs_when_the_mail_is_not_counted_yet_then_no_look_counts() -> None:
-    needs = alerts.WaitingAgentDetector()
+    needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     whole = of(a="blocked")
-    assert needs.take_newly_waiting_agents(whole._replace(mail=MappingProxyType({})), NOW) == ()
-    assert needs.take_newly_waiting_agents(whole, NOW) == ()
+    assert needs.update(whole._replace(mail=MappingProxyType({})), NOW) == []
+    assert needs.update(whole, NOW) == []
+
+
+def test_needs_when_a_waiting_session_gains_an_address_then_it_is_not_new_again():
+    session = Session("claude", "s", report=StatusReport("blocked", "Run it?", FILE, NOW), pid=7)
+    needs = TurnTracker(of(), NOW, (), {Turn.NEEDS})
+    assert names(needs.update(of()._replace(sessions={"session:claude:s": session}), NOW)) == [""]
+    assert needs.update(of(a="blocked")._replace(sessions={"a": session}), NOW) == []
 
 
 def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> None:

@@ -5,8 +5,10 @@ import pytest
 from sot_tui.agents.report import FILE, REPORT, SCREEN, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
-from sot_tui.fleet.turns import Turn, TurnTracker
-from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
+from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns import Turn, TurnTracker, list_settled_needs
+from sot_tui.fleet.values import Agent, Fleet, RowSnapshot, State
 
 NOW = 1_780_000_000.0
 STEPS = (Turn.STARTED, Turn.ENDED, Turn.ASKS, Turn.LIMITED)
@@ -116,3 +118,16 @@ def test_dialog_when_its_terminal_was_just_taken_over_then_it_is_not_news():
     tracker.ignore_the_past(NOW + 1, ["old"])
     fleet = in_terminals("", 0, ids=("old", "new"), screen=StatusReport("blocked", "rm?", SCREEN, NOW + 2))
     assert [event.agent.id for event in tracker.update(fleet, NOW + 2) if event.kind is Turn.ASKS] == ["row:new"]
+
+
+@pytest.mark.parametrize(("later", "outcome"), [(0.1, None), (0.5, "done")])
+def test_wait_when_the_agent_is_idle_before_its_hooks_have_run_then_it_gives_them_their_time(later, outcome):
+    fleet = joined(in_terminals("idle", 0), state=State.WORKING, workspace_id="r")
+    agent = get_roster(fleet).find("api")
+    progress = check_whether_turn_has_ended(fleet, agent, NOW + later, turn_is_due=False, awaits_reply=False)
+    assert progress.outcome == outcome
+
+
+@pytest.mark.parametrize(("reason", "later", "count"), [("", 1, 0), ("", 7, 1), ("no credit", 1, 1)])
+def test_settled_needs_when_a_failure_has_no_reason_yet_then_it_is_held_back(reason, later, count):
+    assert len(list(list_settled_needs(in_terminals("error", 0, reason), NOW + later))) == count
