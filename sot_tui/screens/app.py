@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, ClassVar
 
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import EngineRole
     from sot_tui.screens.glyphs import AsciiFilter
     from sot_tui.screens.live_settings import LiveSettings
+    from sot_tui.screens.machines.connections import MachineConnections
     from sot_tui.screens.terminal.live import AutoConnectingTerminalView
 
 _MARKS_SYNC_SECS = 5
@@ -84,7 +86,8 @@ class SotApp(PatchedApp):
         super().__init__(driver_class=driver, ansi_color=True if no_colour else None)
         actions.set_active_keymap(Keymap())
         self.settings: LiveSettings | None = None
-        """Set only in the real dashboard."""
+        """Set only in the real dashboard, like `connections`."""
+        self.connections: MachineConnections | None = None
         if signs is not None:
             self.add_line_filter(signs)
         theme = themes.MONO if no_colour else theme
@@ -92,7 +95,7 @@ class SotApp(PatchedApp):
         self.window_state = WindowState(
             client, editor, on_outcome=self._refresh_status_lines, on_marks=self.post_fleet_changed
         )
-        self.window_state.open = opener.ScreenOpener(self, self.window_state)
+        self.window_state.on_open = partial(opener.open_shared_screen, self)
         self._keys = KeyQueue(self, self._deliver_input_event, lambda: self.nav.router.get_tasks_blocking_next_key())  # noqa: PLW0108  (no nav yet)
         self._fleet_update = PostponableUpdate(
             lambda: self.post_message(FleetChanged()), self._should_delay_redraw_for_keys
@@ -143,7 +146,7 @@ class SotApp(PatchedApp):
 
     def get_default_screen(self) -> Screen[None]:
         """Create the main screen, which stays at the bottom of the stack."""
-        self.nav = AgentListScreen(self.window_state)
+        self.nav = AgentListScreen(self.window_state, self.connections)
         return self.nav
 
     def adapt_theme_to_terminal(self) -> None:

@@ -163,16 +163,16 @@ class BaseScreen(PatchedScreen[T]):
         return ""
 
     def action_clear_lock(self) -> None:
-        self.window_state.open.open_lock_recovery()
+        self.window_state.open("lock_recovery")
 
     def action_compose(self) -> AwaitMount:
-        return self.window_state.open.open_new_message()
+        return self.window_state.open("new_message")
 
     def action_broadcast(self) -> AwaitMount:
-        return self.window_state.open.open_new_message(to_all=True)
+        return self.window_state.open("broadcast")
 
     def action_drafts(self) -> None:
-        self.window_state.open.open_drafts()
+        self.window_state.open("drafts")
 
     def action_back(self) -> None:
         self.dismiss()

@@ -89,7 +89,7 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
     if config.sources["theme"] is SettingSource.DEFAULT and not chosen_theme:
         app.adapt_theme_to_terminal()
-    machines = app.window_state.connections = MachineConnections(
+    machines = app.connections = MachineConnections(
         app.window_state, home, os.environ, app.post_fleet_changed, readonly=readonly
     )
     if on:

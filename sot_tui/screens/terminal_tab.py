@@ -47,14 +47,14 @@ class TabTitleAndStatus(NamedTuple):
 
 def build_terminal_tab_title_and_status(window_state: WindowState) -> TabTitleAndStatus:
     """Return the title and status for the terminal's tab, summarizing the agents and messages of all machines."""
-    agents, connections = window_state.all_agents, window_state.connections
+    agents = window_state.all_agents
     fleet = window_state.machines.get(window_state.only_machine, window_state).fleet
     unseen_machines = describe_machines_with_stale_data(window_state)
     messages = sum(machine.unopened_message_count for machine in window_state.machines.values())
     sees_all_agents = (
         not unseen_machines
         and fleet.registry.reading not in {RegistryReadStatus.NOT_YET, RegistryReadStatus.UNREADABLE}
-        and (connections is None or connections.is_loaded)
+        and not window_state.is_loading_machines
     )
     return TabTitleAndStatus(
         sanitize_line(overview.format_window_title(fleet, agents, unseen_machines, messages)),

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import operator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from sot_tui.engine.client import CommandOutcome, MarkTurnSeen, SnoozeWaitingAgent
 from sot_tui.fleet import labels, overview
@@ -26,12 +26,13 @@ from sot_tui.screens.checks.pauses import InputPauses
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.merging.progress_text import format_merge_queue_status
 from sot_tui.screens.messages.drafts import DraftStore
-from sot_tui.screens.prompts.sending import PromptSender
 from sot_tui.screens.requests.ticks import TickedOptions
 from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
+
+    from textual.widget import AwaitMount
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import EngineClient
@@ -39,10 +40,11 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
-    from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.machines.outage import MachineOutage
+    from sot_tui.screens.machines.status import MachineOutage
     from sot_tui.screens.messages.drafts import Draft
-    from sot_tui.screens.opener import ScreenOpener
+
+SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast", "mail_search", "threads", "sent"]
+"""The screens that their own base classes open."""
 
 MESSAGE_SECS = 8.0
 """How long an outcome stays on the message line: long enough to read twice, but gone before it is stale."""
@@ -70,7 +72,7 @@ class _PerMachineState:
     All other attributes are stored in one `__dict__`, which the states of all machines share.
     """
 
-    __slots__ = ("__dict__", "_overview_cache", "answered", "client", "machine", "open", "outage")
+    __slots__ = ("__dict__", "_overview_cache", "answered", "client", "machine", "outage")
 
     def _init_state_for_machine(self, machine: str, client: EngineClient) -> None:
         self.machine, self.client = machine, client
@@ -94,9 +96,8 @@ class WindowState(_PerMachineState):
     last_outcome: CommandOutcome | None = None
     last_outcome_at: float = 0.0
     on_outcome: Callable[[], None] | None = None
-    open: ScreenOpener = field(init=False)
+    on_open: Callable[[WindowState, SharedScreen, str], AwaitMount] = field(init=False)
     drafts: DraftStore = field(init=False)
-    prompts: PromptSender = field(init=False)
     machines: dict[str, WindowState] = field(init=False)
     """The state of each machine by its name. The dashboard's own is first, and its name is empty."""
     unsent_answers: dict[str, str] = field(default_factory=dict)
@@ -117,7 +118,12 @@ class WindowState(_PerMachineState):
     marks_file: UserPreferencesFile | None = None
     home: CommHome | None = None
     """Set only in the real dashboard, which can therefore set up hooks and pushes."""
-    connections: MachineConnections | None = None
+    is_loading_machines: bool = False
+    """Whether the list of machines has yet to be read for the first time."""
+    machines_not_shown: tuple[str, ...] = ()
+    """Machines that exchange messages with this one, but whose agents are not listed."""
+    machine_list_error: str = ""
+    """Why the list of machines cannot be read. The machines that were in it stay connected."""
     form: StartAgentForm | None = None
     """The new-agent form as the user left it. After a start, an empty form for the same kind of agent."""
     only_machine: str = ""
@@ -143,14 +149,16 @@ class WindowState(_PerMachineState):
         self.drafts = DraftStore(
             self.client, self.show_command_result, self.record_user_answered_agent, self._reachable_clients
         )
-        self.prompts = PromptSender(self)
+
+    def open(self, screen: SharedScreen, owner: str = "") -> AwaitMount:
+        """Open a screen for this machine. `owner` is the address whose threads or sent messages it shows."""
+        return self.on_open(self, screen, owner)
 
     def add_machine(self, name: str, client: EngineClient) -> WindowState:
         """Add another machine's agents to the list, and return the new `WindowState` for that machine."""
         state = self.machines[name] = object.__new__(WindowState)
         state.__dict__ = self.__dict__
         state._init_state_for_machine(name, client)
-        state.open = self.open.make_opener_for_machine(state)
         return state
 
     def remove_machine(self, name: str) -> None:
@@ -321,7 +329,6 @@ class WindowState(_PerMachineState):
 
     async def save_before_exit(self) -> None:
         """Before exit, wait for prompts that are being sent, and save drafts and agent marks such as pins."""
-        await self.prompts.wait_for_pending_sends()
         await self.drafts.save_all()
         if self._saving is not None:
             await self._saving

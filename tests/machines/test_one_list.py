@@ -21,12 +21,12 @@ async def dashboard(comm_home, *, only="", **local_agents):
     put_entries(comm_home, **local_agents)
     async with joined_dashboard(comm_home, (120, 30)) as opened:
         state = opened.app.window_state
-        state.connections = MachineConnections(
+        connections = opened.app.nav.connections = MachineConnections(
             state, get_current_comm_home(), os.environ, opened.app.post_fleet_changed, why_not_user=lambda *_: ""
         )
         if only:
-            state.connections.show_only_one_machine(only)
-        following = asyncio.create_task(state.connections.keep_in_sync_with_machine_list(opened.app.shown))
+            connections.show_only_one_machine(only)
+        following = asyncio.create_task(connections.keep_in_sync_with_machine_list(opened.app.shown))
         opened.app.shown.set()
         try:
             yield opened

@@ -29,10 +29,13 @@ from sot_tui.screens.dialogs.spawn_form import (
     FormError,
     StartAgentForm,
     explain_start_failure,
+)
+from sot_tui.screens.dialogs.spawn_suggestions import (
+    StartFormSuggestions,
     find_name_of_agent_using_folder,
     get_known_env_vars_of_machine,
+    paint_suggestion,
 )
-from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions, paint_suggestion
 from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
 from sot_tui.screens.planned.form_fields import PlanFields
 from sot_tui.screens.planned.plan_dialog import Unplanned

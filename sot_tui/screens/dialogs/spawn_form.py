@@ -16,7 +16,6 @@ from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow, format_command_failure
 from sot_tui.fleet.planned.task_list import looks_like_task_list
-from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 
@@ -25,7 +24,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import FolderSuggestions, StartRowResult
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.window_state import WindowState
 
 HERE, WORKTREE = "here", "worktree"
 FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
@@ -33,13 +31,6 @@ FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_us
 
 REMOTE_HOME = "~/"
 """The folder that the form proposes on another machine if no agent there is selected."""
-
-
-def get_known_env_vars_of_machine(machine: WindowState) -> Mapping[str, str]:
-    """Return the environment variables for expanding typed paths and commands. For another machine, only HOME."""
-    if not machine.machine:
-        return os.environ
-    return RemoteEnvironmentVariables({"HOME": home} if (home := machine.fleet.user_home) else {})
 
 
 def to_absolute_path(text: str, environ: Mapping[str, str] = os.environ) -> str:
@@ -226,22 +217,6 @@ class StartAgentForm:
             arguments=extra,
             mode=self.modes.get(self.agent, ""),
         )
-
-
-def find_name_of_agent_using_folder(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
-    """Return the name of the agent that is already working in a project's folder, or "".
-
-    Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.
-    """
-    for line in machine.agents_on_this_machine.entries.values():
-        if row := line.agent.row:
-            root = "" if row.beside or describe_how_program_ended(row) else row.root
-        else:
-            counts = counts_outside_agents and not line.agent.is_user and not line.agent.link.gone
-            root = line.agent.root if counts and line.agent.is_local else ""
-        if root == project:
-            return line.name
-    return ""
 
 
 def explain_start_failure(

@@ -5,6 +5,7 @@ The chosen machine's engine completes folder names. Until the user types one, re
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -12,22 +13,25 @@ from typing import TYPE_CHECKING
 from textual.containers import Horizontal
 
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
+from sot_tui.base.user_input import RemoteEnvironmentVariables
 from sot_tui.comm.names import is_file_safe_handle
 from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders
+from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING
-from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, get_known_env_vars_of_machine, to_absolute_path
+from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, to_absolute_path
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.suggestions import Autocomplete
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from textual.worker import Worker, WorkType
 
     from sot_tui.screens.base_screen import Dialog
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+    from sot_tui.screens.window_state import WindowState
 
 _MAX_LINES, _SHORT_WINDOW_MAX_LINES = 6, 3
 """Maximum number of visible suggestions, in a normal window and in a short one."""
@@ -251,3 +255,26 @@ class StartFormSuggestions:
             self._autocompletes["base"].accept_selected_suggestion()
         self._focus_next_field()
         return True
+
+
+def get_known_env_vars_of_machine(machine: WindowState) -> Mapping[str, str]:
+    """Return the environment variables for expanding typed paths and commands. For another machine, only HOME."""
+    if not machine.machine:
+        return os.environ
+    return RemoteEnvironmentVariables({"HOME": home} if (home := machine.fleet.user_home) else {})
+
+
+def find_name_of_agent_using_folder(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
+    """Return the name of the agent that is already working in a project's folder, or "".
+
+    Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.
+    """
+    for line in machine.agents_on_this_machine.entries.values():
+        if row := line.agent.row:
+            root = "" if row.beside or describe_how_program_ended(row) else row.root
+        else:
+            counts = counts_outside_agents and not line.agent.is_user and not line.agent.link.gone
+            root = line.agent.root if counts and line.agent.is_local else ""
+        if root == project:
+            return line.name
+    return ""

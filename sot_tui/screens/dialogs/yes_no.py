@@ -14,8 +14,8 @@ from textual.widgets import Button
 
 from sot_tui.screens import actions
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.list.terminal_focus import PAUSE_SECS
 from sot_tui.screens.requests import guards
+from sot_tui.screens.requests.guards import PAUSE_SECS
 
 if TYPE_CHECKING:
     from textual.events import Key, Show

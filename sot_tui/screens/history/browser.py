@@ -43,7 +43,7 @@ class HistoryBrowser(BaseScreen[None]):
     """Base class of the screens that search past conversations and finished work.
 
     `terminal` is the terminal size to give an agent that is resumed from here. `go_to` is a callback that selects an
-    agent in the main list.
+    agent in the main list. `open_other` opens the other history screen.
     """
 
     WHERE = KeyContext.HISTORY
@@ -53,10 +53,15 @@ class HistoryBrowser(BaseScreen[None]):
     HINT: ClassVar[str]
 
     def __init__(
-        self, window_state: WindowState, terminal: tuple[int, int], go_to: Callable[[str], None], query: str = ""
+        self,
+        window_state: WindowState,
+        terminal: tuple[int, int],
+        go_to: Callable[[str], None],
+        open_other: Callable[[WindowState], None],
+        query: str = "",
     ) -> None:
         super().__init__(window_state)
-        self.terminal, self.go_to = terminal, go_to
+        self.terminal, self.go_to, self._open_other = terminal, go_to, open_other
         self.hits: dict[str, ConversationSearchHit] = {}
         self._initial_query, self.search_terms = query, text_search.parse_query(query)
         self.shows_headless = False
@@ -218,7 +223,7 @@ class HistoryBrowser(BaseScreen[None]):
     def action_finished_work(self) -> None:
         """Switch between the conversations screen and the finished work screen."""
         self.dismiss()
-        self.window_state.open.open_history(self.terminal, self.go_to, finished=self.NAME != "finished_work")
+        self._open_other(self.window_state)
 
     action_history = action_finished_work
 
@@ -230,9 +235,8 @@ class HistoryBrowser(BaseScreen[None]):
         )
         index = machines.index(self.window_state) + 1 if self.window_state in machines else 0
         self.dismiss()
-        machines[index % len(machines)].open.open_history(
-            self.terminal, self.go_to, finished=self.NAME == "finished_work", query=query
-        )
+        machine = machines[index % len(machines)]
+        self.app.push_screen(type(self)(machine, self.terminal, self.go_to, self._open_other, query))
 
     def action_headless(self) -> None:
         """Show or hide the conversations of agents that a script ran non-interactively (headless)."""

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import KeyPress
 from sot_tui.screens.base_screen import OPENING, BaseScreen
-from sot_tui.screens.list import terminal_focus
+from sot_tui.screens.requests import guards
 from sot_tui.screens.terminal import reserved_keys
 
 if TYPE_CHECKING:
@@ -94,9 +94,7 @@ class KeyRouter:
             if key is not None:
                 self._view.send_input(key)
         elif at < focus.ignores_keys_until:
-            focus.ignores_keys_until = (
-                0.0 if reserved_key else max(focus.ignores_keys_until, at + terminal_focus.PAUSE_SECS)
-            )
+            focus.ignores_keys_until = 0.0 if reserved_key else max(focus.ignores_keys_until, at + guards.PAUSE_SECS)
         else:
             return False
         return True

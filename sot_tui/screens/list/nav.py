@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
+    from sot_tui.screens.machines.connections import MachineConnections
     from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
@@ -61,8 +62,9 @@ class AgentListScreen(BaseScreen[None]):
     OFFERS = BLANK = True
     AUTO_FOCUS = "#fleet"
 
-    def __init__(self, window_state: WindowState) -> None:
+    def __init__(self, window_state: WindowState, connections: MachineConnections | None) -> None:
         super().__init__(window_state)
+        self.connections = connections
         self.selection = AgentSelection(
             window_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
         )
@@ -538,9 +540,9 @@ class AgentListScreen(BaseScreen[None]):
         from sot_tui.screens.machines.dialog import MachinesDialog
 
         state = self.window_state
-        if state.connections is None or state.only_machine:
+        if self.connections is None or state.only_machine:
             state.show_error("This window shows one machine. Open sot-tui without --on to see them all")
-        elif name := await self.push_screen_and_await_result(MachinesDialog(state, state.connections)):
+        elif name := await self.push_screen_and_await_result(MachinesDialog(state, self.connections)):
             self.terminal.focus_list()
             await lifecycle.start_agent(self, self.selection, self.terminal_size(), state.machines[name])
 
@@ -597,10 +599,10 @@ class AgentListScreen(BaseScreen[None]):
         self.app.push_screen(InboxScreen(machine, handle))
 
     def action_compose(self) -> AwaitMount:
-        return self.selection.selected_agent_machine_state.open.open_new_message()
+        return self.selection.selected_agent_machine_state.open("new_message")
 
     def action_broadcast(self) -> AwaitMount:
-        return self.selection.selected_agent_machine_state.open.open_new_message(to_all=True)
+        return self.selection.selected_agent_machine_state.open("broadcast")
 
     def action_changes(self) -> None:
         from sot_tui.screens.changes.screen import ChangesScreen
@@ -674,9 +676,10 @@ class AgentListScreen(BaseScreen[None]):
         self._open_history(finished=True)
 
     def _open_history(self, *, finished: bool) -> None:
-        self.selection.selected_agent_machine_state.open.open_history(
-            self.terminal_size(), self.go_to, finished=finished
-        )
+        from sot_tui.screens.history.opening import open_history
+
+        machine = self.selection.selected_agent_machine_state
+        open_history(self.app, self.terminal_size(), self.go_to, machine, finished=finished)
 
     @work(group=OPENING, exit_on_error=False)
     async def action_set_up_project(self) -> None:

@@ -11,6 +11,7 @@ from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
+from sot_tui.screens.requests import guards
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -19,9 +20,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.main_layout import AgentListScreenLayout
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
-
-PAUSE_SECS = 0.7
-"""After a pause in typing this long, the user has noticed that the terminal is gone."""
 
 
 class TerminalLeaveDestination(NamedTuple):
@@ -68,7 +66,7 @@ class TerminalFocusController:
         Used when a terminal closes while the user types into it. Otherwise the agent list would run the remaining keys
         as commands.
         """
-        self.ignores_keys_until = monotonic() + PAUSE_SECS
+        self.ignores_keys_until = monotonic() + guards.PAUSE_SECS
 
     def enter_terminal(
         self, *, types: bool = True, full_screen: bool = False, origin: TerminalLeaveDestination | None = None

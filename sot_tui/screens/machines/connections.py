@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import CommandOutcome, SendPrompt
-from sot_tui.screens.machines import outage
+from sot_tui.screens.machines.status import CONNECTING, NEEDS_UPGRADE, OFFLINE, MachineOutage
+from sot_tui.screens.prompts.sending import remove_delivered_recipient_from_draft
 from sot_tui.wire.machines.status import ConnectionState
 
 if TYPE_CHECKING:
@@ -22,9 +23,9 @@ if TYPE_CHECKING:
 POLL_SECS = 5.0
 """How often the list is read again, to pick up `sot-tui machine add` and `remove`."""
 _OUTAGE_WORDS = {
-    ConnectionState.CONNECTING: outage.CONNECTING,
-    ConnectionState.LOST: outage.OFFLINE,
-    ConnectionState.NEEDS_UPGRADE: outage.NEEDS_UPGRADE,
+    ConnectionState.CONNECTING: CONNECTING,
+    ConnectionState.LOST: OFFLINE,
+    ConnectionState.NEEDS_UPGRADE: NEEDS_UPGRADE,
 }
 
 
@@ -48,11 +49,7 @@ class MachineConnections:
         self._window_state, self.home, self.environ, self._changed = window_state, home, environ, changed
         self._readonly, self._why_not_user = readonly, why_not_user
         self.clients: dict[str, RemoteEngineClient] = {}
-        self.not_shown: tuple[str, ...] = ()
-        """Machines that exchange messages with this one, but whose agents are not listed."""
-        self.error = ""
-        """Why the list of machines cannot be read. The machines that were in it stay connected."""
-        self.is_loaded = False
+        window_state.is_loading_machines = True
         self._reloading = asyncio.Lock()
         self._draft_tasks: set[asyncio.Task[None]] = set()
 
@@ -62,7 +59,7 @@ class MachineConnections:
 
         machine = stored.find_machine(stored.list_machines(self.home, self.environ), host) or stored.parse_machine(host)
         self._add_client_for_remote_machine(machine)
-        self._window_state.only_machine, self.is_loaded = machine.name, True
+        self._window_state.only_machine, self._window_state.is_loading_machines = machine.name, False
 
     async def keep_in_sync_with_machine_list(self, after: asyncio.Event) -> None:
         """Wait for the event `after`, then poll the user's list of machines and connect or disconnect to match it.
@@ -79,22 +76,33 @@ class MachineConnections:
             await asyncio.gather(*(client.close() for client in self.clients.values()))
 
     async def reload_machine_list(self) -> None:
+        state = self._window_state
         async with self._reloading:
-            before = (self.is_loaded, self.error, self.not_shown, tuple(self.clients))
+            before = (
+                state.is_loading_machines,
+                state.machine_list_error,
+                state.machines_not_shown,
+                tuple(self.clients),
+            )
             try:
-                machines, self.not_shown = await asyncio.to_thread(self._read_machine_list)
+                machines, state.machines_not_shown = await asyncio.to_thread(self._read_machine_list)
             except SotError as error:
-                self.error = error.message
+                state.machine_list_error = error.message
             else:
-                self.error = ""
+                state.machine_list_error = ""
                 for name in [name for name, client in self.clients.items() if client.machine not in machines]:
-                    self._window_state.remove_machine(name)
+                    state.remove_machine(name)
                     await self.clients.pop(name).close()
                 for machine in machines:
                     if machine.name not in self.clients:
                         self._add_client_for_remote_machine(machine)
-            self.is_loaded = True
-            if before != (self.is_loaded, self.error, self.not_shown, tuple(self.clients)):
+            state.is_loading_machines = False
+            if before != (
+                state.is_loading_machines,
+                state.machine_list_error,
+                state.machines_not_shown,
+                tuple(self.clients),
+            ):
                 self._changed()
 
     def _read_machine_list(self) -> tuple[tuple[RemoteMachine, ...], tuple[str, ...]]:
@@ -119,9 +127,7 @@ class MachineConnections:
             else:
                 since_there = status.since + client.now() - self.home.clock.now()
                 words = _OUTAGE_WORDS[status.state]
-                state.outage = outage.MachineOutage(
-                    client.machine.name, words, status.reason, status.since, since_there
-                )
+                state.outage = MachineOutage(client.machine.name, words, status.reason, status.since, since_there)
             self._changed()
 
         client.subscribe_to_changes(update_outage_from_connection_status)
@@ -137,7 +143,7 @@ class MachineConnections:
         state.show_command_result(CommandOutcome(notice.good, notice.text))
         if notice.ran and notice.good and isinstance(notice.command, SendPrompt):
             task = asyncio.create_task(
-                state.prompts.remove_delivered_recipient_from_draft(state.machine, notice.command.id)
+                remove_delivered_recipient_from_draft(state.drafts, state.machine, notice.command.id)
             )
             self._draft_tasks.add(task)
             task.add_done_callback(self._draft_tasks.discard)

@@ -66,7 +66,7 @@ class MachinesDialog(Dialog[str]):
     def refresh_on_clock_tick(self) -> None:
         if self.is_open:
             machines = self.get_cached_child("machines", LineList)
-            machines.set_line_keys((*self._connections.clients, *self._connections.not_shown))
+            machines.set_line_keys((*self._connections.clients, *self.window_state.machines_not_shown))
             machines.repaint()
             self.set_widget_text(
                 "machine-note", show.make_sanitized_content(self._describe_selected_machine(), "$second")
@@ -77,8 +77,8 @@ class MachinesDialog(Dialog[str]):
 
     def _describe_selected_machine(self) -> str:
         name, connections = self._selected_machine_name, self._connections
-        if self._busy_with or connections.error:
-            return self._busy_with or connections.error
+        if text := self._busy_with or self.window_state.machine_list_error:
+            return text
         if client := connections.clients.get(name):
             return client.status.reason or f"ssh {client.machine.target}  {client.status.version}"
         if name:
@@ -148,7 +148,9 @@ class MachinesDialog(Dialog[str]):
 
     @work(group="machine", exit_on_error=False)
     async def action_add(self) -> None:
-        suggestion = self._selected_machine_name if self._selected_machine_name in self._connections.not_shown else ""
+        suggestion = (
+            self._selected_machine_name if self._selected_machine_name in self.window_state.machines_not_shown else ""
+        )
         if machine := await self.push_screen_and_await_result(SshDestinationDialog(self.window_state, suggestion)):
             # The app owns the worker, so that closing this dialog does not abandon an installation.
             self.app.run_worker(self._add_machine(machine), group="machine", exit_on_error=False)

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import format_age
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import overview
 from sot_tui.fleet.values import EngineRole, RegistryReadStatus
 
@@ -13,36 +11,13 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-class MachineOutage(NamedTuple):
-    """Why there is no connection to a machine, and since when."""
-
-    name: str
-    state: str
-    """`connecting`, `offline` or `needs an upgrade`."""
-    reason: str
-    since: float
-    """On this machine's clock."""
-    since_there: float
-    """On the other machine's clock. Its agents are shown as they were at that time."""
-
-    def format_short_status(self, now: float) -> str:
-        """Return a few words for the top bar, such as "atlas offline for 4m"."""
-        return f"{self.name} {self.state}" + f" for {format_age(now - self.since)}" * (self.state == OFFLINE)
-
-    def format_headline_and_reason(self, now: float) -> str:
-        return ": ".join(filter(None, (self.format_short_status(now), self.reason.rstrip("."))))
-
-
-CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
-
-
 def describe_machines_with_stale_data(window_state: WindowState) -> list[str]:
     """Return a short problem text, such as "atlas: locked", for each machine whose agents may be out of date.
 
     An agent on such a machine could be waiting for the user without the list showing it.
     """
-    now, connections = window_state.local_machine_time(), window_state.connections
-    problems = ["list of machines unreadable"] if connections and connections.error else []
+    now = window_state.local_machine_time()
+    problems = ["list of machines unreadable"] if window_state.machine_list_error else []
     for name, state in window_state.machines.items():
         if state.outage:
             problems.append(state.outage.format_short_status(now))

@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import os
 import zlib
+from collections import defaultdict
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
@@ -159,6 +160,9 @@ class DraftStore:
         self._storage_lock = asyncio.Lock()
         """Serializes saving, deleting and checking drafts, because commands on the socket can overtake each other."""
         self._deleting: set[str] = set()
+        self.send_tasks: set[asyncio.Task[bool]] = set()
+        self.send_locks: defaultdict[tuple[str, ...], asyncio.Lock] = defaultdict(asyncio.Lock)
+        """One for each set of recipients, so that their prompts arrive in order."""
 
     async def _run_command_on_machine(self, machine: str, command: Command[T]) -> T:
         client = self._reachable().get(machine) if machine else self._client
@@ -304,7 +308,9 @@ class DraftStore:
             self._deleting.discard(name)
 
     async def save_all(self) -> None:
-        """Save all unsaved drafts. Called when the dashboard exits."""
+        """Wait for the prompts that are being sent, then save all unsaved drafts. Called when the dashboard exits."""
+        if self.send_tasks:
+            await asyncio.wait(self.send_tasks)
         for draft in list(self._by_slot.values()):
             await self.save(draft)
 

@@ -368,13 +368,13 @@ class MessageListScreen(BaseScreen[None]):
         """Select the user's next unopened message. Only the inbox screen implements this."""
 
     def action_search(self) -> AwaitMount | None:
-        return self.window_state.open.open_mail_search()
+        return self.window_state.open("mail_search")
 
     def action_threads(self) -> None:
-        self.window_state.open.open_message_threads(self.mailbox_owner_handle())
+        self.window_state.open("threads", self.mailbox_owner_handle())
 
     def action_sent(self) -> None:
-        self.window_state.open.open_sent_messages(self.mailbox_owner_handle())
+        self.window_state.open("sent", self.mailbox_owner_handle())
 
     def mailbox_owner_handle(self) -> str:
         """Return the address (handle) whose mail is shown; by default, the user's own."""

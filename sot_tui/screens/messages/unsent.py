@@ -20,6 +20,7 @@ from sot_tui.screens.messages import compose, message_list
 from sot_tui.screens.messages.drafts import format_address
 from sot_tui.screens.prompts.agent_picker import AgentPicker
 from sot_tui.screens.prompts.recipients import format_recipient_names
+from sot_tui.screens.prompts.sending import start_sending_draft
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
@@ -226,7 +227,7 @@ class DraftsScreen(BaseScreen[None]):
         if draft is None:
             return
         if draft.is_prompt:
-            self.window_state.prompts.send(draft)
+            start_sending_draft(self.window_state, draft)
             self._show_drafts()
         elif draft.to_all or compose.explain_why_draft_cannot_be_sent(draft):
             self.action_open_draft()

@@ -19,6 +19,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.prompts import wording
 from sot_tui.screens.prompts.recipients import find_recipient_entry, format_recipient_names, is_mail_recipient
+from sot_tui.screens.prompts.sending import start_sending_draft
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -160,7 +161,7 @@ class PromptBoxWithQueueSummary(Vertical):
         return f"Prompt for {line.name}", "will be queued" if is_busy else ""
 
     def _send_prompt(self, draft: Draft) -> None:
-        self._reopen_box_if_send_fails(draft, self._window_state.prompts.send(draft))
+        self._reopen_box_if_send_fails(draft, start_sending_draft(self._window_state, draft))
 
     @work(group="prompt", exit_on_error=False)
     async def _reopen_box_if_send_fails(self, draft: Draft, sending: asyncio.Task[bool]) -> None:

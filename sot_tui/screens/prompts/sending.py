@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from collections import defaultdict
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.prompting import syntax
@@ -26,7 +25,7 @@ from sot_tui.screens.text_box.recall import remember_prompt
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.messages.drafts import Draft, DraftStore
     from sot_tui.screens.window_state import WindowState
 
 AGENT_REMOVED_MESSAGE = "it is no longer in the list"
@@ -87,95 +86,82 @@ def describe_successful_send(outcome: SendPromptResult, subject: str, name: str)
     return f"Sent {subject} to {name}" if outcome.delivered else f"Queued {subject} for {name}"
 
 
-class PromptSender:
-    """Sends prompt drafts in the background. A draft stays on disk until every recipient has received it."""
+def start_sending_draft(window_state: WindowState, draft: Draft) -> asyncio.Task[bool]:
+    """Send a draft, which stays on disk until every recipient has it. The task's result is whether they all do."""
+    draft.sending = True
+    task = asyncio.create_task(_send_draft_in_order(window_state, draft))
+    window_state.drafts.send_tasks.add(task)
+    task.add_done_callback(window_state.drafts.send_tasks.discard)
+    return task
 
-    def __init__(self, window_state: WindowState) -> None:
-        self._window_state = window_state
-        self._tasks: set[asyncio.Task[bool]] = set()
-        self._locks: defaultdict[tuple[str, ...], asyncio.Lock] = defaultdict(asyncio.Lock)
 
-    def send(self, draft: Draft) -> asyncio.Task[bool]:
-        """Start sending a draft. The task's result is whether every recipient received it."""
-        draft.sending = True
-        task = asyncio.create_task(self._send_draft_in_order(draft))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+async def remove_delivered_recipient_from_draft(drafts: DraftStore, machine: str, prompt_id: str) -> None:
+    """Update an unsent draft after learning that its prompt did reach an agent, although sending seemed to fail.
 
-    async def remove_delivered_recipient_from_draft(self, machine: str, prompt_id: str) -> None:
-        """Update an unsent draft after learning that its prompt did reach an agent, although sending seemed to fail.
-
-        That agent is removed from the draft's recipients. The draft is deleted if none are left.
-        """
-        drafts = self._window_state.drafts
-        for draft in drafts.list_unsent():
-            arrived = {
-                key
-                for key in draft.recipients
-                if split_machine_and_key(key)[0] == machine
-                and _hash_prompt_into_id(draft.id_shared_across_dashboards, key, draft.text) == prompt_id
-            }
-            if arrived and draft.close_box:
-                draft.close_box()
-            if arrived and not draft.is_editing:
-                draft.recipients = tuple(key for key in draft.recipients if key not in arrived)
-                await (drafts.save if draft.recipients else drafts.delete)(draft)
-
-    async def wait_for_pending_sends(self) -> None:
-        """Wait for all sends in progress."""
-        if self._tasks:
-            await asyncio.wait(self._tasks)
-
-    async def _send_draft_in_order(self, draft: Draft) -> bool:
-        text = draft.text
-        try:
-            async with self._locks[draft.recipients]:
-                outcome = await self._send_draft(draft)
-        except SotError as error:
-            draft.send_error = f"Not sent: {error.message}"
-            outcome = CommandOutcome(good=False, sentence=draft.send_error)
-        finally:
-            draft.sending = False
-        self._window_state.show_command_result(outcome)
-        if outcome.good:
-            await remember_prompt(text)
-        return outcome.good
-
-    async def _send_draft(self, draft: Draft) -> CommandOutcome:
-        window_state = self._window_state
-        if await window_state.drafts.was_sent_or_deleted_elsewhere(draft):
-            return CommandOutcome(good=False, sentence=draft.send_error)
-        draft.send_error = ""
-        await window_state.drafts.save(draft)
-        names = {
-            key: line.name if (line := find_recipient_entry(window_state, key)) else "an agent"
+    That agent is removed from the draft's recipients. The draft is deleted if none are left.
+    """
+    for draft in drafts.list_unsent():
+        arrived = {
+            key
             for key in draft.recipients
+            if split_machine_and_key(key)[0] == machine
+            and _hash_prompt_into_id(draft.id_shared_across_dashboards, key, draft.text) == prompt_id
         }
-        sent = await asyncio.gather(
-            *(
-                send_prompt_or_message(
-                    window_state, key, draft.text, draft.id_shared_across_dashboards, attach=True, when=draft.when
-                )
-                for key in draft.recipients
+        if arrived and draft.close_box:
+            draft.close_box()
+        if arrived and not draft.is_editing:
+            draft.recipients = tuple(key for key in draft.recipients if key not in arrived)
+            await (drafts.save if draft.recipients else drafts.delete)(draft)
+
+
+async def _send_draft_in_order(window_state: WindowState, draft: Draft) -> bool:
+    text = draft.text
+    try:
+        async with window_state.drafts.send_locks[draft.recipients]:
+            outcome = await _send_draft(window_state, draft)
+    except SotError as error:
+        draft.send_error = f"Not sent: {error.message}"
+        outcome = CommandOutcome(good=False, sentence=draft.send_error)
+    finally:
+        draft.sending = False
+    window_state.show_command_result(outcome)
+    if outcome.good:
+        await remember_prompt(text)
+    return outcome.good
+
+
+async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome:
+    if await window_state.drafts.was_sent_or_deleted_elsewhere(draft):
+        return CommandOutcome(good=False, sentence=draft.send_error)
+    draft.send_error = ""
+    await window_state.drafts.save(draft)
+    names = {
+        key: line.name if (line := find_recipient_entry(window_state, key)) else "an agent" for key in draft.recipients
+    }
+    sent = await asyncio.gather(
+        *(
+            send_prompt_or_message(
+                window_state, key, draft.text, draft.id_shared_across_dashboards, attach=True, when=draft.when
             )
+            for key in draft.recipients
         )
-        outcomes = dict(zip(draft.recipients, sent, strict=True))
-        if failed := {key: outcome for key, outcome in outcomes.items() if not outcome.good}:
-            draft.recipients = tuple(failed)
-            draft.send_error = "\n".join(
-                format_command_failure(f"sent to {names[key]}", outcome.sentence, outcome.code)
-                for key, outcome in failed.items()
-            )
-            await window_state.drafts.save(draft)
-            summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
-            return CommandOutcome(good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts (u)")
-        await window_state.drafts.delete(draft)
-        if len(sent) == 1:
-            return CommandOutcome(
-                good=True, sentence=describe_successful_send(sent[0], "your prompt", names[draft.recipients[0]])
-            )
-        return CommandOutcome(good=True, sentence=_summarize_send_results(sent))
+    )
+    outcomes = dict(zip(draft.recipients, sent, strict=True))
+    if failed := {key: outcome for key, outcome in outcomes.items() if not outcome.good}:
+        draft.recipients = tuple(failed)
+        draft.send_error = "\n".join(
+            format_command_failure(f"sent to {names[key]}", outcome.sentence, outcome.code)
+            for key, outcome in failed.items()
+        )
+        await window_state.drafts.save(draft)
+        summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
+        return CommandOutcome(good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts (u)")
+    await window_state.drafts.delete(draft)
+    if len(sent) == 1:
+        return CommandOutcome(
+            good=True, sentence=describe_successful_send(sent[0], "your prompt", names[draft.recipients[0]])
+        )
+    return CommandOutcome(good=True, sentence=_summarize_send_results(sent))
 
 
 def _summarize_send_results(outcomes: list[SendPromptResult]) -> str:

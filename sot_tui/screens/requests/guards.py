@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from sot_tui.screens.requests.questions import AgentQuestion
     from sot_tui.screens.window_state import WindowState
 
+PAUSE_SECS = 0.7
+"""After a pause in typing this long, the user has noticed that the keys now go somewhere else."""
 NOTHING_TICKED = "Nothing is ticked yet. Press a number to tick an option"
 
 

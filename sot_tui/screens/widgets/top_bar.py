@@ -68,8 +68,7 @@ class TopBar(show.ClickableButtonLine):
         else:
             headline, style = outage.format_no_waiting_agents_text(window_state), "$faint"
         parts = [(headline, style, "app.show('needs')")]
-        connections = window_state.connections
-        is_reading_machines = connections is not None and not connections.is_loaded and not needs
+        is_reading_machines = window_state.is_loading_machines and not needs
         if fleet.registry.reading is RegistryReadStatus.NOT_YET or is_reading_machines:
             parts = [] if window_state.outage else [("Loading …", "$faint", "")]
         elif fleet.registry.reading is RegistryReadStatus.UNREADABLE:
@@ -95,8 +94,8 @@ class TopBar(show.ClickableButtonLine):
             text = f"{len(unsent)} not sent" if failed else show.pluralize(len(unsent), "draft")
             text += f" ({key_label_for('drafts')})" * (failed and self._has_list())  # elsewhere the key may be typed
             parts.append((text, "b $error" if failed else "$second", "app.show('unsent')"))
-        if connections and connections.not_shown:
-            text = f"agents on {', '.join(connections.not_shown)} not shown ({key_label_for('machines')})"
+        if window_state.machines_not_shown:
+            text = f"agents on {', '.join(window_state.machines_not_shown)} not shown ({key_label_for('machines')})"
             parts.append((show.sanitize(text), "$second", "app.show('machines')"))
         if fleet.stance is not EngineRole.HOST and not window_state.outage:
             parts.append(("Read-only", "$second", ""))

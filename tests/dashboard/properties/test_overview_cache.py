@@ -30,7 +30,6 @@ from sot_tui.fleet.values import (
 )
 from sot_tui.github.values import PullRequest, PullRequestStatus
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
-from sot_tui.screens.opener import ScreenOpener
 from sot_tui.screens.window_state import WindowState
 from tests.support.examples import given_few_or_many
 from tests.support.screens.fleets import FakeClient
@@ -99,7 +98,6 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
     fleet, marks, now, texts = Fleet(host="box", operator="me-box"), UserMarks(), NOW, EntryTextCache()
     client = FakeClient(fleet)
     window = WindowState(client)
-    window.open = ScreenOpener(None, window)
     state = window.add_machine(machine, client) if machine else window
     prefix = machine and f"@{machine}/"
     for _ in range(200):

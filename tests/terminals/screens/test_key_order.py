@@ -8,7 +8,7 @@ from textual._xterm_parser import XTermParser
 from sot_tui.base import config
 from sot_tui.engine.client import AnswerDialog, FolderSuggestions, KeyPress, ListFolders, OpenShell, SendPrompt
 from sot_tui.screens import key_queue
-from sot_tui.screens.list import terminal_focus
+from sot_tui.screens.requests import guards
 from sot_tui.screens.terminal import question, reserved_keys
 from tests.support.screens.scenes import Scene, open_scene, press
 
@@ -87,7 +87,7 @@ async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_
     async def hangs(_):
         await asyncio.Event().wait()
 
-    monkeypatch.setattr(terminal_focus, "PAUSE_SECS", 0)
+    monkeypatch.setattr(guards, "PAUSE_SECS", 0)
     async with open_scene(TWO) as one:
         one.engine.answers[OpenShell] = hangs
         await burst(one, "!")
@@ -145,7 +145,7 @@ async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_
 
 
 async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(monkeypatch):
-    monkeypatch.setattr(terminal_focus, "PAUSE_SECS", 600)
+    monkeypatch.setattr(guards, "PAUSE_SECS", 600)
     async with open_scene(TWO) as one:
         await burst(one, "\rab")
         one.engine.put("a", "x")

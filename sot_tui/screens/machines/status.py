@@ -1,0 +1,29 @@
+"""The status of a machine that is not connected."""
+
+from __future__ import annotations
+
+from sot_tui.base.clock import format_age
+from sot_tui.base.light_typing import NamedTuple
+
+
+class MachineOutage(NamedTuple):
+    """Why there is no connection to a machine, and since when."""
+
+    name: str
+    state: str
+    """`connecting`, `offline` or `needs an upgrade`."""
+    reason: str
+    since: float
+    """On this machine's clock."""
+    since_there: float
+    """On the other machine's clock. Its agents are shown as they were at that time."""
+
+    def format_short_status(self, now: float) -> str:
+        """Return a few words for the top bar, such as "atlas offline for 4m"."""
+        return f"{self.name} {self.state}" + f" for {format_age(now - self.since)}" * (self.state == OFFLINE)
+
+    def format_headline_and_reason(self, now: float) -> str:
+        return ": ".join(filter(None, (self.format_short_status(now), self.reason.rstrip("."))))
+
+
+CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
