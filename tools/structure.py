@@ -84,6 +84,11 @@ def measure(checkout: Path) -> dict[str, list[str]]:
         "upward imports in engine/ (those to cut so that its parts form no cycle, types included)": sorted(
             map(" -> ".join, graph.nominate_cycle_breakers("sot_tui.engine"))
         ),
+        "files of screens/ in an import cycle (types and late imports included)": sorted(
+            module
+            for module in graph.find_descendants("sot_tui.screens")
+            if graph.find_upstream_modules(module) & graph.find_downstream_modules(module)
+        ),
         "files outside agents/ that import Claude Code's or Codex's modules": sorted(importers),
         "files that carry a prompt": find_files(PROMPT_CARRIERS),
     }
