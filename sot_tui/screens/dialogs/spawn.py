@@ -16,43 +16,33 @@ from textual.widgets import Button, Input, TextArea
 
 from sot_tui.agents import catalog
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
-from sot_tui.engine.client import REPLY_LOST, CreateRow, FolderSuggestions, ListFolders, PromptTarget
-from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.engine.client import CreateRow, FolderSuggestions, PromptTarget
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
-from sot_tui.screens.dialogs.project import ask_if_due
 from sot_tui.screens.dialogs.spawn_form import (
-    FOLDER_IN_USE_CODES,
     HERE,
     WORKTREE,
     FormError,
     StartAgentForm,
-    explain_start_failure,
 )
+from sot_tui.screens.dialogs.spawn_start import AgentStarter
 from sot_tui.screens.dialogs.spawn_suggestions import (
     StartFormSuggestions,
-    find_name_of_agent_using_folder,
     get_known_env_vars_of_machine,
     paint_suggestion,
 )
-from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
 from sot_tui.screens.planned.form_fields import PlanFields
-from sot_tui.screens.planned.plan_dialog import Unplanned
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.prompt_field import PromptField
-from sot_tui.screens.text_box.recall import remember_prompt
 from sot_tui.screens.widgets.field import TextField, build_form_row
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from textual.app import ComposeResult
 
-    from sot_tui.engine.client import StartRowResult
     from sot_tui.screens.window_state import WindowState
 
 AGENTS = (
@@ -294,12 +284,6 @@ class StartAgentDialog(Dialog[str]):
         self._show_applicable_fields()
         self._show_error("")
 
-    def _find_agent_working_in_folder(self) -> str:
-        project = self._folder_suggestions.project if self._suggestions.is_folder_list_up_to_date else ""
-        return project and find_name_of_agent_using_folder(
-            self.window_state, project, counts_outside_agents=self._form.is_chosen_program_an_agent
-        )
-
     def _show_applicable_fields(self) -> None:
         """Show the fields that apply to the chosen agent. The account field appears only if there is a choice."""
         chooses = len(self._folder_suggestions.accounts) > 1 or bool(self._form.account)
@@ -313,7 +297,7 @@ class StartAgentDialog(Dialog[str]):
             return
         where = self._form.choose_folder_or_worktree(
             is_in_git=self._folder_suggestions.in_git if project else None,
-            is_in_use=bool(self._find_agent_working_in_folder()),
+            is_in_use=bool(self._suggestions.find_agent_working_in_folder()),
             was_last_choice=bool(project) and self._folder_suggestions.prefers_worktree,
         )
         self.set_widget_text("spawn-title", self._form.format_title(project))
@@ -328,11 +312,7 @@ class StartAgentDialog(Dialog[str]):
         self._show_suggested_branch()
 
     def _show_suggested_branch(self) -> None:
-        self.get_cached_child("spawn-branch", TextField).placeholder = self._suggest_branch_name()
-
-    def _suggest_branch_name(self, refused: Iterable[str] = ()) -> str:
-        taken = self._suggestions.list_worktree_names().union(refused)
-        return self._form.suggest_branch_name(self.window_state.fleet, taken)
+        self.get_cached_child("spawn-branch", TextField).placeholder = self._suggestions.suggest_branch_name()
 
     @on(Input.Changed, "#spawn-name")
     def _handle_name_change(self, event: Input.Changed) -> None:
@@ -393,7 +373,7 @@ class StartAgentDialog(Dialog[str]):
         starts_in_parent_repo = self._form.get_main_repo_for_new_worktree(self._folder_suggestions.project)
         if outage := self.window_state.outage:
             listing = outage.format_headline_and_reason(self.window_state.local_machine_time())
-        elif not starts_in_parent_repo and (name := self._find_agent_working_in_folder()):
+        elif not starts_in_parent_repo and (name := self._suggestions.find_agent_working_in_folder()):
             listing = f"This folder is in use by {name}"
         is_listing = self._suggestions.active_autocomplete.is_open
         is_busy_above = (is_listing or bool(self._error)) and not self._plan_fields.has_focus_within
@@ -468,81 +448,19 @@ class StartAgentDialog(Dialog[str]):
             self._start_agent(replace(request, size=self._terminal_size)), group=OPENING, exit_on_error=False
         )
 
-    async def _request_start(self, request: CreateRow) -> StartRowResult:
-        """Ask the engine to start the agent. A branch name that the user typed is never replaced by another."""
-        if self._form.branch.strip():
-            return await self.window_state.client.run_command(request)
-        return await start_with_free_worktree_name(self.window_state, request, self._suggest_branch_name)
-
-    async def _plan_instead(self, request: CreateRow) -> bool:
-        """Plan a task that is to wait, or a list. Return False if it is an ordinary start."""
-        outcome = await self._plan_fields.plan(request)
-        if isinstance(outcome, FormError) and self.is_open:
+    async def _start_agent(self, request: CreateRow) -> None:
+        starter = AgentStarter(self, self._form, self._suggestions, self._plan_fields)
+        try:
+            outcome = await starter.start_or_plan(request) if await self._task_box.upload() else None
+        finally:
+            self._starting = False
+        if outcome is None:
+            self.call_later(self._show_progress_or_problem)
+        elif isinstance(outcome, FormError) and self.is_open:
+            self.get_cached_child("spawn-folder", TextField).value = self._form.folder
+            self._show_applicable_fields()
             self._show_field_error(outcome.message, outcome.field)
         elif isinstance(outcome, FormError):
             self.window_state.show_error(outcome.message)
-        elif isinstance(outcome, str):
-            await remember_prompt(request.task)
-            if self.is_open:
-                self.dismiss(outcome)
-        return outcome is not Unplanned.STARTS_NOW
-
-    async def _start_agent(self, request: CreateRow) -> None:
-        try:
-            if (
-                not await self._task_box.upload()
-                or await self._plan_instead(request)
-                or (
-                    request.worktree
-                    and await ask_if_due(self, self.window_state, request.root, for_new_worktree=True) is False
-                )
-            ):
-                self.call_later(self._show_progress_or_problem)
-                return
-            result = await self._request_start(request)
-            if result.good:
-                await remember_prompt(request.task)
-                await self._handle_agent_started(result, result.worktree or request.root)
-                return
-            if result.code in FOLDER_IN_USE_CODES:
-                self._suggestions.listed_path, self._suggestions.folders = (
-                    self._form.folder,
-                    await self.window_state.client.run_command(ListFolders(request.root)),
-                )
-        finally:
-            self._starting = False
-        field, message = explain_start_failure(
-            result,
-            request,
-            self._find_agent_working_in_folder(),
-            in_git=self._folder_suggestions.in_git,
-            machine=self.window_state.machine,
-        )
-        if result.worktree:  # a retry reuses this worktree instead of creating another
-            self._form.folder, self._form.where, self._form.branch = result.worktree, "", ""
-            self._form.keeps_worktree = False
-        if self.is_open and result.code == REPLY_LOST:  # trying again could start a second agent
-            self.window_state.show_error(message)
-            self.dismiss("")
         elif self.is_open:
-            self.get_cached_child("spawn-folder", TextField).value = self._form.folder
-            self._show_applicable_fields()
-            self._show_field_error(message, field)
-        else:
-            self.window_state.show_error(message)
-
-    async def _handle_agent_started(self, result: StartRowResult, folder: str) -> None:
-        row = result.row
-        window_state, key = self.window_state, make_terminal_agent_id(row)
-        window_state.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
-        if name := self._form.name.strip():
-            window_state.update_agent_marks(key, name=name)
-        await window_state.wait_until_terminal_listed(row)
-        line = window_state.find_agent_list_entry(key)
-        started = f"Started {line.name if line else 'an agent'}"
-        if result.warnings:
-            window_state.show_error(f"{started} from {result.base}; {'; '.join(result.warnings)}")
-        else:
-            window_state.show_success(f"{started} in {folder}{result.base and f', from {result.base}'}")
-        if self.is_open:
-            self.dismiss(key)
+            self.dismiss(outcome)

@@ -25,7 +25,7 @@ from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.suggestions import Autocomplete
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
     from textual.worker import Worker, WorkType
 
@@ -100,6 +100,18 @@ class StartFormSuggestions:
     def is_folder_list_up_to_date(self) -> bool:
         """Whether the fetched completions (`folders`) are for the path that is now in the folder field."""
         return self.listed_path == self._form.folder
+
+    def find_agent_working_in_folder(self) -> str:
+        """Return the name of the agent that uses the form's folder; empty if there is none, or it is not known yet."""
+        project = self.folders.project if self.is_folder_list_up_to_date else ""
+        return project and _find_name_of_agent_using_folder(
+            self._dialog.window_state, project, counts_outside_agents=self._form.is_chosen_program_an_agent
+        )
+
+    def suggest_branch_name(self, refused: Iterable[str] = ()) -> str:
+        return self._form.suggest_branch_name(
+            self._dialog.window_state.fleet, self.list_worktree_names().union(refused)
+        )
 
     def clear(self) -> None:
         """Discard everything that was fetched, because another machine was chosen."""
@@ -264,7 +276,7 @@ def get_known_env_vars_of_machine(machine: WindowState) -> Mapping[str, str]:
     return RemoteEnvironmentVariables({"HOME": home} if (home := machine.fleet.user_home) else {})
 
 
-def find_name_of_agent_using_folder(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
+def _find_name_of_agent_using_folder(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
     """Return the name of the agent that is already working in a project's folder, or "".
 
     Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.

@@ -1,0 +1,93 @@
+"""Carries out a submitted "Start an agent" form. This goes on if the form is closed meanwhile."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import REPLY_LOST, CreateRow, ListFolders
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.screens.dialogs.project import ask_if_due
+from sot_tui.screens.dialogs.spawn_form import (
+    FOLDER_IN_USE_CODES,
+    FormError,
+    StartAgentForm,
+    explain_start_failure,
+)
+from sot_tui.screens.dialogs.worktree_names import start_with_free_worktree_name
+from sot_tui.screens.planned.plan_dialog import Unplanned
+from sot_tui.screens.text_box.recall import remember_prompt
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import StartRowResult
+    from sot_tui.screens.base_screen import Dialog
+    from sot_tui.screens.dialogs.spawn_suggestions import (
+        StartFormSuggestions,
+    )
+    from sot_tui.screens.planned.form_fields import PlanFields
+
+
+class AgentStarter:
+    """Starts the form's agent, or plans its task, on the machine that was chosen when it was submitted."""
+
+    def __init__(
+        self, dialog: Dialog[str], form: StartAgentForm, suggestions: StartFormSuggestions, plan_fields: PlanFields
+    ) -> None:
+        self._dialog, self._machine, self._form = dialog, dialog.window_state, form
+        self._suggestions, self._plan_fields = suggestions, plan_fields
+
+    async def start_or_plan(self, request: CreateRow) -> str | FormError | None:
+        """Return the result with which the form closes, an error to show in it, or None if the user went back to it."""
+        planned = await self._plan_fields.plan(request)
+        if isinstance(planned, str):
+            await remember_prompt(request.task)
+        if planned is not Unplanned.STARTS_NOW:
+            return planned if isinstance(planned, str | FormError) else None
+        if (
+            request.worktree
+            and await ask_if_due(self._dialog, self._machine, request.root, for_new_worktree=True) is False
+        ):
+            return None
+        result = await self._request_start(request)
+        if result.good:
+            await remember_prompt(request.task)
+            return await self._announce_start(result, result.worktree or request.root)
+        error = await self._prepare_retry(request, result)
+        if result.code == REPLY_LOST:  # trying again could start a second agent
+            self._machine.show_error(error.message)
+            return ""
+        return error
+
+    async def _request_start(self, request: CreateRow) -> StartRowResult:
+        """Ask the engine to start the agent. A branch name that the user typed is never replaced by another."""
+        if self._form.branch.strip():
+            return await self._machine.client.run_command(request)
+        return await start_with_free_worktree_name(self._machine, request, self._suggestions.suggest_branch_name)
+
+    async def _prepare_retry(self, request: CreateRow, result: StartRowResult) -> FormError:
+        """Update the form after a failed start, and return the error to show."""
+        form, suggestions, machine = self._form, self._suggestions, self._machine
+        if result.code in FOLDER_IN_USE_CODES:
+            typed = form.folder
+            suggestions.folders = await machine.client.run_command(ListFolders(request.root))
+            suggestions.listed_path = typed
+        occupant = suggestions.find_agent_working_in_folder()
+        if result.worktree:  # a retry reuses this worktree instead of creating another
+            form.folder, form.where, form.branch, form.keeps_worktree = result.worktree, "", "", False
+        return explain_start_failure(
+            result, request, occupant, in_git=suggestions.folders.in_git, machine=machine.machine
+        )
+
+    async def _announce_start(self, result: StartRowResult, folder: str) -> str:
+        """Name the new agent, wait until it is listed, and return its id."""
+        machine, key = self._machine, make_terminal_agent_id(result.row)
+        machine.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
+        if name := self._form.name.strip():
+            machine.update_agent_marks(key, name=name)
+        await machine.wait_until_terminal_listed(result.row)
+        line = machine.find_agent_list_entry(key)
+        started = f"Started {line.name if line else 'an agent'}"
+        if result.warnings:
+            machine.show_error(f"{started} from {result.base}; {'; '.join(result.warnings)}")
+        else:
+            machine.show_success(f"{started} in {folder}{result.base and f', from {result.base}'}")
+        return key
