@@ -1,12 +1,20 @@
-"""Builds the command that opens a changed file in the user's editor or diff viewer. File names never reach a shell."""
+"""Opens a changed file in the user's editor or diff viewer. File names never reach a shell."""
 
 from __future__ import annotations
 
 import os
 import re
 import shlex
+from typing import TYPE_CHECKING
 
-from sot_tui.screens.messages.editor import split_editor_command
+from sot_tui.screens.changes.threads import run_in_daemon_thread
+from sot_tui.screens.messages.editor import split_editor_command, suspend_dashboard_and_run_program
+from sot_tui.work.review.values import DiffRange
+
+if TYPE_CHECKING:
+    from sot_tui.screens.changes.diff_view import DiffView
+    from sot_tui.screens.changes.loading import LoadedDiff
+    from sot_tui.screens.window_state import WindowState
 
 _PLACEHOLDER = re.compile(r"\{(file|line|base|folder)\}")
 _GOTO_LINE_ARGS = {
@@ -38,3 +46,18 @@ def build_open_in_editor_command(
         pager = f"{shlex.join(argv)} {'--paging=always' if program == 'delta' else '| less'}"
         argv = ["env", f"GIT_PAGER={pager}", "LESS=R", "git", "-p", "diff-index", "-p", "-M", "{base}", "--"]
     return [_PLACEHOLDER.sub(lambda match: values[match[1]], word) for word in argv]
+
+
+async def open_line_at_cursor(
+    window_state: WindowState, view: DiffView, shown: LoadedDiff, diff_range: DiffRange
+) -> None:
+    """Open the line under the cursor in the external editor or diff viewer."""
+    status, (path, line) = shown.status, view.get_path_and_line_at_cursor()
+    base = status.head if diff_range is DiffRange.UNCOMMITTED and status.head else shown.version.fork
+    values = {"file": f"{status.top}/{path}", "line": str(line), "base": base, "folder": status.top}
+    is_deleted = any(file.path == path and file.status == "deleted" for file in view.files)
+    commands = window_state.editor, window_state.viewer
+    argv = await run_in_daemon_thread(lambda: build_open_in_editor_command(*commands, is_deleted=is_deleted, **values))
+    window_state.show_error(
+        argv if isinstance(argv, str) else await suspend_dashboard_and_run_program(view.app, argv, status.top)
+    )

@@ -29,13 +29,12 @@ from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.changes.file_list import ChangedFileList
 from sot_tui.screens.changes.findings import FindingTriage
+from sot_tui.screens.changes.folding import DiffFolding
 from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, make_empty_diff_with_note
 from sot_tui.screens.changes.review_request import request_or_cancel_review
 from sot_tui.screens.changes.search import DiffSearchBar
-from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.merging.opening import open_merge_dialog
-from sot_tui.screens.messages import editor
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.box import TextBox
@@ -43,7 +42,7 @@ from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 from sot_tui.work import diff
 from sot_tui.work.review.comments import create_empty_comment, format_comments
-from sot_tui.work.review.values import DiffRange, FileDiff, ReviewComment
+from sot_tui.work.review.values import DiffRange, ReviewComment
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -76,11 +75,10 @@ class ChangesScreen(BaseScreen[None]):
             FindingTriage(self.comments, self.diff, self._show_comments),
             self._agent_review,
         )
-        self.search = DiffSearchBar(self.diff, self._go_to_row)
+        self._folding = DiffFolding(self.diff, self.comments, self._rewrap_diff)
+        self.search = DiffSearchBar(self.diff, self._folding.go_to_row)
         self._shown = make_empty_diff_with_note("Reading the changes …")
         self._loading_lock = asyncio.Lock()
-        self._folded_by_user: dict[tuple[str, str], bool] = {}
-        """Whether the user has folded or unfolded a file, by its path and fingerprint."""
         self._failed_at_version = ""
         """The version whose automatic reload failed. It is not tried again unasked."""
         self._was_shown = False
@@ -197,28 +195,9 @@ class ChangesScreen(BaseScreen[None]):
                 self.window_state.show_error(f"The changes could not be read: {error.message}")
 
     def _show_review_diff(self, loaded: LoadedDiff, *, by_user: bool = True) -> None:
-        """Display a newly loaded diff, keeping the cursor on the same line of code."""
         self._close_comment_editor("back")
-        view, spot, row = (
-            self.diff,
-            self.diff.screen_row_at_cursor,
-            self.diff.get_diff_line_for_screen_row(self.diff.screen_row_at_cursor),
-        )
-        path, above = view.files[spot.file].path if spot else "", view.cursor_screen_row_index - view.scroll_offset.y
-        self._shown, view.range_from, view.screen_rows = loaded, None, []
-        view.files, view.rows = tuple(entry.file for entry in loaded.diff.files), loaded.rows
-        self._rewrap_diff()
-        if path in loaded.rows:
-            rows = enumerate(() if path in view.collapsed else loaded.rows[path])
-            near = (at for at, item in rows if row and (item.new >= row.new if row.new else item.old >= row.old))
-            view.move_cursor(
-                view.find_screen_row_of_diff_line(list(loaded.rows).index(path), next(near, HEADER_ROW)), above
-            )
-        elif view.files:
-            first = next((at for at, file in enumerate(view.files) if file.path not in view.collapsed), 0)
-            rows = enumerate(() if view.files[first].path in view.collapsed else loaded.rows[view.files[first].path])
-            changed = (at for at, item in rows if item.sign in "+-")
-            view.move_cursor(view.find_screen_row_of_diff_line(first, next(changed, HEADER_ROW)), len(view.screen_rows))
+        self._shown = loaded
+        self._folding.show_diff(loaded)
         self._mark_shown_diff_seen(by_user=by_user)
         self.refresh_on_clock_tick()
 
@@ -293,16 +272,7 @@ class ChangesScreen(BaseScreen[None]):
 
     def _rewrap_diff(self) -> None:
         self._layout_width = self.app.size.width
-        labels = {
-            entry: "viewed" if entry.fingerprint in self.comments.viewed else entry.generated
-            for entry in self._shown.diff.files
-        }
-        self.diff.labels = {entry.file.path: label for entry, label in labels.items()}
-        self.diff.collapsed = {
-            entry.file.path
-            for entry, label in labels.items()
-            if self._folded_by_user.get(_make_file_collapse_state_key(entry), bool(label))
-        }
+        self._folding.apply()
         self.diff.wrap_code(self._layout_width - self._sidebar_width)
         self._show_comments()
 
@@ -362,61 +332,32 @@ class ChangesScreen(BaseScreen[None]):
     @work(group=OPENING, exit_on_error=False)
     async def action_fold(self) -> None:
         """Expand hidden context lines. On a file header, collapse or expand the file. On a finding, keep it."""
-        view, spot, row = (
-            self.diff,
-            self.diff.screen_row_at_cursor,
-            self.diff.get_diff_line_for_screen_row(self.diff.screen_row_at_cursor),
-        )
+        spot = self.diff.screen_row_at_cursor
+        row = self.diff.get_diff_line_for_screen_row(spot)
         if spot is None or self.focused is self.files:
             self.action_to_diff()
         elif finding := self._findings.at_cursor:
             self._findings.toggle_kept(finding)
         elif row and row.sign == diff.FOLD:
-            file, rows = view.files[spot.file], view.rows[view.files[spot.file].path]
             try:
-                hidden = await self._loader.load_file_lines(file.blobs[1], row.new - 1, row.hidden_count)
+                await self._folding.expand_context(spot.file, row, self._loader)
             except UnreadableError as error:
                 self.window_state.show_error(f"Those lines could not be read: {error.message}")
-                return
-            rows[:] = [
-                new for old in rows for new in (diff.expand_collapsed_lines(row, hidden) if old is row else [old])
-            ]
-            view.range_from = None
-            self._rewrap_diff()
         elif spot.row == HEADER_ROW:
-            entry = self._shown.diff.files[spot.file]
-            self._folded_by_user[_make_file_collapse_state_key(entry)] = entry.file.path not in view.collapsed
-            self._rewrap_diff()
+            self._folding.toggle_file(spot.file)
 
     def action_mark(self) -> None:
         """Mark the current file as viewed, fold it and go to the next unviewed file. If it is viewed, unmark it."""
-        files, number = (
-            self._shown.diff.files,
-            self.diff.screen_row_at_cursor.file if self.diff.screen_row_at_cursor else 0,
-        )
-        if not files[number].fingerprint:
+        number = self.diff.screen_row_at_cursor.file if self.diff.screen_row_at_cursor else 0
+        if not self._shown.diff.files[number].fingerprint:
             self.window_state.show_error("This file was not read, so a later change in it would go unnoticed")
             return
-        self.comments.toggle_file_viewed_mark(files[number].fingerprint)
-        self._folded_by_user.pop(_make_file_collapse_state_key(files[number]), None)
-        self.diff.range_from = None
-        self._rewrap_diff()
-        order = (*range(number, len(files)), *range(number))
-        target = next((at for at in order if files[at].fingerprint not in self.comments.viewed), number)
-        self.diff.move_cursor(self.diff.find_screen_row_of_diff_line(target, HEADER_ROW), self.diff.size.height // 3)
+        target = self._folding.toggle_viewed(number)
         self.files.select_key(f"file:{target}")
         self.refresh_on_clock_tick()
 
     def action_search(self) -> None:
         self.search.open()
-
-    def _go_to_row(self, file: int, row: int) -> None:
-        """Move the cursor to a row of a file, unfolding the file if needed."""
-        entry = self._shown.diff.files[file]
-        if row != HEADER_ROW and entry.file.path in self.diff.collapsed:
-            self._folded_by_user[_make_file_collapse_state_key(entry)] = False
-            self._rewrap_diff()
-        self.diff.move_cursor(self.diff.find_screen_row_of_diff_line(file, row), self.diff.size.height // 3)
 
     def action_range(self) -> None:
         """Start a range selection at the cursor, or cancel the current one."""
@@ -482,20 +423,7 @@ class ChangesScreen(BaseScreen[None]):
 
     @work(group="outside", exit_on_error=False)
     async def action_open_editor(self) -> None:
-        """Open the line under the cursor in the external editor or diff viewer."""
-        status, (path, line) = self._shown.status, self.diff.get_path_and_line_at_cursor()
-        base = status.head if self._loader.range is DiffRange.UNCOMMITTED and status.head else self._shown.version.fork
-        values = {"file": f"{status.top}/{path}", "line": str(line), "base": base, "folder": status.top}
-        is_deleted = any(file.path == path and file.status == "deleted" for file in self.diff.files)
-        commands = self.window_state.editor, self.window_state.viewer
-        argv = await run_in_daemon_thread(
-            lambda: editor_command.build_open_in_editor_command(*commands, is_deleted=is_deleted, **values)
-        )
-        self.window_state.show_error(
-            argv
-            if isinstance(argv, str)
-            else await editor.suspend_dashboard_and_run_program(self.app, argv, status.top)
-        )
+        await editor_command.open_line_at_cursor(self.window_state, self.diff, self._shown, self._loader.range)
         self.action_reload(by_user=False)
 
     def action_review(self) -> None:
@@ -597,7 +525,3 @@ class ChangesScreen(BaseScreen[None]):
             self.comments.send_task = asyncio.create_task(self.comments.send(line))
             await asyncio.shield(self.comments.send_task)
             self._show_comments()
-
-
-def _make_file_collapse_state_key(entry: FileDiff) -> tuple[str, str]:
-    return entry.file.path, entry.fingerprint

@@ -1,0 +1,95 @@
+"""Which files and lines of a diff are folded, and where the cursor goes when that or the diff changes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.screens.changes.diff_view import HEADER_ROW, DiffView
+from sot_tui.work import diff
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sot_tui.screens.changes.comments import ReviewComments
+    from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff
+    from sot_tui.work.review.values import FileDiff
+
+
+class DiffFolding:
+    """Folds viewed and generated files, unless the user has chosen otherwise. `rewrap` lays the view out again."""
+
+    def __init__(self, view: DiffView, comments: ReviewComments, rewrap: Callable[[], None]) -> None:
+        self._view, self._comments, self._rewrap = view, comments, rewrap
+        self._files: Sequence[FileDiff] = ()
+        self._folded_by_user: dict[tuple[str, str], bool] = {}
+        """Whether the user has folded or unfolded a file, by its path and fingerprint."""
+
+    def show_diff(self, loaded: LoadedDiff) -> None:
+        """Display a newly loaded diff, keeping the cursor on the same line of code."""
+        view, spot = self._view, self._view.screen_row_at_cursor
+        row = view.get_diff_line_for_screen_row(spot)
+        path, above = view.files[spot.file].path if spot else "", view.cursor_screen_row_index - view.scroll_offset.y
+        self._files, view.range_from, view.screen_rows = loaded.diff.files, None, []
+        view.files, view.rows = tuple(entry.file for entry in loaded.diff.files), loaded.rows
+        self._rewrap()
+        if path in loaded.rows:
+            rows = enumerate(() if path in view.collapsed else loaded.rows[path])
+            near = (at for at, item in rows if row and (item.new >= row.new if row.new else item.old >= row.old))
+            view.move_cursor(
+                view.find_screen_row_of_diff_line(list(loaded.rows).index(path), next(near, HEADER_ROW)), above
+            )
+        elif view.files:
+            first = next((at for at, file in enumerate(view.files) if file.path not in view.collapsed), 0)
+            rows = enumerate(() if view.files[first].path in view.collapsed else loaded.rows[view.files[first].path])
+            changed = (at for at, item in rows if item.sign in "+-")
+            view.move_cursor(view.find_screen_row_of_diff_line(first, next(changed, HEADER_ROW)), len(view.screen_rows))
+
+    def apply(self) -> None:
+        """Tell the view which files are folded, and why."""
+        labels = {
+            entry: "viewed" if entry.fingerprint in self._comments.viewed else entry.generated for entry in self._files
+        }
+        self._view.labels = {entry.file.path: label for entry, label in labels.items()}
+        self._view.collapsed = {
+            entry.file.path
+            for entry, label in labels.items()
+            if self._folded_by_user.get(_make_file_collapse_state_key(entry), bool(label))
+        }
+
+    def toggle_file(self, number: int) -> None:
+        entry = self._files[number]
+        self._folded_by_user[_make_file_collapse_state_key(entry)] = entry.file.path not in self._view.collapsed
+        self._rewrap()
+
+    async def expand_context(self, number: int, fold: diff.DiffLine, loader: DiffLoader) -> None:
+        """Replace a fold with the lines that it hides. Raises UnreadableError."""
+        file = self._view.files[number]
+        rows = self._view.rows[file.path]
+        hidden = await loader.load_file_lines(file.blobs[1], fold.new - 1, fold.hidden_count)
+        rows[:] = [new for old in rows for new in (diff.expand_collapsed_lines(fold, hidden) if old is fold else [old])]
+        self._view.range_from = None
+        self._rewrap()
+
+    def toggle_viewed(self, number: int) -> int:
+        """Mark or unmark a file as viewed. Go to the next unviewed file, and return its number."""
+        files = self._files
+        self._comments.toggle_file_viewed_mark(files[number].fingerprint)
+        self._folded_by_user.pop(_make_file_collapse_state_key(files[number]), None)
+        self._view.range_from = None
+        self._rewrap()
+        order = (*range(number, len(files)), *range(number))
+        target = next((at for at in order if files[at].fingerprint not in self._comments.viewed), number)
+        self._view.move_cursor(self._view.find_screen_row_of_diff_line(target, HEADER_ROW), self._view.size.height // 3)
+        return target
+
+    def go_to_row(self, file: int, row: int) -> None:
+        """Move the cursor to a row of a file, unfolding the file if needed."""
+        entry = self._files[file]
+        if row != HEADER_ROW and entry.file.path in self._view.collapsed:
+            self._folded_by_user[_make_file_collapse_state_key(entry)] = False
+            self._rewrap()
+        self._view.move_cursor(self._view.find_screen_row_of_diff_line(file, row), self._view.size.height // 3)
+
+
+def _make_file_collapse_state_key(entry: FileDiff) -> tuple[str, str]:
+    return entry.file.path, entry.fingerprint
